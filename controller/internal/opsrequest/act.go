@@ -88,7 +88,7 @@ func (p *pass) bring(m *operation.Member, n *note, values operation.Values) erro
 // changeAgain gives the member under way what the EtcdCluster says by now. A Pod that has the values of before has to go.
 func (p *pass) changeAgain() error {
 	m, n := p.underWay()
-	if n.At = metav1.NewTime(p.Now); m.Pod != nil {
+	if n.At, n.Missed = metav1.NewTime(p.Now), 0; m.Pod != nil {
 		n.Pod = m.Pod.UID
 	}
 	return p.bring(m, &n, valuesOf(m))
@@ -101,8 +101,8 @@ func valuesOf(m *operation.Member) operation.Values {
 // putBack gives the member its former values again. A Pod that has the new ones has to go; one that never went has the former ones.
 func (p *pass) putBack() error {
 	m, n := p.underWay()
-	n.Back = true
-	if m.Pod != nil && m.Pod.UID == n.Pod {
+	n.Back, n.At = true, metav1.NewTime(p.Now)
+	if m.Pod != nil && m.Pod.UID == n.Pod && n.Missed == 0 {
 		n.Pod = ""
 	} else if m.Pod != nil {
 		n.Pod = m.Pod.UID
@@ -116,6 +116,7 @@ func (p *pass) putBack() error {
 func (p *pass) again() error {
 	m, n := p.underWay()
 	n.Pod = m.Pod.UID
+	n.Missed++
 	return p.patchMember(m, &n, nil)
 }
 
@@ -174,5 +175,5 @@ func (p *pass) inPlace() error {
 func (p *pass) wide() error { return p.operation.Wide.Do(p.ctx, &p.World) }
 
 func (p *pass) moveLeader() error {
-	return p.MoveLeader(p.ctx, p.Named(p.seen.next().Name), p.Named(p.seen.heir().Name))
+	return p.MoveLeader(p.ctx, p.Named(p.seen.turn().Name), p.Named(p.seen.heir().Name))
 }

@@ -114,7 +114,13 @@ var examples = []struct {
 	{"it is back", away(isBack), "Back", engine.Do},
 	{"its Pod has to go", away(func(*Seen, *Member) {}), "Evict", engine.Do},
 	{"its Pod has to go, but another one is away now", away(func(s *Seen, _ *Member) { s.Members[0].Healthy = false }), "AwaitMember", engine.Wait},
-	{"the Pod with the bad values has to go, whatever the others do", away(func(s *Seen, c *Member) { restored(s, c); s.Members[0].Healthy = false }), "Evict", engine.Do},
+	{"the Pod with the bad values has to go, whatever the others do", away(func(s *Seen, c *Member) { restored(s, c); c.Healthy, s.Members[0].Healthy = false, false }), "Evict", engine.Do},
+	{"it has come up after all, and the quorum needs it", away(func(s *Seen, c *Member) { restored(s, c); s.Members[0].Healthy = false }), "AwaitMember", engine.Wait},
+	{"it was elected meanwhile", away(func(s *Seen, c *Member) { c.Leads, s.Members[1].Leads = true, false }), "StepDown", engine.Do},
+	{"it has no quorum while the next one crashes", away(func(s *Seen, c *Member) {
+		isBack(s, c)
+		c.Healthy, s.Members[0].Healthy, s.Members[1].Healthy, s.Members[1].Crashing = false, false, false, true
+	}), "MendNext", engine.Do},
 	{"the new Pod has the former values", away(func(_ *Seen, c *Member) { c.Pod = "4" }), "EvictAgain", engine.Do},
 	{"it comes up", away(func(_ *Seen, c *Member) { c.Pod, c.Healthy = "4", false }), "AwaitMember", engine.Wait},
 	{"deleted with a member under way", with(away(func(_ *Seen, c *Member) { c.Pod, c.Healthy = "4", false }), func(s *Seen) { s.Deleting = true }), "AwaitMember", engine.Wait},
@@ -177,6 +183,7 @@ func TestDecideKeepsTheQuorum(t *testing.T) {
 		under := rng.Intn(2 * n)
 		for j := range n {
 			m := Member{Name: fmt.Sprint(j), Current: coin(), Healthy: rng.Intn(4) > 0, Leads: j == 0, Pod: fmt.Sprint("new", j), Going: rng.Intn(8) == 0, Crashing: rng.Intn(8) == 0}
+			m.Healthy = m.Healthy && !m.Crashing
 			if j == under {
 				m.UnderWay = &UnderWay{At: noon.Add(time.Duration(rng.Intn(600)) * time.Second), Pod: fmt.Sprint([]string{"new", "old"}[rng.Intn(2)], j), Back: rng.Intn(4) == 0}
 			}
@@ -198,7 +205,7 @@ func TestDecideKeepsTheQuorum(t *testing.T) {
 				healthy++
 			}
 		}
-		require.True(t, healthy >= quorum.Of(n) || target.Crashing || target.UnderWay != nil && target.UnderWay.Back, "state %d: %s of %+v", i, d.Row, s)
+		require.True(t, healthy >= quorum.Of(n) || !target.Healthy && d.Row != "InPlace" && (target.Crashing || target.UnderWay != nil && target.UnderWay.Back), "state %d: %s of %+v", i, d.Row, s)
 	}
 }
 

@@ -43,9 +43,12 @@ var cast = map[opsv1alpha1.Type]part{
 	opsv1alpha1.Defragment:        {},
 }
 
-func (p *played) request(name string, what opsv1alpha1.Type) {
+func (p *played) request(name string, what opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) {
 	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(p.now)}, Spec: cast[what].spec}
 	r.Spec.Type, r.Spec.ClusterRef.Name, r.Spec.Timeout = what, "etcd", &metav1.Duration{Duration: patience}
+	for _, edit := range edits {
+		edit(&r.Spec)
+	}
 	p.do(p.store.Create(p.Context(), r))
 }
 

@@ -43,6 +43,8 @@ type note struct {
 	// Pod is the UID of the one that has to go.
 	Pod  types.UID `json:"pod"`
 	Back bool      `json:"back,omitempty"`
+	// Missed counts the Pods that came up without the new values.
+	Missed int `json:"missed,omitempty"`
 	// Former is what the member had before; nil where a restart changes nothing of it.
 	Former *operation.Values `json:"former,omitempty"`
 	// Wanted is what the EtcdCluster said when the member was given its new values.
@@ -220,14 +222,16 @@ func (p *pass) factsOf(m *operation.Member) Member {
 	f.Healthy = f.Trouble == ""
 	if m.Pod != nil {
 		f.Pod, f.Going = string(m.Pod.UID), !m.Pod.DeletionTimestamp.IsZero()
-		f.Crashing = slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
+		// A Pod counts its restarts for life, and is not ready without a quorum or with a full database either.
+		f.Crashing = m.Answer.Error != "" &&
+			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
 	}
 	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going) && p.operation.Current(&p.World, m)
 	if p.operation.Awaits != nil && !f.Current {
 		f.Awaits = p.operation.Awaits(&p.World, m)
 	}
 	if n := p.notes[m.Name]; n != nil {
-		f.UnderWay = &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Outdated: n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())}
+		f.UnderWay = &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Missed: n.Missed, Outdated: n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())}
 	}
 	return f
 }

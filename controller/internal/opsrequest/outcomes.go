@@ -1,6 +1,7 @@
 package opsrequest
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -108,9 +109,12 @@ func clusterGone(s Seen) Decision {
 }
 
 func notBack(s Seen) Decision {
-	m := s.underWay()
+	m, remedy := s.underWay(), "change the EtcdCluster"
+	if m.UnderWay.Missed >= maxMissed {
+		remedy = "its Pods come up with other values, so look for an autoscaler, a webhook or a mirror of images that changes them"
+	}
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and has its former values again. %s, and the others were left alone: "+
-		"change the EtcdCluster, and create another request", m.Name, s.Wish, s.state())
+		"%s, and create another request", m.Name, s.Wish, s.state(), remedy)
 }
 
 func tryAgain(s Seen) Decision {
@@ -126,11 +130,16 @@ func putBack(s Seen) Decision {
 	if !s.Brings {
 		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back: %s. The others were left alone", m.Name, m.Trouble)
 	}
-	return do("PutBack", (*pass).putBack, opsv1alpha1.ReasonMemberNotBack, "member %s does not come back (%s): giving it its former values again", m.Name, m.Trouble)
+	return do("PutBack", (*pass).putBack, opsv1alpha1.ReasonMemberNotBack, "member %s does not come back (%s): giving it its former values again", m.Name,
+		cmp.Or(m.Trouble, "it runs with other values"))
 }
 
 func back(s Seen) Decision {
 	return do("Forget", (*pass).forget, opsv1alpha1.ReasonChangingMember, "member %s is back; %s", s.underWay().Name, s.state())
+}
+
+func mendNext(s Seen) Decision {
+	return do("Forget", (*pass).forget, opsv1alpha1.ReasonChangingMember, "member %s was restarted, and has no quorum while %s crashes: that one is next", s.underWay().Name, s.next().Name)
 }
 
 func evict(s Seen) Decision {
@@ -184,7 +193,7 @@ func awaitQuorum(s Seen) Decision {
 }
 
 func moveLeader(s Seen) Decision {
-	return do("MoveLeader", (*pass).moveLeader, opsv1alpha1.ReasonChangingMember, "member %s leads: handing that over first", s.next().Name)
+	return do("MoveLeader", (*pass).moveLeader, opsv1alpha1.ReasonChangingMember, "member %s leads: handing that over first", s.turn().Name)
 }
 
 func inPlace(s Seen) Decision {

@@ -60,10 +60,13 @@ type played struct {
 	leader     string
 	away       map[string]time.Time // until when a member answers nobody, though its Pod is there
 	never      func(*corev1.Pod) bool
+	admits     func(*corev1.Pod)             // a webhook; it may be nil
+	refuses    error                         // what etcd answers to everything but the question for its status
 	former     *etcdv1alpha2.EtcdClusterSpec // before the edit
 
 	writes int // of the controller
 	killAt int
+	absent time.Duration // until the next controller comes
 	dead   bool
 	onto   func(write int)
 }
@@ -166,6 +169,7 @@ func (p *played) spares(o client.Object) {
 	}
 	if p.answers(o.GetName()) {
 		require.GreaterOrEqual(p, healthy, quorum.Of(len(all)), "%T %s goes", o, o.GetName())
+		require.NotEqual(p, p.leader, o.GetName(), "the leader goes")
 	}
 }
 
@@ -225,13 +229,11 @@ func (p *played) operate() {
 	case staying > int(*c.Spec.Replicas):
 		p.do(p.store.Delete(p.Context(), &all[newest]))
 	}
-	if !p.answers(p.leader) {
+	switch up := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return !p.answers(m.Name) }); {
+	case len(up) < quorum.Of(len(all)):
 		p.leader = ""
-		for _, m := range all {
-			if p.answers(m.Name) {
-				p.leader = m.Name
-			}
-		}
+	case !p.answers(p.leader):
+		p.leader = up[len(up)-1].Name
 	}
 }
 
@@ -268,14 +270,18 @@ func (p *played) run(m *etcdv1alpha2.EtcdMember) {
 		if o := m.Spec.Options; o != nil && o.QuotaBackendBytes != nil {
 			command = append(command, fmt.Sprintf("--quota-backend-bytes=%d", *o.QuotaBackendBytes))
 		}
-		p.do(p.store.Create(p.Context(), &corev1.Pod{
+		pod := &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace: tenant, Name: m.Name, UID: types.UID(fmt.Sprint("pod-", p.made)), Labels: m.Labels, CreationTimestamp: metav1.NewTime(p.now),
 				Annotations:     map[string]string{"version": m.Spec.Version},
 				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
 			},
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}}},
-		}))
+		}
+		if p.admits != nil {
+			p.admits(pod)
+		}
+		p.do(p.store.Create(p.Context(), pod))
 	}
 	ready := metav1.Condition{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionFalse, Reason: "PodNotReady"}
 	if p.answers(m.Name) {
@@ -300,6 +306,9 @@ func (p *played) await() []opsv1alpha1.EtcdOpsRequest {
 			over = false
 			_, _ = p.controller.Reconcile(p.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(r)}) // what fails is tried again
 			if p.dead {
+				p.operate()
+				p.now = p.now.Add(p.absent)
+				p.operate()
 				p.restart()
 			}
 		}
@@ -328,11 +337,11 @@ func (p *played) DialUpkeep(t etcd.Target) (etcd.Upkeep, error) { return p.dial(
 func (p *played) DialLeader(t etcd.Target) (etcd.Leader, error) { return p.dial(t), nil }
 func (p *played) DialAlarms(t etcd.Target) (etcd.Alarms, error) { return p.dial(t), nil }
 func (*played) Distrusts(context.Context, etcd.Target) bool     { return false }
-func (o one) DisarmNoSpace(context.Context) error               { return o.asked() }
-func (o one) Defragment(context.Context) error                  { return o.asked() }
-func (o one) AwaitCompaction(context.Context, int64) error      { return o.asked() }
+func (o one) DisarmNoSpace(context.Context) error               { return cmp.Or(o.refuses, o.asked()) }
+func (o one) Defragment(context.Context) error                  { return cmp.Or(o.refuses, o.asked()) }
+func (o one) AwaitCompaction(context.Context, int64) error      { return cmp.Or(o.refuses, o.asked()) }
 func (o one) MoveTo(_ context.Context, id uint64) error {
-	if err := o.asked(); err != nil {
+	if err := cmp.Or(o.refuses, o.asked()); err != nil {
 		return err
 	}
 	o.leader = fmt.Sprintf("etcd-%02d", id)
