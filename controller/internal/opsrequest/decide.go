@@ -27,10 +27,11 @@ var Table = engine.Table[Seen, *pass, struct{}]{
 		engine.On("Superseded", func(s Seen) bool { return s.Newer != "" }, superseded),
 		engine.On("Proposed", func(s Seen) bool { return s.Proposed != "" && s.current() < s.total() }, proposed),
 		engine.On("Refused", func(s Seen) bool { return s.Refused != nil }, refused),
-		engine.On("AwaitMembers", func(s Seen) bool { return len(s.Members) < s.Wanted && s.Wide == "" }, awaitMembers),
+		engine.On("Queue", func(s Seen) bool { return !s.Lock.Mine && s.Lock.Ahead != "" && s.current() < s.total() }, queue),
+		engine.On("NeverReady", func(s Seen) bool { return s.stood() && (s.incomplete() || s.IfReady && s.away()) }, neverReady),
+		engine.On("AwaitMembers", Seen.incomplete, awaitMembers),
 		engine.On("NothingToDo", func(s Seen) bool { return s.current() == s.total() }, successful),
 		engine.On("AwaitReady", func(s Seen) bool { return s.IfReady && s.away() }, awaitReady),
-		engine.On("Queue", func(s Seen) bool { return !s.Lock.Mine && s.Lock.Ahead != "" }, queue),
 		engine.On("BeginLater", func(s Seen) bool { return s.Leaving != "" }, leave),
 		engine.On("Hold", func(s Seen) bool { return !s.Held }, hold),
 		engine.On("Lock", func(s Seen) bool { return !s.Lock.Mine }, takeLock),
@@ -60,12 +61,12 @@ var Table = engine.Table[Seen, *pass, struct{}]{
 	}},
 	{Name: "between members", Rows: []Row{
 		engine.On("Settle", func(s Seen) bool { return s.Now.Before(s.Started.Add(startPause)) }, settle),
-		engine.On("Stopped", func(s Seen) bool { return s.Deleting && (!s.Finishes || s.awaits() != "") }, stopped),
+		engine.On("Stopped", func(s Seen) bool { return s.Deleting && (s.HalfDone == "" || s.awaits() != "") }, stopped),
 		engine.On("Overruled", func(s Seen) bool { return s.Overruled != "" }, overruled),
 		engine.On("Successful", func(s Seen) bool {
 			return s.Wide == "" && s.current() == s.total() && (s.Harmless || s.healthy() == s.total())
 		}, successful),
-		engine.On("GoOnLater", func(s Seen) bool { return s.Leaving != "" && !s.Finishes }, leave),
+		engine.On("GoOnLater", func(s Seen) bool { return s.Leaving != "" && s.HalfDone == "" }, leave),
 		engine.On("LockAgain", func(s Seen) bool { return !s.Lock.Mine && s.Lock.Ahead == "" }, takeLock),
 		engine.On("AwaitLock", func(s Seen) bool { return !s.Lock.Mine }, queue),
 		engine.On("Wide", func(s Seen) bool { return s.Wide != "" }, wide),

@@ -82,6 +82,8 @@ var examples = []struct {
 	{"nobody has said go, and the difference is gone", with(waiting(), func(s *Seen) { s.Proposed, s.Members[1].Current, s.Members[2].Current = "would restart", true, true }), "NothingToDo", engine.Succeed},
 	{"something speaks against it", with(waiting(), func(s *Seen) { s.Refused = &Refusal{Reason: "R", Message: "no"} }), "Refused", engine.Fail},
 	{"a member is still to come", with(waiting(), func(s *Seen) { s.Wanted = 4 }), "AwaitMembers", engine.Wait},
+	{"it does not come", with(waiting(), func(s *Seen) { s.Wanted, s.Waiting = 4, s.Now.Add(-10*time.Minute) }), "NeverReady", engine.Fail},
+	{"it is another request that waits for it", with(waiting(), func(s *Seen) { s.Wanted, s.Waiting, s.Lock.Ahead = 4, s.Now.Add(-10*time.Minute), "EtcdOpsRequest" }), "Queue", engine.Wait},
 	{"members that do not come are given up", with(waiting(), scaled(3), func(s *Seen) { s.Wanted, s.Wide = 5, "scaling from 5 to 3 members" }), "Hold", engine.Do},
 	{"more members are asked for", with(waiting(), scaled(5), func(s *Seen) { s.Wide = "scaling from 3 to 5 members" }), "Hold", engine.Do},
 	{"nothing to do", with(waiting(), func(s *Seen) { s.Members = s.Members[:1]; s.Wanted = 1 }), "NothingToDo", engine.Succeed},
@@ -127,12 +129,14 @@ var examples = []struct {
 
 	{"in the second in which it began", with(rolling(), func(s *Seen) { s.Now = noon.Add(time.Second / 2) }), "Settle", engine.Wait},
 	{"deleted between two members", with(rolling(), func(s *Seen) { s.Deleting = true }), "Stopped", engine.Fail},
-	{"deleted, and a password is half changed", with(rolling(), func(s *Seen) { s.Deleting, s.Finishes, s.InPlace, s.Harmless = true, true, true, true }), "InPlace", engine.Do},
-	{"deleted, and nobody can finish it", with(rolling(), func(s *Seen) { s.Deleting, s.Finishes, s.Members[2].Awaits = true, true, "no quorum" }), "Stopped", engine.Fail},
+	{"deleted, and a password is half changed", with(rolling(), func(s *Seen) { s.Deleting, s.HalfDone, s.InPlace, s.Harmless = true, "two passwords", true, true }), "InPlace", engine.Do},
+	{"deleted, and nobody can finish it", with(rolling(), func(s *Seen) { s.Deleting, s.HalfDone, s.Members[2].Awaits = true, "two passwords", "no quorum" }), "Stopped", engine.Fail},
 	{"all are there", with(rolling(), func(s *Seen) { s.Members[1].Current, s.Members[2].Current = true, true }), "Successful", engine.Succeed},
 	{"all are current and one is away", with(rolling(), func(s *Seen) { s.Members[1].Current, s.Members[2].Current, s.Members[0].Healthy = true, true, false }), "AwaitQuorum", engine.Wait},
 	{"the controller is about to go, and a member is done", with(rolling(), func(s *Seen) { s.Leaving = "uninstalled" }), "GoOnLater", engine.Wait},
-	{"the same, and a password is half changed", with(rolling(), func(s *Seen) { s.Leaving, s.Finishes, s.InPlace, s.Harmless = "uninstalled", true, true, true }), "InPlace", engine.Do},
+	{"the same, and a password is half changed", with(rolling(), func(s *Seen) {
+		s.Leaving, s.HalfDone, s.InPlace, s.Harmless = "uninstalled", "two passwords", true, true
+	}), "InPlace", engine.Do},
 	{"the controller is about to go, and a member is away", away(func(s *Seen, c *Member) { isBack(s, c); s.Leaving = "uninstalled" }), "Back", engine.Do},
 	{"somebody took the Lease away", with(rolling(), func(s *Seen) { s.Lock.Mine = false }), "LockAgain", engine.Do},
 	{"another one has the Lease", with(rolling(), func(s *Seen) { s.Lock = LockFacts{Ahead: "RestoreJob"} }), "AwaitLock", engine.Wait},

@@ -12,7 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -68,7 +67,7 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	s.Deleting, s.Held = !request.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
 	p.Patience = s.Timeout
 	s.Ended, s.Brings, s.InPlace, s.Did = request.Status.Phase.Terminal(), p.operation.Bring != nil, p.operation.InPlace != nil, p.operation.Did
-	s.Harmless, s.Finishes = p.operation.Harmless, p.operation.Finishes
+	s.Harmless, s.HalfDone = p.operation.Harmless, p.operation.HalfDone
 	if r.Leaving != nil && !s.Ended {
 		s.Leaving = r.Leaving(ctx)
 	}
@@ -238,65 +237,3 @@ func (p *pass) factsOf(m *operation.Member) Member {
 
 // maxCrashes is how often etcd may crash with new values. After five times the operator replaces the member, and makes the next one with the same values.
 const maxCrashes = 3
-
-// observeRequests looks for a request that does the same and was made later.
-func (p *pass) observeRequests() error {
-	if !p.seen.Started.IsZero() || p.seen.Ended {
-		return nil
-	}
-	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := p.Reader.List(p.ctx, list, client.InNamespace(p.Request.Namespace)); err != nil {
-		return fmt.Errorf("list EtcdOpsRequests: %w", err)
-	}
-	for i := range list.Items {
-		o := &list.Items[i]
-		same := o.UID != p.Request.UID && !o.AwaitsWord() && o.Spec.ClusterRef == p.Request.Spec.ClusterRef && o.Spec.Type == p.Request.Spec.Type
-		if same && !o.Status.Phase.Terminal() && o.Status.StartedAt == nil && o.DeletionTimestamp.IsZero() && claim(p.Request).Before(claim(o)) {
-			p.seen.Newer = o.Name
-		}
-	}
-	return nil
-}
-
-func claim(r *opsv1alpha1.EtcdOpsRequest) lock.Claim {
-	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Begun: r.Status.StartedAt != nil}
-}
-
-func (p *pass) observeLock() error {
-	name := p.Request.Spec.ClusterRef.Name
-	l, err := p.locks.Get(p.ctx, p.Request.Namespace, name)
-	if err != nil {
-		return err
-	}
-	p.lock = l
-	if p.seen.Ended || p.seen.Deleting {
-		p.seen.Lock.Mine = l.Holder != nil && l.Holder.UID == p.Request.UID
-		if p.seen.Ended {
-			return nil
-		}
-	}
-	verdict, err := p.locks.Judge(p.ctx, l, claim(p.Request), func() ([]lock.Claim, error) {
-		claims, err := lock.RestoreClaims(p.ctx, p.Reader, p.Request.Namespace, name)
-		if err != nil {
-			return nil, err
-		}
-		return append(claims, p.rivals()...), nil
-	})
-	p.seen.Lock = LockFacts{Mine: verdict.Mine, Ahead: verdict.Ahead}
-	return err
-}
-
-// rivals are the other requests for the same cluster that wait for the lock.
-func (p *pass) rivals() []lock.Claim {
-	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if p.Reader.List(p.ctx, list, client.InNamespace(p.Request.Namespace)) != nil {
-		return nil
-	}
-	var claims []lock.Claim
-	for i := range list.Items {
-		if o := &list.Items[i]; o.UID != p.Request.UID && !o.AwaitsWord() && o.Spec.ClusterRef == p.Request.Spec.ClusterRef && !o.Status.Phase.Terminal() && o.DeletionTimestamp.IsZero() {
-			claims = append(claims, claim(o))
-		}
-	}
-	return claims
-}

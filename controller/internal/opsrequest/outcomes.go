@@ -76,6 +76,11 @@ func awaitMembers(s Seen) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "%d of %d members are there: waiting for the others", len(s.Members), s.Wanted)
 }
 
+func neverReady(s Seen) Decision {
+	return end(opsv1alpha1.Denied, opsv1alpha1.ReasonOthersNotHealthy, "after %s, %d of %d members are healthy%s. Nothing was changed: mend the others first",
+		s.Timeout, s.healthy(), s.Wanted, s.trouble(""))
+}
+
 func queue(s Seen) Decision {
 	return wait(30*time.Second, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
 }
@@ -169,7 +174,7 @@ func awaitMember(s Seen) Decision {
 }
 
 func stopped(s Seen) Decision {
-	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonStopped, "the request was deleted: %s", s.state())
+	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonStopped, "the request was deleted: %s%s", s.state(), s.amiss())
 }
 
 func successful(s Seen) Decision {
@@ -180,8 +185,18 @@ func awaitInPlace(s Seen) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.awaits(), s.state())
 }
 
-func notInTime(s Seen) Decision {
-	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonNotInTime, "nothing has gone on for %s: %s. %s, and the others were left alone", s.Timeout, s.awaits(), s.state())
+func notInTime(s Seen) Decision { return stuck(s, s.awaits()) }
+
+func stuck(s Seen, why string) Decision {
+	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonNotInTime, "nothing has gone on for %s: %s. %s, and the others were left alone%s", s.Timeout, why, s.state(), s.amiss())
+}
+
+// amiss is the last sentence of a request that stops halfway.
+func (s Seen) amiss() string {
+	if s.HalfDone == "" {
+		return ""
+	}
+	return ". " + s.HalfDone
 }
 
 func othersNotHealthy(s Seen) Decision {

@@ -70,7 +70,7 @@ func (r *Reconciler) assemble() {
 			}
 		},
 		Hooks: engine.Hooks[*opsv1alpha1.EtcdOpsRequest, Seen, *pass, struct{}]{
-			Live: r.Reader, Over: over, Ended: func(s Seen) bool { return s.Ended }, Show: show, Told: r.tell,
+			Live: r.Reader, Over: over, Ended: func(s Seen) bool { return s.Ended }, Overcome: giveUp, Show: show, Told: r.tell,
 		},
 	}
 }
@@ -83,6 +83,17 @@ var phases = engine.Phases{
 // over spares requests that have ended and hold nothing every read.
 func over(o *opsv1alpha1.EtcdOpsRequest) bool {
 	return o.Status.Phase.Terminal() && len(o.Finalizers) == 0
+}
+
+// giveUp ends a request whose step has failed for as long as one member may take: while it holds the lock, there is no backup. A member under way, a RestoreJob
+// and control planes that sleep have limits of their own.
+func giveUp(s Seen, p *pass, _ Decision, err error) (Decision, bool) {
+	return stuck(s, err.Error()), s.stood() && !s.Ended && s.underWay() == nil && s.Restore == nil && !p.operation.Sleeps
+}
+
+// stands tells that a pass has brought the request no further.
+func stands(d Decision) bool {
+	return d.Err != nil || d.Reason == opsv1alpha1.ReasonWaitingForQuorum || d.Row == "AwaitInPlace" || d.Row == "AwaitMembers"
 }
 
 // show writes how far the members are, and since when none can go.
@@ -116,7 +127,7 @@ func show(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision, _ status.C
 	}
 	o.Status.Done = fmt.Sprintf("%d/%d", s.current(), s.total())
 	switch {
-	case d.Reason != opsv1alpha1.ReasonWaitingForQuorum && d.Row != "AwaitInPlace":
+	case !stands(d):
 		o.Status.WaitingSince = nil
 	case o.Status.WaitingSince == nil:
 		o.Status.WaitingSince = &metav1.Time{Time: s.Now}

@@ -29,7 +29,7 @@ func unclear(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 func (p *pass) refusal() (*Refusal, error) {
 	spec, scales := p.Cluster.Spec, p.Request.Spec.HorizontalScaling != nil
 	switch {
-	case p.seen.Wanted == 0 && (scales || p.seen.Finishes || p.operation.Sleeps):
+	case p.seen.Wanted == 0 && (scales || p.seen.HalfDone != "" || p.operation.Sleeps):
 		return &Refusal{Reason: opsv1alpha1.ReasonClusterParked, Message: "the cluster is parked (spec.replicas is 0): wake it first, with replicas 1 in the release"}, nil
 	case p.seen.Wanted == 0:
 		return &Refusal{Reason: opsv1alpha1.ReasonClusterParked, Message: "the cluster is parked (spec.replicas is 0): new members get the new values anyway"}, nil

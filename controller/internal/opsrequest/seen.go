@@ -17,7 +17,7 @@ type Seen struct {
 	Brings   bool   // other values, which can be taken back
 	InPlace  bool   // restarts nobody
 	Harmless bool   // members serve meanwhile
-	Finishes bool   // must not stay half done
+	HalfDone string // what is amiss if it stops halfway; empty where nothing is
 	Wide     string // what is to be done to the whole cluster now
 	// Restore is the RestoreJob that does the rest; nil where there is none.
 	Restore *Restore
@@ -44,7 +44,7 @@ type Seen struct {
 	Wanted    int      // members, by spec.replicas
 	Target    int      // members, by a request for another number; 0 by all others
 	Members   []Member // by name
-	// Waiting is since when no next member can be restarted; zero while one can.
+	// Waiting is since when nothing goes on; zero while something does.
 	Waiting time.Time
 }
 
@@ -158,6 +158,9 @@ func (s Seen) order() []*Member {
 	}
 	return slices.Concat(crashing, followers, leader)
 }
+
+// incomplete tells that members are still to come, and that the request has nothing to do with that.
+func (s Seen) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" }
 
 // away tells that a member is not healthy, and not because it crashes, or so many others do that there is no quorum: that is what a change may mend.
 func (s Seen) away() bool {

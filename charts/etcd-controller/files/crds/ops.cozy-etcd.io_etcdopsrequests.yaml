@@ -491,7 +491,7 @@ spec:
                 format: date-time
                 type: string
               waitingSince:
-                description: WaitingSince is since when no next member can be restarted.
+                description: WaitingSince is since when the request gets no further.
                 format: date-time
                 type: string
             type: object

@@ -213,7 +213,7 @@ type EtcdOpsRequestStatus struct {
 	// RestoreJob is the one that a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS has left the rest to. It restores the Backup of the same name.
 	// +optional
 	RestoreJob string `json:"restoreJob,omitempty"`
-	// WaitingSince is since when no next member can be restarted.
+	// WaitingSince is since when the request gets no further.
 	// +optional
 	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`
 	// Conditions are Ready, Reconciling and Stalled.

@@ -40,8 +40,8 @@ type Operation struct {
 	InPlace func(context.Context, *World, *Member) error
 	// Harmless tells that members serve meanwhile: neither quorum nor health matter.
 	Harmless bool
-	// Finishes tells that what has begun must not stay half done: where the request is deleted, it goes on as long as it can.
-	Finishes bool
+	// HalfDone says what is amiss, and what helps, if it stops halfway. With such a text, a request that is deleted goes on as long as it can.
+	HalfDone string
 	// Sleeps tells that control planes on the etcd are put to sleep for it, and have to wake in the end.
 	Sleeps bool
 	// Awaits says what a member that is not current is waited for, where InPlace can do nothing for it now; it may be nil.

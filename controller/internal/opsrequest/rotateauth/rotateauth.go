@@ -27,7 +27,7 @@ import (
 var Operation = operation.Operation{
 	Did:      "take the password that is in the Secret now",
 	Harmless: true,
-	Finishes: true,
+	HalfDone: "If the Secret has a key " + keyNext + ", etcd may have that password already: another RotateAuth finishes the change",
 	Admit:    admit,
 	Current:  func(_ *operation.World, m *operation.Member) bool { return m.Done },
 	Awaits: func(w *operation.World, _ *operation.Member) string {
