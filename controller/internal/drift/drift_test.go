@@ -94,3 +94,30 @@ func TestTheSameEditMadeAgainIsNotSwallowed(t *testing.T) {
 		}
 	}
 }
+
+// Somebody has patched the EtcdMember and left its Pod, or an autoscaler that is off by now has made that.
+func TestWhatRunsCounts(t *testing.T) {
+	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi")}
+	for name, c := range map[string]struct {
+		runs string
+		pod  func(*corev1.Container)
+		edit opsv1alpha1.Type
+	}{
+		"former memory":      {"3.6.16", func(c *corev1.Container) { c.Resources = memory("", "512Mi") }, opsv1alpha1.VerticalScaling},
+		"former flags":       {"3.6.16", func(c *corev1.Container) { c.Args = []string{"--snapshot-count=5"} }, opsv1alpha1.Reconfigure},
+		"former version":     {"3.6.11", func(c *corev1.Container) { c.Image = "mirror/etcd:v3.6.11@sha256:00" }, opsv1alpha1.UpdateVersion},
+		"a status that lags": {"3.6.11", func(*corev1.Container) {}, ""},
+		"a digest":           {"3.6.16", func(c *corev1.Container) { c.Image = "mirror/etcd@sha256:00" }, ""},
+		"defaults":           {"3.6.16", func(c *corev1.Container) { c.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("1") }, ""},
+	} {
+		members := running(want.Version, want.Resources, nil)
+		etcd := corev1.Container{Name: "etcd", Image: "etcd:v3.6.16", Resources: memory("1Gi", "1Gi")}
+		c.pod(&etcd)
+		members[0].Status.Version, members[0].Pod = c.runs, &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "sidecar"}, etcd}}}
+		var found opsv1alpha1.Type
+		for _, e := range Edits(want, members) {
+			found += e.Type
+		}
+		require.Equal(t, c.edit, found, name)
+	}
+}

@@ -34,9 +34,9 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 		has    func(Member) bool
 	}{
 		{opsv1alpha1.VolumeExpansion, want.Storage.Size, func(m Member) bool { return !m.bound() || m.HasVolume(want.Storage.Size) }},
-		{opsv1alpha1.VerticalScaling, want.Resources, func(m Member) bool { return SameResources(m.Spec.Resources, want.Resources) }},
-		{opsv1alpha1.Reconfigure, tuningOf(want.Options), func(m Member) bool { return SameOptions(m.Spec.Options, want.Options) }},
-		{opsv1alpha1.UpdateVersion, want.Version, func(m Member) bool { return m.Spec.Version == want.Version }},
+		{opsv1alpha1.VerticalScaling, want.Resources, func(m Member) bool { return m.HasResources(want.Resources) }},
+		{opsv1alpha1.Reconfigure, tuningOf(want.Options), func(m Member) bool { return m.HasOptions(want.Options) }},
+		{opsv1alpha1.UpdateVersion, want.Version, func(m Member) bool { return m.hasVersion(want.Version) }},
 	} {
 		edit := Edit{Type: part.what, Wanted: part.wanted}
 		for _, m := range members {

@@ -28,10 +28,10 @@ func (m Member) container() *corev1.Container {
 	return nil
 }
 
-// RunsResources tells that the member's container has these resources. More than that does not matter: a LimitRange may have added it.
-func (m Member) RunsResources(want corev1.ResourceRequirements) bool {
+// HasResources tells that the member is made with these resources, and that its container, where there is one, has them. More than that does not matter: a LimitRange may have added it.
+func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 	c := m.container()
-	return c != nil && has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits)
+	return SameResources(m.Spec.Resources, want) && (c == nil || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
 }
 
 func has(there, wanted corev1.ResourceList) bool {
@@ -67,12 +67,24 @@ func requests(r corev1.ResourceRequirements) corev1.ResourceList {
 	return all
 }
 
-// RunsOptions tells that the member's etcd was started with these options.
-func (m Member) RunsOptions(want *etcdv1alpha2.EtcdOptions) bool {
-	c := m.container()
-	if c == nil {
-		return false
+// hasVersion tells that the member is made with this version, and runs no other. For that, image and status have to agree: the status lags behind a restart, and a
+// mirror may name images as it likes.
+func (m Member) hasVersion(want string) bool {
+	c, runs := m.container(), m.Status.Version
+	if c == nil || runs == "" || runs == want {
+		return m.Spec.Version == want
 	}
+	image, _, _ := strings.Cut(c.Image, "@")
+	return m.Spec.Version == want && !strings.HasSuffix(image, ":v"+runs)
+}
+
+// HasOptions tells that the member is made with these options, and that its container, where there is one, was started with them.
+func (m Member) HasOptions(want *etcdv1alpha2.EtcdOptions) bool {
+	c := m.container()
+	return SameOptions(m.Spec.Options, want) && (c == nil || SameOptions(optionsOf(c), want))
+}
+
+func optionsOf(c *corev1.Container) *etcdv1alpha2.EtcdOptions {
 	o := &etcdv1alpha2.EtcdOptions{}
 	for _, arg := range append(append([]string{}, c.Command...), c.Args...) {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
@@ -88,7 +100,7 @@ func (m Member) RunsOptions(want *etcdv1alpha2.EtcdOptions) bool {
 			o.AutoCompactionRetention = value
 		}
 	}
-	return SameOptions(o, want)
+	return o
 }
 
 // SameOptions compares what etcd makes of them, and not how they are written.

@@ -17,8 +17,7 @@ import (
 var Operation = operation.Operation{
 	Wish: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.options of the EtcdCluster" },
 	Current: func(w *operation.World, m *operation.Member) bool {
-		want := w.Cluster.Spec.Options
-		return drift.SameOptions(m.Spec.Options, want) && m.RunsOptions(want)
+		return m.HasOptions(w.Cluster.Spec.Options)
 	},
 	Bring: func(to, from *operation.Values) { to.Options = from.Options },
 	Admit: admit,

@@ -7,7 +7,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 )
 
@@ -15,8 +14,7 @@ import (
 var Operation = operation.Operation{
 	Wish: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" },
 	Current: func(w *operation.World, m *operation.Member) bool {
-		want := w.Cluster.Spec.Resources
-		return drift.SameResources(m.Spec.Resources, want) && m.RunsResources(want)
+		return m.HasResources(w.Cluster.Spec.Resources)
 	},
 	Bring: func(to, from *operation.Values) { to.Resources = from.Resources },
 	Admit: func(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
