@@ -28,7 +28,7 @@ func TestGitOpsRendersTheWishInPlaceOfTheCluster(t *testing.T) {
 	require.NotContains(t, wish, "EtcdCluster")
 	require.Equal(t, plain["EtcdCluster"].Object["spec"], wish["Etcd"].Object["spec"])
 	require.Equal(t, "Delete", wish["Etcd"].GetAnnotations()["cozy-etcd.io/deletion-policy"])
-	require.Empty(t, plain["EtcdCluster"].GetAnnotations(), "an uninstall deletes it")
+	require.NotContains(t, plain["EtcdCluster"].GetAnnotations(), "helm.sh/resource-policy", "an uninstall deletes it")
 }
 
 // Argo CD cannot look at the running one. The first sync marks it, so that the second does not prune it.

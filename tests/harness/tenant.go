@@ -58,9 +58,10 @@ func (t *Tenant) Uninstall(ctx context.Context) error {
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }
 
-// Quick are values that make a tenant start fast: elliptic keys instead of the default RSA 4096, whose generation takes seconds of a core each.
+// Quick are values that make a tenant start fast: elliptic keys instead of the default RSA 4096, whose generation takes seconds of a core each. Edits wait for
+// a word, so that no member restarts unless a test wants it.
 func Quick(replicas int) map[string]any {
-	return map[string]any{"replicas": replicas, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}}
+	return map[string]any{"replicas": replicas, "changes": "Manual", "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}}
 }
 
 // SetValues edits the release's values, as a tenant's commit does.

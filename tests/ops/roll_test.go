@@ -139,11 +139,11 @@ func TestChangesReachRunningMembers(t *testing.T) {
 	require.Nil(t, r.Status.StartedAt, "there was nothing to do")
 }
 
-// With changes: Automatic nobody has to ask.
+// By default nobody has to ask.
 func TestAnUpgradeReachesRunningMembersByItself(t *testing.T) {
 	stage.Controller(t, platform)
 	values := harness.Quick(3)
-	values["changes"] = "Automatic"
+	delete(values, "changes")
 	tenant := newTenant(t, "ops-auto", 3, values)
 	values["version"], values["quotaBackendBytes"] = "3.6.16", "700Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))

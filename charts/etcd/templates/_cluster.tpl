@@ -37,9 +37,19 @@ tls:
   {{- include "etcd.clusterTLS" . | nindent 2 }}
 {{- end }}
 
-{{/* etcd.changes: the word for the annotation, where there is one to say. YAML makes false of Off without quotes. */}}
+{{/*
+etcd.changes: the word for the annotation, where there is one to say. YAML makes false of Off without quotes. Where values say nothing, a running etcd keeps what it
+has: a newer chart alone must not restart members for edits from long ago.
+*/}}
 {{- define "etcd.changes" -}}
 {{- if has (toString .Values.changes) (list "Automatic" "Off" "false") -}}
 {{- toString .Values.changes | replace "false" "Off" -}}
+{{- else if not .Values.changes -}}
+  {{- include "etcd.live.served" . -}}
+  {{- with lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
+    {{- dig "metadata" "annotations" "cozy-etcd.io/changes" "" . -}}
+  {{- else -}}
+    Automatic
+  {{- end -}}
 {{- end -}}
 {{- end }}

@@ -162,7 +162,7 @@ tests:
       - equal: {path: spec.replicas, value: 0}
   - it: "C57: is deleted with its release, since its certificates are too"
     asserts:
-      - notExists: {path: metadata.annotations}
+      - notExists: {path: 'metadata.annotations["helm.sh/resource-policy"]'}
   - it: null in an affinity is nothing given; the CRD would refuse it
     set:
       affinity: {nodeAffinity: null, podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: null, preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: zone, namespaceSelector: null, labelSelector: {matchLabels: {app: a}}}}]}}
@@ -179,11 +179,11 @@ tests:
     asserts:
       - equal: {path: spec.affinity, value: {podAntiAffinity: {}}}
 
-  - it: leaves it to a person to say go, unless told otherwise
+  - it: leaves it to a person to say go
+    set: {changes: Manual}
     asserts:
       - notExists: {path: metadata.annotations}
-  - it: says who brings edits to running members
-    set: {changes: Automatic}
+  - it: has edits of a new etcd reach its members by themselves
     asserts:
       - equal: {path: metadata.annotations, value: {cozy-etcd.io/changes: Automatic}}
   - it: "takes Off for a word, also without quotes"
@@ -192,10 +192,10 @@ tests:
       - equal: {path: metadata.annotations, value: {cozy-etcd.io/changes: "Off"}}
 
   - it: asks for defragmentation by a schedule
-    set: {defragment: {schedule: "0 */6 * * *"}}
+    set: {changes: Manual, defragment: {schedule: "0 */6 * * *"}}
     asserts:
       - equal: {path: metadata.annotations, value: {cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
   - it: asks for none where an older release's values do not know it
-    set: {defragment: null}
+    set: {changes: Manual, defragment: null}
     asserts:
       - notExists: {path: metadata.annotations}
