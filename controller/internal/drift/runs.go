@@ -2,6 +2,7 @@ package drift
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,13 @@ func (m Member) container() *corev1.Container {
 		}
 	}
 	return nil
+}
+
+// Crashed tells that the member's etcd has ended, and waits for its next start.
+func (m Member) Crashed() bool {
+	return m.Pod != nil && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == etcdContainer && (c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil)
+	})
 }
 
 // HasResources tells that the member is made with these resources, and that its container, where there is one, has them. More than that does not matter: a LimitRange may have added it.

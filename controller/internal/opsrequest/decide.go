@@ -26,8 +26,8 @@ var Table = engine.Table[Seen, *pass, struct{}]{
 	{Name: "waiting", When: func(s Seen) bool { return s.Started.IsZero() }, Rows: []Row{
 		engine.On("Superseded", func(s Seen) bool { return s.Newer != "" }, superseded),
 		engine.On("Proposed", func(s Seen) bool { return s.Proposed != "" && s.current() < s.total() }, proposed),
-		engine.On("Refused", func(s Seen) bool { return s.Refused != nil }, refused),
-		engine.On("Queue", func(s Seen) bool { return !s.Lock.Mine && s.Lock.Ahead != "" && s.current() < s.total() }, queue),
+		engine.On("Refused", func(s Seen) bool { return s.Refused != nil && (s.Gone == "" || !s.queued()) }, refused),
+		engine.On("Queue", Seen.queued, queue),
 		engine.On("NeverReady", func(s Seen) bool { return s.stood() && (s.incomplete() || s.IfReady && s.away()) }, neverReady),
 		engine.On("AwaitMembers", Seen.incomplete, awaitMembers),
 		engine.On("NothingToDo", func(s Seen) bool { return s.current() == s.total() }, successful),

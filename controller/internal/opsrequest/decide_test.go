@@ -90,6 +90,9 @@ var examples = []struct {
 	{"a member is away before it begins", with(waiting(), func(s *Seen) { s.IfReady, s.Members[0].Healthy = true, false }), "AwaitReady", engine.Wait},
 	{"a member crashes before it begins: that may be what the change mends", with(waiting(), func(s *Seen) { s.IfReady, s.Members[2].Healthy, s.Members[2].Crashing = true, false, true }), "Hold", engine.Do},
 	{"a backup runs", with(waiting(), func(s *Seen) { s.Lock.Ahead = "BackupJob" }), "Queue", engine.Wait},
+	{"a restore has deleted the cluster for now", with(waiting(), func(s *Seen) {
+		s.Lock.Ahead, s.Gone, s.Refused, s.Members, s.Wanted = "RestoreJob", "gone", &Refusal{}, nil, 0
+	}), "Queue", engine.Wait},
 	{"the controller is about to go", with(waiting(), func(s *Seen) { s.Leaving = "uninstalled" }), "BeginLater", engine.Wait},
 	{"hold it first", waiting(), "Hold", engine.Do},
 	{"then lock", with(waiting(), func(s *Seen) { s.Held = true }), "Lock", engine.Do},

@@ -168,9 +168,7 @@ func (p *pass) observeMembers() error {
 	if err != nil {
 		return err
 	}
-	var hosts []string
 	for _, m := range found {
-		hosts = append(hosts, m.Host())
 		done := slices.ContainsFunc(p.Request.Status.Members, func(s opsv1alpha1.MemberStatus) bool { return s.Name == m.Name && s.Current })
 		p.Members = append(p.Members, &operation.Member{Member: m, Done: done})
 		if n := noteOn(m.EtcdMember, p.Request.UID); n != nil {
@@ -178,9 +176,7 @@ func (p *pass) observeMembers() error {
 		}
 	}
 	if !p.seen.Ended {
-		for i, answer := range p.Ask.AskRevisions(p.ctx, p.Whole, hosts) {
-			p.Members[i].Answer = answer
-		}
+		p.AskMembers(p.ctx)
 	}
 	if p.operation.Wish != nil {
 		p.seen.Wish = p.operation.Wish(p.Cluster.Spec)
@@ -226,8 +222,12 @@ func (p *pass) factsOf(m *operation.Member) Member {
 			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
 	}
 	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going) && p.operation.Current(&p.World, m)
-	if p.operation.Awaits != nil && !f.Current {
+	switch {
+	case f.Current:
+	case p.operation.Awaits != nil:
 		f.Awaits = p.operation.Awaits(&p.World, m)
+	case !p.seen.Started.IsZero() && m.CreationTimestamp.After(p.seen.Started):
+		f.Awaits = f.Trouble // the operator has made it with the new values: a restart would mend nothing
 	}
 	if n := p.notes[m.Name]; n != nil {
 		f.UnderWay = &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Missed: n.Missed, Outdated: n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())}

@@ -240,7 +240,11 @@ func madeAnew(s Seen) Decision {
 }
 
 func notMadeAnew(s Seen) Decision {
-	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonRestoreFailed, "RestoreJob %q has not made the etcd anew: %s. The data are in the Backup of the same name%s", s.Restore.Name, s.Restore.Message, s.sleepsOn())
+	next := "The data are in the Backup of the same name" + s.sleepsOn()
+	if s.Kept {
+		next = "To try again, create another EtcdOpsRequest rather than a RestoreJob: that Backup lacks what is written from now on"
+	}
+	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonRestoreFailed, "RestoreJob %q has not made the etcd anew: %s. %s", s.Restore.Name, s.Restore.Message, next)
 }
 
 // sleepsOn tells that control planes do not wake with the end of the request.

@@ -159,6 +159,9 @@ func (s Seen) order() []*Member {
 	return slices.Concat(crashing, followers, leader)
 }
 
+// queued tells that somebody else goes first, and that there may be something to do then. A cluster that is gone may be one that they make anew.
+func (s Seen) queued() bool { return s.Lock.Ahead != "" && (s.Gone != "" || s.current() < s.total()) }
+
 // incomplete tells that members are still to come, and that the request has nothing to do with that.
 func (s Seen) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" }
 

@@ -125,3 +125,21 @@ func TestAMemberWhosePodsAreRewrittenIsNotRestartedOnAndOn(t *testing.T) {
 	require.Equal(t, 4, pods, "three tries, and the way back")
 	require.Contains(t, message, "webhook")
 }
+
+// The operator may be the first to give a member up, and makes the next one with the same values.
+func TestASuccessorThatDoesNotComeUpIsNotRestarted(t *testing.T) {
+	p := play(t, 3)
+	p.edit(cast[opsv1alpha1.UpdateVersion].edit)
+	p.request("r", opsv1alpha1.UpdateVersion)
+	p.never = func(pod *corev1.Pod) bool { return pod.Annotations["version"] == "3.6.16" }
+	p.onto = func(int) {
+		for _, m := range p.members() {
+			if pod := p.pod(m.Name); pod != nil && p.never(pod) {
+				p.crashed(m.Name)
+			} else if pod == nil && m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
+				p.do(p.store.Delete(p.Context(), &m))
+			}
+		}
+	}
+	p.ends(opsv1alpha1.Failed)
+}
