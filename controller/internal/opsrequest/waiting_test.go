@@ -46,3 +46,12 @@ func TestReplacementsOfSeveralMembersAreAllMade(t *testing.T) {
 	p.ends(opsv1alpha1.Successful, opsv1alpha1.Successful, opsv1alpha1.Successful)
 	require.Greater(t, p.members()[0].Name, before[2].Name)
 }
+
+func TestTheLeaderIsMovedWhileAThirdMemberIsDown(t *testing.T) {
+	p := play(t, 3)
+	all := p.members()
+	p.leader, p.away[all[2].Name] = all[1].Name, p.now.Add(24*time.Hour)
+	p.request("r", opsv1alpha1.MoveLeader)
+	p.ends(opsv1alpha1.Successful)
+	require.Equal(t, all[0].Name, p.leader)
+}

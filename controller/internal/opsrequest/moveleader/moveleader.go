@@ -16,7 +16,8 @@ var Operation = operation.Operation{
 		return refusal, nil
 	},
 	Current: func(w *operation.World, m *operation.Member) bool {
-		return m.Answer.HasLeader && m.Answer.Leads == (m.Name == w.Request.Spec.Member)
+		heir := w.Named(w.Request.Spec.Member) // a member that is down follows when it is back
+		return heir != nil && m.Answer.Leads == (m == heir)
 	},
 	Awaits: func(w *operation.World, _ *operation.Member) string {
 		heir, leader := w.Named(w.Request.Spec.Member), leaderOf(w)
