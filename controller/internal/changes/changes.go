@@ -160,6 +160,8 @@ type wish struct {
 	underWay *opsv1alpha1.EtcdOpsRequest
 	// autoscaler has given the members other resources than the spec says, and may do so.
 	autoscaler string
+	// misfit warns of members that would be made now; empty where they would fit those that run.
+	misfit string
 }
 
 func (r *Reconciler) wishOf(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, made []opsv1alpha1.EtcdOpsRequest) (w wish, err error) {
@@ -170,7 +172,7 @@ func (r *Reconciler) wishOf(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	if err != nil {
 		return w, err
 	}
-	w.compared, w.members = true, len(found)
+	w.compared, w.members, w.misfit = true, len(found), misfit(cluster.Spec.Version, found)
 	for i := range made {
 		if o := &made[i]; o.Status.StartedAt != nil && !o.Status.Phase.Terminal() {
 			w.underWay = o

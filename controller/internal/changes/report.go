@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,6 +11,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
 )
 
@@ -43,7 +45,7 @@ func (w wish) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionSt
 		if phase.Terminal() {
 			message += ": " + status.Brief(next.Status.Message)
 		}
-		return metav1.ConditionFalse, string(phase), message
+		return metav1.ConditionFalse, string(phase), message + w.misfit
 	}
 	wanted := blueprint.DefaultReplicas
 	if n := cluster.Spec.Replicas; n != nil {
@@ -72,4 +74,15 @@ func (w wish) next() *opsv1alpha1.EtcdOpsRequest {
 		return w.requests[0]
 	}
 	return nil
+}
+
+// misfit is needed beside the admission policy, which knows only the former spec: members may run something older still.
+func misfit(version string, members []drift.Member) string {
+	for _, m := range members {
+		runs := cmp.Or(m.Status.Version, m.Spec.Version)
+		if why := drift.VersionPath(runs, version); runs != "" && why != "" {
+			return fmt.Sprintf(". Scaling or a lost member would now bring etcd %s, which does not fit %s of member %s: %s", version, runs, m.Name, why)
+		}
+	}
+	return ""
 }

@@ -86,3 +86,11 @@ func TestTheClusterNamesItsAutoscaler(t *testing.T) {
 	require.Equal(t, metav1.ConditionFalse, p.says("off").Status)
 	require.Len(t, p.requests(), 1)
 }
+
+func TestTheClusterWarnsOfAVersionThatWouldNotFit(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("far", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.8.0" })
+	require.Contains(t, p.says("far").Message, "Scaling or a lost member would now bring etcd 3.8.0, which does not fit 3.6.11")
+	p.cluster("near", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.7.0" })
+	require.NotContains(t, p.says("near").Message, "does not fit")
+}

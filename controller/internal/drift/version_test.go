@@ -1,4 +1,4 @@
-package operation
+package drift
 
 import (
 	"testing"
@@ -12,9 +12,9 @@ func TestVersionPaths(t *testing.T) {
 		{"3.5.25", "3.6.0", "3.5.26"}, {"3.5.26", "3.7.0", "go to 3.6 first"}, {"3.6.0", "3.5.26", "earlier minor"}, {"3.6.0", "4.0.0", "major"},
 	} {
 		if c.why == "" {
-			require.Empty(t, path(c.from, c.to), "%s to %s", c.from, c.to)
+			require.Empty(t, VersionPath(c.from, c.to), "%s to %s", c.from, c.to)
 		} else {
-			require.Contains(t, path(c.from, c.to), c.why, "%s to %s", c.from, c.to)
+			require.Contains(t, VersionPath(c.from, c.to), c.why, "%s to %s", c.from, c.to)
 		}
 	}
 }
