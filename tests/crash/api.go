@@ -29,6 +29,9 @@ type API struct {
 	lag     time.Duration
 	refused map[string]bool // by path, whether its last status write was; nil: no conflicts
 	count   int
+
+	before, after func(write string)
+	reads         func(read string)
 }
 
 // NewAPI forwards to the API server of config with the bearer token of the controller: a kubeconfig without TLS would drop it. It listens on loopback until
@@ -48,7 +51,7 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 	if !roots.AppendCertsFromPEM(ca) {
 		return nil, errors.New("the API server's CA is no PEM certificate")
 	}
-	a := &API{journal: j}
+	a := &API{journal: j, before: func(string) {}, after: func(string) {}, reads: func(string) {}}
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
@@ -63,6 +66,7 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 	a.server, a.URL, err = serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !isWrite(r):
+			a.tell(&a.reads, r)
 		case a.conflicts(r):
 			w.WriteHeader(http.StatusConflict)
 			_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","message":"a conflict on request","code":409}`)
@@ -70,6 +74,8 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 		case j.before(named(r)) != nil:
 			fail(w, r, errDisturbed)
 			return
+		default:
+			a.tell(&a.before, r)
 		}
 		forward.ServeHTTP(w, r)
 	}))
@@ -92,6 +98,27 @@ func fail(w http.ResponseWriter, _ *http.Request, _ error) {
 
 // Close ends the proxy.
 func (a *API) Close() { _ = a.server.Close() }
+
+// Around tells of each write from now on, such as "DELETE pods/NAME": before it is carried out, and after that, before the controller hears of it.
+func (a *API) Around(before, after func(write string)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.before, a.after = before, after
+}
+
+// BeforeReads tells of all other calls from now on.
+func (a *API) BeforeReads(reads func(read string)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.reads = reads
+}
+
+func (a *API) tell(hook *func(string), r *http.Request) {
+	a.mu.Lock()
+	call := *hook
+	a.mu.Unlock()
+	call(spelled(r))
+}
 
 // Lag delays every watch from now on: the controller's caches are that much behind.
 func (a *API) Lag(d time.Duration) {
@@ -137,6 +164,7 @@ func (a *API) answer(r *http.Response) error {
 	if !isWrite(r.Request) || r.StatusCode >= 300 {
 		return nil
 	}
+	a.tell(&a.after, r.Request)
 	return a.journal.after(named(r.Request))
 }
 
@@ -155,7 +183,9 @@ func isWrite(r *http.Request) bool {
 var putAway = regexp.MustCompile(`/(backupjobs|etcdsnapshots)/[^/]+$`)
 
 // named is what the journal calls a write.
-func named(r *http.Request) string { return r.Method + " " + quiet(shortPath(r.URL.Path)) }
+func named(r *http.Request) string { return quiet(spelled(r)) }
+
+func spelled(r *http.Request) string { return r.Method + " " + shortPath(r.URL.Path) }
 
 // shortPath drops what is the same in every path: /apis/GROUP/VERSION/ and namespaces/NAMESPACE/.
 func shortPath(path string) string {

@@ -13,7 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,7 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -53,11 +51,7 @@ func confirmed(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsReque
 // startPlane makes a control plane on the tenant's etcd, and gives its replicas and Pods.
 func startPlane(t *testing.T, tenant *harness.Tenant) func() (replicas int32, pods int) {
 	t.Helper()
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "kube"}}
-	tcp.Spec.DataStore, tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = tenant.Namespace, "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
-	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", ptr.To(int32(1))
-	require.NoError(t, tenant.Client.Create(t.Context(), tcp))
-	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), tcp)) })
+	tcp := stage.ControlPlane(t, tenant, "kube", "registry")
 	look := func() (int32, int) {
 		list := &corev1.PodList{}
 		require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp))
@@ -188,10 +182,10 @@ func TestAnotherAuthority(t *testing.T) {
 	}
 	denied("Members read renewed certificates by themselves", func(*etcdv1alpha2.TLSSpec) {})
 	denied(`with Secret "peer-other"`, peer)
-	issue(t, tenant, "peer-other", "etcd-peer", "etcd-issuer")
-	issue(t, tenant, "server-other", "etcd-server", "etcd-issuer")
-	issue(t, tenant, "server-strange", "etcd-server", "etcd-peer-issuer")
-	issue(t, tenant, "client-strange", "etcd-client", "etcd-peer-issuer")
+	stage.Certificate(t, tenant, "peer-other", "etcd-peer", "etcd-issuer")
+	stage.Certificate(t, tenant, "server-other", "etcd-server", "etcd-issuer")
+	stage.Certificate(t, tenant, "server-strange", "etcd-server", "etcd-peer-issuer")
+	stage.Certificate(t, tenant, "client-strange", "etcd-client", "etcd-peer-issuer")
 	denied("would turn the control planes of DataStore", func(s *etcdv1alpha2.TLSSpec) {
 		s.Client.ServerSecretRef, s.Client.OperatorClientSecretRef = ref("server-strange"), ref("client-strange")
 	})
@@ -207,24 +201,4 @@ func TestAnotherAuthority(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
 	await(t, tenant, request(t, tenant, opsv1alpha1.Restart), opsv1alpha1.Successful)
-}
-
-// issue has another authority sign a certificate that is otherwise like one of the chart's.
-func issue(t *testing.T, tenant *harness.Tenant, name, like, issuer string) {
-	t.Helper()
-	certificate := &unstructured.Unstructured{}
-	certificate.SetAPIVersion("cert-manager.io/v1")
-	certificate.SetKind("Certificate")
-	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: like}, certificate))
-	other := &unstructured.Unstructured{Object: map[string]any{"spec": certificate.Object["spec"]}}
-	other.SetGroupVersionKind(certificate.GroupVersionKind())
-	other.SetNamespace(tenant.Namespace)
-	other.SetName(name)
-	require.NoError(t, unstructured.SetNestedField(other.Object, name, "spec", "secretName"))
-	require.NoError(t, unstructured.SetNestedField(other.Object, issuer, "spec", "issuerRef", "name"))
-	require.NoError(t, tenant.Client.Create(t.Context(), other))
-	require.Eventually(t, func() bool {
-		secret := &corev1.Secret{}
-		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(other), secret) == nil && len(secret.Data[corev1.TLSCertKey]) > 0
-	}, time.Minute, 100*time.Millisecond)
 }

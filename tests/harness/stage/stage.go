@@ -60,19 +60,20 @@ func Controller(t *testing.T, p *harness.Platform, extra ...string) *harness.Con
 	return c
 }
 
-// Tenant brings up an etcd of one member, which goes when the test ends.
+// Tenant brings up an etcd of as many members as its values say, which goes when the test ends.
 func Tenant(t *testing.T, p *harness.Platform, namespace string, interval time.Duration, values map[string]any) *harness.Tenant {
 	t.Helper()
 	tenant, err := p.InstallTenant(t.Context(), namespace, interval, values)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
-	_, err = tenant.AwaitWhole(t.Context(), 1, 2*time.Minute)
+	replicas, _ := values["replicas"].(int)
+	_, err = tenant.AwaitWhole(t.Context(), int32(replicas), 2*time.Minute)
 	require.NoError(t, err)
 	return tenant
 }
 
 // Login is a client with nothing but the tenant's DataStore, until the test ends.
-func Login(t *testing.T, tenant *harness.Tenant) *clientv3.Client {
+func Login(t testing.TB, tenant *harness.Tenant) *clientv3.Client {
 	t.Helper()
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -81,7 +82,7 @@ func Login(t *testing.T, tenant *harness.Tenant) *clientv3.Client {
 }
 
 // Backup runs a BackupJob to its end.
-func Backup(t *testing.T, tenant *harness.Tenant, name string) *backupsv1alpha1.BackupJob {
+func Backup(t testing.TB, tenant *harness.Tenant, name string) *backupsv1alpha1.BackupJob {
 	t.Helper()
 	_, err := tenant.Backup(t.Context(), name)
 	require.NoError(t, err)

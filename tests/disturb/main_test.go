@@ -1,0 +1,55 @@
+// Package disturb runs each type of EtcdOpsRequest on real members while a client writes, disturbs it, and watches the quorum from outside.
+package disturb
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+var platform *harness.Platform
+
+// StorageClasses that members begin with, and that a migration leads to.
+const firstClass, otherClass = "first", "other"
+
+func TestMain(m *testing.M) {
+	os.Exit(stage.Main(m, "disturb", func(ctx context.Context, p *harness.Platform) error {
+		platform = p
+		for _, name := range []string{firstClass, otherClass} {
+			class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true)}
+			if err := p.Client.Create(ctx, class); err != nil {
+				return err
+			}
+		}
+		return p.InstallBackupClass(ctx)
+	}))
+}
+
+// sample is what runs without DISTURB=all.
+var sample = []string{"UpdateVersion 3.5 to 3.6/undisturbed", "Reconfigure/controller killed", "StorageMigration/never back"}
+
+// Each request reaches its end, or stops with a reason. No acknowledged write is lost, and the controller takes away no member that leads or that the quorum needs.
+func TestDisturbedRequests(t *testing.T) {
+	var table strings.Builder
+	table.WriteString("| request | disturbance | end | writes acknowledged | refused | longest gap | looks at the quorum | without one |\n")
+	for _, c := range changes {
+		t.Run(c.name(), func(t *testing.T) {
+			for _, d := range disturbances {
+				if d.applies != nil && !d.applies(c) || os.Getenv("DISTURB") == "" && !slices.Contains(sample, c.name()+"/"+d.name) {
+					continue
+				}
+				t.Run(d.name, func(t *testing.T) { fmt.Fprintf(&table, "| %s | %s | %s |\n", c.name(), d.name, play(t, c, d)) })
+			}
+		})
+	}
+	t.Log("\n" + table.String())
+}

@@ -1,0 +1,64 @@
+package disturb
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const written = "/written/"
+
+// writer puts 100 keys a second, each once, whether or not those before have their answer. Its fields are for after stop.
+type writer struct {
+	stop func()
+
+	mu           sync.Mutex
+	acknowledged []string
+	refused      int
+	last         time.Time
+	gap          time.Duration // the longest without an acknowledged write
+}
+
+// write returns once there is something to lose.
+func write(t *testing.T, c *clientv3.Client) *writer {
+	ctx, cancel := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	w := &writer{stop: func() { cancel(); all.Wait() }}
+	all.Go(func() {
+		for i, tick := 0, time.Tick(10*time.Millisecond); ctx.Err() == nil; i++ {
+			<-tick
+			all.Go(func() { w.put(t.Context(), c, fmt.Sprintf("%s%06d", written, i)) })
+		}
+	})
+	require.Eventually(t, func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return len(w.acknowledged) >= 20
+	}, patience, 50*time.Millisecond)
+	return w
+}
+
+func (w *writer) put(ctx context.Context, c *clientv3.Client, key string) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	_, err := c.Put(ctx, key, "v")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.refused++
+		return
+	}
+	if !w.last.IsZero() {
+		w.gap = max(w.gap, time.Since(w.last))
+	}
+	w.acknowledged, w.last = append(w.acknowledged, key), time.Now()
+}
+
+func (w *writer) String() string {
+	return fmt.Sprintf("%d | %d | %d ms", len(w.acknowledged), w.refused, w.gap.Milliseconds())
+}

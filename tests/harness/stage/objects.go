@@ -1,0 +1,50 @@
+package stage
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// ControlPlane makes one that has its keys below /schema/ in the tenant's etcd, until the test ends. No API server runs in its one Pod.
+func ControlPlane(t testing.TB, tenant *harness.Tenant, name, schema string) *kamajiv1alpha1.TenantControlPlane {
+	t.Helper()
+	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: name}}
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema, tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = tenant.Namespace, schema, "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
+	require.NoError(t, tenant.Client.Create(t.Context(), tcp))
+	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), tcp)) })
+	require.Eventually(t, func() bool {
+		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp) == nil && tcp.Status.Storage.Setup.Schema != ""
+	}, time.Minute, 100*time.Millisecond, "the control plane has its place in etcd")
+	return tcp
+}
+
+// Certificate has another authority sign a certificate that is otherwise like one of the chart's.
+func Certificate(t *testing.T, tenant *harness.Tenant, name, like, issuer string) {
+	t.Helper()
+	certificate := &unstructured.Unstructured{}
+	certificate.SetAPIVersion("cert-manager.io/v1")
+	certificate.SetKind("Certificate")
+	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: like}, certificate))
+	other := &unstructured.Unstructured{Object: map[string]any{"spec": certificate.Object["spec"]}}
+	other.SetGroupVersionKind(certificate.GroupVersionKind())
+	other.SetNamespace(tenant.Namespace)
+	other.SetName(name)
+	require.NoError(t, unstructured.SetNestedField(other.Object, name, "spec", "secretName"))
+	require.NoError(t, unstructured.SetNestedField(other.Object, issuer, "spec", "issuerRef", "name"))
+	require.NoError(t, tenant.Client.Create(t.Context(), other))
+	require.Eventually(t, func() bool {
+		secret := &corev1.Secret{}
+		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(other), secret) == nil && len(secret.Data[corev1.TLSCertKey]) > 0
+	}, time.Minute, 100*time.Millisecond)
+}
