@@ -53,7 +53,7 @@ disturb: ## Disturb each type of EtcdOpsRequest at each of its writes, with play
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
-	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 60m ./tests/bench/... ./backupstrategy/... ./controller/internal/writeback
+	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 60m ./tests/bench/... ./backupstrategy/...
 
 .PHONY: flip-rows
 flip-rows: ## Negate each row of the decision tables: a test must fail for each

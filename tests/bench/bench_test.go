@@ -26,6 +26,12 @@ import (
 // start brings up an environment with an audit log, the shipped controller and one tenant. Without `make bench` nothing of it runs.
 func start(b *testing.B) *harness.Tenant {
 	b.Helper()
+	t, _ := startWith(b, harness.Quick(1))
+	return t
+}
+
+func startWith(b *testing.B, values map[string]any) (*harness.Tenant, *harness.Controller) {
+	b.Helper()
 	stage.Silence()
 	ctx := context.Background()
 	e, err := env.Start(ctx, env.Options{Name: "bench", Audit: true})
@@ -37,11 +43,11 @@ func start(b *testing.B) *harness.Tenant {
 	c, err := p.StartController(ctx, "--leader-elect=true")
 	require.NoError(b, err)
 	b.Cleanup(func() { c.Stop(10 * time.Second) })
-	t, err := p.InstallTenant(ctx, "bench", time.Hour, harness.Quick(1))
+	t, err := p.InstallTenant(ctx, "bench", time.Hour, values)
 	require.NoError(b, err)
 	_, err = t.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(b, err)
-	return t
+	return t, c
 }
 
 // number reads a size from the environment.

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	product "github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
 )
 
 // BenchmarkArtifact compares the hash stage with sha256sum and the preparation with a plain restore by etcdutl, best of BENCH_SNAPSHOT_ROUNDS rounds that
@@ -51,7 +52,7 @@ type stage struct {
 func (s *stage) take(b *testing.B, run func() error) {
 	b.Helper()
 	debug.FreeOSMemory()
-	stop, began, used := anonymous(), time.Now(), processor()
+	stop, began, used := memory.Anonymous(os.Getpid()), time.Now(), processor()
 	err := run()
 	took, kib := time.Since(began), stop()
 	require.NoError(b, err)

@@ -1,25 +1,26 @@
-package artifact
+// Package memory measures what counts against a container's limit, and cannot be given back like the pages of a file.
+package memory
 
 import (
 	"bufio"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
 
-// anonymous samples the anonymous memory of this process and its children together until stop; the result is the peak in KiB.
-func anonymous() (stop func() int64) {
+// Anonymous samples the anonymous memory of a process and its children together until stop; the result is the peak in KiB.
+func Anonymous(process int) (stop func() int64) {
 	done, peak := make(chan struct{}), make(chan int64)
 	go func() {
 		most := int64(0)
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
 		for {
-			sum := rssAnon("self")
-			for _, pid := range children() {
+			sum := rssAnon(strconv.Itoa(process))
+			for _, pid := range children(process) {
 				sum += rssAnon(pid)
 			}
 			most = max(most, sum)
@@ -34,20 +35,8 @@ func anonymous() (stop func() int64) {
 	return func() int64 { close(done); return <-peak }
 }
 
-// processor is the time that this process and the children that have ended have used.
-func processor() time.Duration {
-	var total int64
-	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
-		var u syscall.Rusage
-		if syscall.Getrusage(who, &u) == nil {
-			total += u.Utime.Nano() + u.Stime.Nano()
-		}
-	}
-	return time.Duration(total)
-}
-
-func children() (pids []string) {
-	lists, _ := filepath.Glob("/proc/self/task/*/children")
+func children(process int) (pids []string) {
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", process))
 	for _, list := range lists {
 		b, err := os.ReadFile(list)
 		if err == nil {
