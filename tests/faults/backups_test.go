@@ -56,10 +56,11 @@ func aRefusedSnapshotIsTriedWithPauses(t *testing.T, c *harness.Controller) {
 	attempts := func() float64 {
 		return metric(t, c, `controller_runtime_reconcile_errors_total{controller="backupjob"}`)
 	}
-	require.Eventually(t, func() bool { return attempts() > 0 }, patience, 100*time.Millisecond)
+	// Pauses double from 5 ms: whichever job has made these, few more fit into the time below, however slow the machine is.
+	require.Eventually(t, func() bool { return attempts() >= 22 }, patience, 100*time.Millisecond)
 	before := attempts()
 	time.Sleep(10 * time.Second) // more attempts than that can only come sooner
-	require.Less(t, attempts()-before, 30.0)
+	require.Less(t, attempts()-before, 15.0)
 }
 
 // Each end of a job lets the next one go on. Where all others were written, too, 20 of them took 47 calls each.

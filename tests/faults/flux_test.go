@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,49 +19,60 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 func releaseOf(tenant *harness.Tenant) *fluxv2.HelmRelease {
 	return &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
 }
 
+// What is written meanwhile outlives a restore that fails.
 func fluxIsBusy(t *testing.T) {
 	tenant, c, _ := backedUp(t, "busy")
-	t.Run("what is written meanwhile outlives a restore that fails", func(t *testing.T) {
-		entered, release := platform.Flux.Hold(tenant.Namespace, harness.ReleaseName)
-		defer release()
-		go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, harness.ReleaseName) }()
-		<-entered
-		mend := hold(t, restored, tenant.Namespace)
-		job := restore(t, tenant, "r1", nil)
-		await(t, job, backupsv1alpha1.ReasonSuspending)
-		live := write(t, c, "newer")
-		forgetTheTimeOfTheCopy(t, job)
-		release()
-		job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
-		require.Error(t, err)
-		require.Equal(t, backupsv1alpha1.ReasonRolledBack, reason(job), job.Status.Message)
-		mend()
-		_, err = tenant.AwaitWhole(t.Context(), 1, patience)
-		require.NoError(t, err)
-		holds(t, c, live)
+	entered, release := platform.Flux.Hold(tenant.Namespace, harness.ReleaseName)
+	defer release()
+	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, harness.ReleaseName) }()
+	<-entered
+	mend := hold(t, restored, tenant.Namespace)
+	job := restore(t, tenant, "r1", nil)
+	await(t, job, backupsv1alpha1.ReasonSuspending)
+	live := write(t, c, "newer")
+	forgetTheTimeOfTheCopy(t, job)
+	release()
+	job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+	require.Error(t, err)
+	require.Equal(t, backupsv1alpha1.ReasonRolledBack, reason(job), job.Status.Message)
+	mend()
+	_, err = tenant.AwaitWhole(t.Context(), 1, patience)
+	require.NoError(t, err)
+	holds(t, c, live)
+}
+
+// Flux writes the release more often than a pass takes: here, whenever the controller looks at something else.
+func TestAReleaseThatIsWrittenAllTheTime(t *testing.T) {
+	api, err := crash.NewAPI(platform.Config, platform.Token, &crash.Journal{})
+	require.NoError(t, err)
+	t.Cleanup(api.Close)
+	config, err := platform.KubeconfigVia(api.URL)
+	require.NoError(t, err)
+	stage.Controller(t, platform, "--kubeconfig="+config)
+	tenant, c, saved := backedUp(t, "restless")
+	write(t, c, "bad")
+	var writes atomic.Int64
+	api.BeforeReads(func(read string) {
+		if !strings.HasPrefix(read, "GET helmreleases") {
+			note := fmt.Appendf(nil, `{"metadata":{"annotations":{"example.com/looked":"%d"}}}`, writes.Add(1))
+			_ = platform.Client.Patch(t.Context(), releaseOf(tenant), client.RawPatch(types.MergePatchType, note))
+		}
 	})
-	t.Run("it writes the release all the time", func(t *testing.T) {
-		ctx, stop := context.WithCancel(t.Context())
-		defer stop()
-		go func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				note := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{"example.com/looked":"%d"}}}`, i))
-				_ = platform.Client.Patch(ctx, releaseOf(tenant), note)
-				time.Sleep(20 * time.Millisecond)
-			}
-		}()
-		restore(t, tenant, "r2", nil)
-		_, err := tenant.AwaitRestore(t.Context(), "r2", patience)
-		require.NoError(t, err, "each patch meets a conflict")
-	})
+	restore(t, tenant, "r1", nil)
+	_, err = tenant.AwaitRestore(t.Context(), "r1", patience)
+	require.NoError(t, err, "each patch meets a conflict")
+	require.NotZero(t, writes.Load())
+	holds(t, c, saved)
 }
 
 var copied = regexp.MustCompile(`"readyAt": "\d{4}`)
