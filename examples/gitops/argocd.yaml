@@ -14,7 +14,7 @@ spec:
       valuesObject:
         gitops:
           enabled: true
-          # Only for the first sync of an etcd that ran before without gitops: true. Take it out again with the next commit.
+          # Only for the first sync of an etcd whose EtcdCluster lacks Prune=false: true. Take it out again with the next commit.
           handOver: false
         version: 3.6.11
         replicas: 3

@@ -29,6 +29,7 @@ func TestGitOpsRendersTheWishInPlaceOfTheCluster(t *testing.T) {
 	require.Equal(t, plain["EtcdCluster"].Object["spec"], wish["Etcd"].Object["spec"])
 	require.Equal(t, "Delete", wish["Etcd"].GetAnnotations()["cozy-etcd.io/deletion-policy"])
 	require.NotContains(t, plain["EtcdCluster"].GetAnnotations(), "helm.sh/resource-policy", "an uninstall deletes it")
+	require.Equal(t, "Prune=false", plain["EtcdCluster"].GetAnnotations()["argocd.argoproj.io/sync-options"], "the switch does not, even while no controller runs")
 }
 
 // Argo CD cannot look at the running one. The first sync marks it, so that the second does not prune it.

@@ -4,8 +4,10 @@
 {{- with include "etcd.changes" . }}
 {{- $_ := set $annotations "cozy-etcd.io/changes" . }}
 {{- end }}
+{{- /* Argo CD must not prune it when gitops.enabled takes it out of the render. It still goes with its Application. */}}
+{{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
 {{- if (.Values.gitops | default dict).enabled }}
-{{- $annotations = merge $annotations (dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false") }}
+{{- $_ := set $annotations "helm.sh/resource-policy" "keep" }}
 {{- end }}
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdCluster
@@ -14,10 +16,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
-  {{- with $annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- toYaml $annotations | nindent 4 }}
 spec:
   {{- include "etcd.cluster.spec" . | nindent 2 }}
 {{- end }}

@@ -182,20 +182,20 @@ tests:
   - it: leaves it to a person to say go
     set: {changes: Manual}
     asserts:
-      - notExists: {path: metadata.annotations}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
   - it: has edits of a new etcd reach its members by themselves
     asserts:
-      - equal: {path: metadata.annotations, value: {cozy-etcd.io/changes: Automatic}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: Automatic}}
   - it: "takes Off for a word, also without quotes"
     set: {changes: false}
     asserts:
-      - equal: {path: metadata.annotations, value: {cozy-etcd.io/changes: "Off"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: "Off"}}
 
   - it: asks for defragmentation by a schedule
     set: {changes: Manual, defragment: {schedule: "0 */6 * * *"}}
     asserts:
-      - equal: {path: metadata.annotations, value: {cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
   - it: asks for none where an older release's values do not know it
     set: {changes: Manual, defragment: null}
     asserts:
-      - notExists: {path: metadata.annotations}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
