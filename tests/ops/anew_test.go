@@ -193,6 +193,7 @@ func TestAnotherAuthority(t *testing.T) {
 	r := request(t, tenant, opsv1alpha1.ReconfigureTLS, tls(func(s *etcdv1alpha2.TLSSpec) { peer(s); s.Client.ServerSecretRef = ref("server-other") }))
 	confirmed(t, tenant, r)
 	await(t, tenant, r, opsv1alpha1.Successful)
+	require.Equal(t, "3/3", r.Status.Done)
 	now := mustCluster(t, tenant).Spec.TLS
 	require.Equal(t, []string{"peer-other", "server-other"}, []string{now.Peer.SecretRef.Name, now.Client.ServerSecretRef.Name})
 	_, err = tenant.AwaitWhole(t.Context(), 3, 2*time.Minute)

@@ -222,6 +222,9 @@ func (p *pass) factsOf(m *operation.Member) Member {
 			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
 	}
 	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going) && p.operation.Current(&p.World, m)
+	if r := p.seen.Restore; r != nil && r.Succeeded {
+		f.Current = true // it was made with what the request brings
+	}
 	switch {
 	case f.Current:
 	case p.operation.Awaits != nil:

@@ -139,16 +139,16 @@ func largest(w *operation.World) int64 {
 	return size
 }
 
-// What a restore takes: a minute beside the data, which go to the store or come from there seven times; so fast at least.
+// What a restore takes: half a minute, and as much for each member that joins, beside the data, which go to the store or come from there seven times; so fast at least.
 const (
-	besideData = time.Minute
-	transfers  = 7
-	perSecond  = 50 << 20
+	perStep   = 30 * time.Second
+	transfers = 7
+	perSecond = 50 << 20
 )
 
 func (c Change) propose(w *operation.World) string {
 	size := largest(w)
-	takes := besideData + time.Duration(transfers*size/perSecond)*time.Second
+	takes := time.Duration(1+w.Size)*perStep + time.Duration(transfers*size/perSecond)*time.Second
 	planes := ""
 	if n := len(w.Planes); n > 0 {
 		planes = fmt.Sprintf(", and so are the control planes on it (%d), whose API servers it stops", n)
