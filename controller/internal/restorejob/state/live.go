@@ -76,3 +76,10 @@ func (s Seen) sleptNote() string {
 	}
 	return fmt.Sprintf("; the API servers of %s were back after %ds%s", s.Record.Subject(), s.Record.SleptSeconds, kept)
 }
+
+// SeeksSleepers tells that a restore which has made the etcd anew is at its first step after the success, or at the last before it restarts API servers. Each look lists
+// all control planes of the platform, and the second is for a first one that has failed.
+func (s Seen) SeeksSleepers() bool {
+	fenced := s.Lock.Mine && s.Lock.Fence
+	return s.Forgets() || !fenced && !s.Consumers.Listed
+}

@@ -144,7 +144,7 @@ func (w *World) sleepers(ctx context.Context) ([]string, error) {
 		return nil, nil
 	case rec.ControlPlane != "":
 		return []string{rec.ControlPlane}, nil
-	case !anew && !rec.Whole(), anew && !w.seeksSleepers():
+	case !anew && !rec.Whole(), anew && !w.Seen.SeeksSleepers():
 		return nil, nil
 	}
 	_, planes, err := w.Planes().ControlPlanes(ctx, w.Job.Namespace, w.Application())
@@ -158,11 +158,4 @@ func (w *World) sleepers(ctx context.Context) ([]string, error) {
 		}
 	}
 	return names, nil
-}
-
-// seeksSleepers tells that a restore which has made the etcd anew is at its first step after the success, or at the last before it restarts API servers. Each look lists
-// all control planes of the platform, and the second is for a first one that has failed.
-func (w *World) seeksSleepers() bool {
-	fenced := w.Seen.Lock.Mine && w.Seen.Lock.Fence
-	return w.Seen.Forgets() || !fenced && w.Record.Consumers == nil
 }
