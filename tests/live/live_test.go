@@ -152,7 +152,7 @@ func (p *plane) load() (stop func() traffic) {
 	}
 }
 
-// One control plane goes back to its backup, with Deployments, their Pods, and a volume whose disk survives. The other one, on the same etcd and under load, sees
+// One control plane that is under load goes back to its backup, with Deployments, their Pods, and a volume whose disk survives. The other one, on the same etcd and under load, sees
 // no event and no error.
 func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	ctx := t.Context()
@@ -221,12 +221,13 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	time.Sleep(time.Second) // the measure for what follows
 	noise := stop()
 	require.Empty(t, noise.errs)
-	stop = b.load()
+	stop, stopOwn := b.load(), a.load()
 	_, err = tenant.Restore(ctx, "r1", "b1", map[string]any{"controlPlane": a.name()})
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "r1", patience)
-	other := stop()
+	other, own := stop(), stopOwn()
 	require.NoError(t, err)
+	require.NotEmpty(t, own.written, "the restored one is in use, too")
 	t.Log(job.Status.Message)
 	t.Log("\n" + reportOf(t, tenant, "r1"))
 	require.Empty(t, other.errs, "the other control plane sees no error")
