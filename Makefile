@@ -11,7 +11,7 @@ export UPSTREAM_CRDS TRANSCRIPTS
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
 # Most of these wait for etcd, and the last to end should not be the last to begin.
-LONGEST := ./tests/e2e ./tests/ops ./tests/lost ./tests/cozystack ./tests/contract ./controller/internal/restorejob ./tests/crash ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/backupjob
+LONGEST := ./tests/e2e ./tests/ops ./tests/lost ./tests/cozystack ./tests/contract ./controller/internal/restorejob ./tests/crash ./tests/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/backupjob
 
 .DEFAULT_GOAL := help
 
@@ -48,8 +48,8 @@ crash-replay: tools ## Kill the controller after each of its writes, lose and re
 	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/crash/...
 
 .PHONY: disturb
-disturb: ## Disturb each type of EtcdOpsRequest at each of its writes, with played members, and print the table
-	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout $(GOTEST_TIMEOUT) -run TestDisturbedRequests ./controller/internal/opsrequest | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
+disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under writes and on played ones at each write, and print the tables
+	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/opsrequest ./tests/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)

@@ -161,17 +161,13 @@ func (p *played) state() []string {
 }
 
 // Each type of request is disturbed at each write of the controller, in each of these ways: it reaches its end all the same, or stops with a reason, and the quorum is never
-// touched. DISTURB=all has all writes, and not only three of them. Members are played; tests/ops and tests/crash have real ones.
+// touched. DISTURB=all has all writes, and not only three of them. Members are played; tests/disturb has real ones, and all types.
 func TestDisturbedRequests(t *testing.T) {
 	table := [][]string{{"type"}}
 	for _, d := range disturbances {
 		table[0] = append(table[0], d.name)
 	}
-	for _, what := range slices.Sorted(maps.Keys(operations)) {
-		if _, played := cast[what]; !played {
-			table = append(table, append([]string{string(what)}, slices.Repeat([]string{"not played"}, len(disturbances))...))
-			continue
-		}
+	for _, what := range slices.Sorted(maps.Keys(cast)) {
 		t.Run(string(what), func(t *testing.T) {
 			end, calm := run(t, what, disturbance{}, 0)
 			require.Equal(t, "Successful", end)
