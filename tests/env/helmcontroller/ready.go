@@ -65,6 +65,7 @@ func generic(u *unstructured.Unstructured) (string, error) {
 		return fmt.Sprintf("generation %d is not observed yet (%d is)", u.GetGeneration(), observed), nil
 	}
 	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
+	unready := "" // counts only where neither Stalled nor Reconciling is True
 	for _, c := range conditions {
 		condition, ok := c.(map[string]any)
 		if !ok {
@@ -74,9 +75,11 @@ func generic(u *unstructured.Unstructured) (string, error) {
 		switch {
 		case kind == "Stalled" && status == "True":
 			return "", fmt.Errorf("%w: %v", errStalled, condition["message"])
-		case kind == "Reconciling" && status == "True", kind == "Ready" && status != "True":
-			return fmt.Sprintf("%v is %v: %v", kind, status, condition["message"]), nil
+		case kind == "Reconciling" && status == "True":
+			return fmt.Sprintf("Reconciling is True: %v", condition["message"]), nil
+		case kind == "Ready" && status != "True":
+			unready = fmt.Sprintf("Ready is %v: %v", status, condition["message"])
 		}
 	}
-	return "", nil
+	return unready, nil
 }
