@@ -19,6 +19,7 @@ generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd valu
 rm -f charts/etcd-controller/files/crds/*.yaml tests/env/crds/*.yaml
 mapfile -t args < <(paths "${ours[@]}")
 "$gen" crd "${args[@]}" output:crd:dir=charts/etcd-controller/files/crds
+go run ./hack/notransitions charts/etcd-controller/files/crds/gitops.*.yaml
 mapfile -t args < <(paths "${mirrors[@]}")
 "$gen" crd:maxDescLen=0 "${args[@]}" output:crd:dir=tests/env/crds
 

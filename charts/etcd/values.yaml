@@ -19,7 +19,7 @@ version: "3.6.11"
 # @required
 size: 4Gi
 
-# StorageClass of the volumes. Empty means the cluster's default class; "-" means explicitly no class, for volumes that are made by hand. Immutable: another class needs backup + restore.
+# StorageClass of the volumes. Empty means the cluster's default class; "-" means explicitly no class, for volumes that are made by hand. Another class takes a StorageMigration, which `gitops.enabled` proposes by itself.
 # @schema {"maxLength": 253}
 storageClass: ""
 
@@ -132,6 +132,8 @@ gitops:
   deletionPolicy: Keep
   # For Argo CD, which cannot look whether a running EtcdCluster is safe: true for the first sync with `enabled` leaves it in the release and marks it, false from the second on.
   handOver: false
+  # The BackupClass that keeps the data while another `storageClass` makes the etcd anew. Empty means the only one for etcds.
+  backupClassName: ""
 
 # @section Platform
 # What Cozystack shows and watches of an application. Each object is made only where the cluster serves its kind.

@@ -3,6 +3,7 @@ package gitops
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,31 @@ func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeReque
 	})
 	require.NoError(t, err, "%+v", e.Status)
 	return e
+}
+
+// awaitReason waits until the present generation has a reason, and a text in its message.
+func awaitReason(t *testing.T, tenant *harness.Tenant, reason, text string) *gitopsv1alpha1.Etcd {
+	t.Helper()
+	e := &gitopsv1alpha1.Etcd{}
+	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
+		err := tenant.Client.Get(ctx, types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e)
+		c := meta.FindStatusCondition(e.Status.Conditions, "Ready")
+		return c != nil && c.ObservedGeneration == e.Generation && c.Reason == reason && strings.Contains(c.Message, text), err
+	})
+	release := &fluxv2.HelmRelease{}
+	_ = tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(e), release)
+	require.NoError(t, err, "the Etcd: %+v\nits release: %+v", e.Status.Conditions, release.Status.Conditions)
+	return e
+}
+
+// commit edits the Etcd without the chart.
+func commit(t *testing.T, tenant *harness.Tenant, change func(*gitopsv1alpha1.Etcd)) error {
+	t.Helper()
+	e := &gitopsv1alpha1.Etcd{}
+	require.NoError(t, tenant.Client.Get(t.Context(), types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e))
+	before := e.DeepCopy()
+	change(e)
+	return tenant.Client.Patch(t.Context(), e, client.MergeFrom(before))
 }
 
 func ready(e *gitopsv1alpha1.Etcd) (reason, message string) {
@@ -123,18 +149,13 @@ func TestAnEtcdFollowsGit(t *testing.T) {
 // refusesWhatCannotBe edits the Etcd as a commit without the chart would: the chart refuses such values itself.
 func refusesWhatCannotBe(t *testing.T, tenant *harness.Tenant, good *gitopsv1alpha1.Etcd) {
 	t.Helper()
-	edit := func(change func(*gitopsv1alpha1.Etcd)) error {
-		e := &gitopsv1alpha1.Etcd{}
-		require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(good), e))
-		before := e.DeepCopy()
-		change(e)
-		return tenant.Client.Patch(t.Context(), e, client.MergeFrom(before))
-	}
-	smaller := edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage.Size.Set(1 << 30) })
-	require.ErrorContains(t, smaller, "storage.size cannot shrink", "the same rules as the EtcdCluster's")
+	edit := func(change func(*gitopsv1alpha1.Etcd)) error { return commit(t, tenant, change) }
+	require.ErrorContains(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true} }), "needs spec.auth.rootCredentialsSecretRef", "the same rules as the EtcdCluster's")
+	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage.Size.Set(1 << 30) }))
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonVolumeShrinks, "1Gi is less than")
 
 	// A version that nobody has stops at the first member. The EtcdCluster does not keep it: the next new member would be made with it.
-	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.8.0" }))
+	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version, e.Spec.Storage = "3.8.0", good.Spec.Storage }))
 	refused := await(t, tenant, gitopsv1alpha1.Failed, good.Generation+1)
 	reason, message := ready(refused)
 	require.Equal(t, gitopsv1alpha1.ReasonSpecRefused, reason)

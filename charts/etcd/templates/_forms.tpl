@@ -5,6 +5,7 @@ etcd.forms: how a text has to look where its type does not say it, and what that
 certificates.privateKey.algorithm: ["^(RSA|ECDSA)$", "algorithm that cert-manager makes keys with (RSA, ECDSA)"]
 changes: ["^(Manual|Automatic|Off|false)?$", "word for it (Manual, Automatic, Off)"]
 dataStore.name: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of an object in Kubernetes (small letters and digits, - and . between them)"]
+gitops.backupClassName: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of a BackupClass (small letters and digits, - and . between them)"]
 gitops.deletionPolicy: ["^(Keep|Delete)?$", "word for it (Keep, Delete)"]
 storageClass: ["^(-|[a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of a StorageClass (small letters and digits, - and . between them)"]
 version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "version X.Y.Z"]

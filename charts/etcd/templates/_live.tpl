@@ -56,7 +56,8 @@ A look-up of a kind that the server does not know fails, and says nothing of the
 {{- $wanted := include "etcd.storageClassName" .context | fromYaml -}}
 {{- $liveText := ternary (get .storage "storageClassName" | toString | quote) "unset" (hasKey .storage "storageClassName") -}}
 {{- $wantedText := ternary (get $wanted "storageClassName" | toString | quote) "unset" (hasKey $wanted "storageClassName") -}}
-{{- if ne $liveText $wantedText -}}
+{{- $migrates := and (get $wanted "storageClassName") (not (include "etcd.cluster.rendered" .context)) -}}
+{{- if and (ne $liveText $wantedText) (not $migrates) -}}
   {{- include "etcd.live.refuse" (dict "value" "storageClass" "field" "spec.storage.storageClassName" "live" $liveText "wanted" $wantedText
     "former" (get (dict "unset" ", which is the empty one" "\"\"" ", which is \"-\"") $liveText)) -}}
 {{- end -}}

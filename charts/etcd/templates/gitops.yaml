@@ -12,6 +12,9 @@ metadata:
     # Argo CD makes it before it deletes anything, and the controller then marks a running EtcdCluster as one to keep.
     argocd.argoproj.io/sync-wave: "-1"
     cozy-etcd.io/deletion-policy: {{ $gitops.deletionPolicy | default "Keep" }}
+    {{- with $gitops.backupClassName }}
+    cozy-etcd.io/backup-class: {{ . | quote }}
+    {{- end }}
     {{- with include "etcd.changes" . }}
     cozy-etcd.io/changes: {{ . | quote }}
     {{- end }}

@@ -33,6 +33,23 @@ tests:
     asserts:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
       - {hasDocuments: {count: 0}, template: etcdcluster.yaml}
+  - it: another StorageClass is left to the controller then
+    set: {storageClass: fast, gitops: {backupClassName: "2026"}}
+    kubernetesProvider: &marked
+      scheme: *scheme
+      objects:
+        - apiVersion: etcd-operator.cozystack.io/v1alpha2
+          kind: EtcdCluster
+          metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep}}
+          spec: *spec
+    asserts:
+      - {equal: {path: spec.storage.storageClassName, value: fast}, template: gitops.yaml}
+      - {equal: {path: 'metadata.annotations["cozy-etcd.io/backup-class"]', value: "2026"}, template: gitops.yaml}
+  - it: but not while the EtcdCluster is in the release
+    set: {storageClass: fast, gitops: {handOver: true}}
+    kubernetesProvider: *marked
+    asserts:
+      - {failedTemplate: {errorPattern: 'storageClass: the running EtcdCluster has'}, template: checks.yaml}
 ---
 suite: A release takes its EtcdCluster back
 templates: [checks.yaml]

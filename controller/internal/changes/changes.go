@@ -196,11 +196,14 @@ func (r *Reconciler) wishOf(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	return w, nil
 }
 
+// ofCommits are the types that follow from an Etcd in Git, and never from an edit.
+var ofCommits = []opsv1alpha1.Type{opsv1alpha1.HorizontalScaling, opsv1alpha1.RotateAuth, opsv1alpha1.StorageMigration, opsv1alpha1.ReconfigureTLS}
+
 // withdraw deletes what nobody has said go to and no edit asks for any more, and what was denied long enough ago to be tried again.
 func (r *Reconciler) withdraw(ctx context.Context, made []opsv1alpha1.EtcdOpsRequest, wanted []*opsv1alpha1.EtcdOpsRequest) error {
 	for i := range made {
 		o := &made[i]
-		if o.Spec.Type == opsv1alpha1.HorizontalScaling { // which follows from a commit, and not from an edit
+		if slices.Contains(ofCommits, o.Spec.Type) {
 			continue
 		}
 		asked := slices.ContainsFunc(wanted, func(w *opsv1alpha1.EtcdOpsRequest) bool { return w.UID == o.UID })

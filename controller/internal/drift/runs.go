@@ -63,6 +63,11 @@ func (m Member) HasVolume(size resource.Quantity) bool {
 	return has.Cmp(size) >= 0
 }
 
+// HasClass tells that the member's volume is of this StorageClass.
+func (m Member) HasClass(name string) bool {
+	return m.Claim != nil && m.Claim.Spec.StorageClassName != nil && *m.Claim.Spec.StorageClassName == name
+}
+
 // SameResources compares what Kubernetes makes of them: what is limited and not requested is requested like that.
 func SameResources(a, b corev1.ResourceRequirements) bool {
 	return equality.Semantic.DeepEqual(a.Limits, b.Limits) && equality.Semantic.DeepEqual(requests(a), requests(b))

@@ -132,6 +132,16 @@ func (p *pass) withdraw(ctx context.Context) error {
 	})
 }
 
+// ask makes the request of the next step. One that is there already has not reached the cache yet.
+func (p *pass) ask(ctx context.Context) error {
+	return client.IgnoreAlreadyExists(p.Client.Create(ctx, p.asked, fieldOwner))
+}
+
+// retract deletes exactly the version that was read: the request may have begun since.
+func (p *pass) retract(ctx context.Context) error {
+	return client.IgnoreNotFound(p.Client.Delete(ctx, p.obsolete, client.Preconditions{UID: &p.obsolete.UID, ResourceVersion: &p.obsolete.ResourceVersion}))
+}
+
 // patchCluster changes exactly the version that was read: a restore may have begun to capture it.
 func (p *pass) patchCluster(ctx context.Context, change func(*unstructured.Unstructured) error) error {
 	u := p.live.DeepCopy()

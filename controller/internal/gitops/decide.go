@@ -1,6 +1,7 @@
 package gitops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -31,6 +32,7 @@ var Table = engine.Table[Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
 		engine.On("Unclear", func(s Seen) bool { return s.Unclear != "" }, unclear),
 		engine.On("Hold", func(s Seen) bool { return s.Deletes && !s.Held }, hold),
 		engine.On("Unhold", func(s Seen) bool { return !s.Deletes && s.Held }, letGo),
+		engine.On("AwaitRecreation", func(s Seen) bool { return s.Recreating != "" }, awaitRecreation),
 		engine.On("AwaitRestore", func(s Seen) bool { return s.Restore != "" }, awaitRestore),
 	}},
 	{Name: "without an EtcdCluster", When: func(s Seen) bool { return s.Cluster == nil }, Rows: []Row{
@@ -44,12 +46,15 @@ var Table = engine.Table[Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
 		engine.On("VolumeShrinks", func(s Seen) bool { return s.Shrinks != "" }, shrinks),
 		engine.On("NotChanged", func(s Seen) bool { return s.Refused != "" }, refused),
 		engine.On("GaveUp", func(s Seen) bool { return s.Cluster.GaveUp != "" && !s.serves() }, gaveUp),
+		engine.On("Retract", func(s Seen) bool { return s.Cluster.Obsolete != "" }, retract),
 		engine.On("Note", func(s Seen) bool { return s.failed() && s.next().Written && !s.next().Request.Noted }, note),
 		engine.On("Withdraw", func(s Seen) bool { return s.failed() && s.next().Written && s.next().Shared }, withdraw),
 		engine.On("RequestFailed", Seen.failed, requestFailed),
 		engine.On("AwaitMembers", func(s Seen) bool { return s.incomplete() && (s.next() == nil || s.next().Last && !s.next().Written) }, awaitMembers),
-		engine.On("Scale", func(s Seen) bool { return s.next() != nil && s.next().Scales && s.next().Request == nil }, scale),
-		engine.On("Write", func(s Seen) bool { return s.next() != nil && !s.next().Written && !s.next().Scales }, write),
+		engine.On("NoBackupClass", func(s Seen) bool { return s.unasked() && s.next().Lacks != "" }, noBackupClass),
+		engine.On("Ask", Seen.unasked, askFor),
+		engine.On("AwaitConfirmation", Seen.unconfirmed, awaitConfirmation),
+		engine.On("Write", func(s Seen) bool { return s.next() != nil && !s.next().Written && !s.next().Asks }, write),
 		engine.On("AwaitRequest", func(s Seen) bool { return s.next() != nil }, awaitRequest),
 		engine.On("Current", always, current),
 	}},
@@ -151,8 +156,32 @@ func write(s Seen) Decision {
 	return do("Write", (*pass).write, gitopsv1alpha1.ReasonChanging, "writing %s to the EtcdCluster", s.next().Part)
 }
 
-func scale(s Seen) Decision {
-	return do("Scale", (*pass).scale, gitopsv1alpha1.ReasonChanging, "making an EtcdOpsRequest for %s", s.next().Part)
+func askFor(s Seen) Decision {
+	return do("Ask", (*pass).ask, gitopsv1alpha1.ReasonChanging, "making an EtcdOpsRequest for %s", s.next().Part)
+}
+
+func retract(s Seen) Decision {
+	return quiet(do("Retract", (*pass).retract, gitopsv1alpha1.ReasonChanging, "deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete))
+}
+
+func noBackupClass(s Seen) Decision {
+	return fail(gitopsv1alpha1.ReasonSpecRefused, "another %s makes the etcd anew from a Backup, and %s", s.next().Part, s.next().Lacks)
+}
+
+// stall ends the wait of an upgrade by Flux, though nothing has failed. The restore waits for such an upgrade, and control planes would sleep until its timeout.
+func stall(d Decision) Decision {
+	d.Verb = engine.Fail
+	return d
+}
+
+func awaitConfirmation(s Seen) Decision {
+	r := s.next().Request
+	return stall(wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForConfirmation, "another %s takes an outage: EtcdOpsRequest %q %s", s.next().Part, r.Name,
+		cmp.Or(r.Message, "is about to say how long")))
+}
+
+func awaitRecreation(s Seen) Decision {
+	return stall(wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating, "EtcdOpsRequest %q makes the etcd anew", s.Recreating))
 }
 
 func awaitRequest(s Seen) Decision {
@@ -167,5 +196,10 @@ func awaitRequest(s Seen) Decision {
 }
 
 func current(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Reason: gitopsv1alpha1.ReasonCurrent, Message: fmt.Sprintf("%d members run with what the spec says", s.Cluster.Wanted), Detail: gitopsv1alpha1.Current}
+	d := Decision{Verb: engine.Succeed, Reason: gitopsv1alpha1.ReasonCurrent, Message: fmt.Sprintf("%d members run with what the spec says", s.Cluster.Wanted), Detail: gitopsv1alpha1.Current}
+	if name := s.Cluster.RootSecret; name != "" {
+		d.Recheck = 10 * lookAgain // Secrets have no watch
+		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", name)
+	}
+	return d
 }

@@ -2,6 +2,7 @@ package gitops
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -73,12 +74,18 @@ var examples = []struct {
 	{"a new version on its way, and a member is restarting", seen(missing, next(Step{Last: true, Written: true})), "AwaitRequest", engine.Wait},
 	{"more memory for members that do not come up without", seen(missing, next(Step{})), "Write", engine.Do},
 	{"more memory", seen(next(Step{})), "Write", engine.Do},
-	{"more members", seen(next(Step{Scales: true})), "Scale", engine.Do},
-	{"more members on their way", seen(missing, next(Step{Scales: true, Request: &Request{Name: "r"}})), "AwaitRequest", engine.Wait},
-	{"a number of members that was denied", seen(next(Step{Scales: true, Request: &Request{Name: "r", Failed: true}})), "RequestFailed", engine.Fail},
+	{"more members", seen(next(Step{Asks: true})), "Ask", engine.Do},
+	{"more members on their way", seen(missing, next(Step{Asks: true, Request: &Request{Name: "r"}})), "AwaitRequest", engine.Wait},
+	{"a number of members that was denied", seen(next(Step{Asks: true, Request: &Request{Name: "r", Failed: true}})), "RequestFailed", engine.Fail},
 	{"more memory on its way", seen(next(Step{Written: true, Request: &Request{Name: "r"}})), "AwaitRequest", engine.Wait},
 	{"more memory when a person says so", seen(next(Step{Written: true, Mode: "Manual"})), "AwaitRequest", engine.Wait},
 	{"more memory that nobody has asked for yet", seen(next(Step{Written: true})), "AwaitRequest", engine.Wait},
+	{"another class, and no place for the data", seen(next(Step{Asks: true, Lacks: "none"})), "NoBackupClass", engine.Fail},
+	{"another class where nothing is proposed", seen(next(Step{Asks: true, Mode: "Off"})), "AwaitRequest", engine.Wait},
+	{"another class that is proposed", seen(next(Step{Asks: true, Request: &Request{Name: "r", Waits: true, Recreates: true}})), "AwaitConfirmation", engine.Fail},
+	{"one that was denied", seen(next(Step{Asks: true, Request: &Request{Name: "r", Waits: true, Recreates: true, Failed: true}})), "RequestFailed", engine.Fail},
+	{"one that was taken back", seen(func(s *Seen) { s.Cluster.Obsolete = "r" }), "Retract", engine.Do},
+	{"one that is being brought", seen(without, restored, func(s *Seen) { s.Recreating = "r" }), "AwaitRecreation", engine.Fail},
 	{"all are there", seen(), "Current", engine.Succeed},
 }
 
@@ -91,7 +98,7 @@ func TestDecide(t *testing.T) {
 			if d.Verb != engine.Rest {
 				require.NotEmpty(t, d.Message)
 				require.NotContains(t, d.Message, "%!")
-				require.Equal(t, d.Verb == engine.Fail, d.Detail == gitopsv1alpha1.Failed)
+				require.Equal(t, d.Verb == engine.Fail && !strings.HasPrefix(d.Row, "Await"), d.Detail == gitopsv1alpha1.Failed)
 				require.Equal(t, d.Verb == engine.Succeed, d.Detail == gitopsv1alpha1.Current)
 			}
 		})

@@ -29,10 +29,14 @@ type pass struct {
 	cluster  *etcdv1alpha2.EtcdCluster  // the same, as far as its type is known
 	wanted   *unstructured.Unstructured // as the API server would store it
 	members  []drift.Member
-	requests []opsv1alpha1.EtcdOpsRequest // of this cluster, the oldest first
+	requests []opsv1alpha1.EtcdOpsRequest // of this cluster and of this Etcd, the oldest first
 	next     *part
-	scaling  *opsv1alpha1.EtcdOpsRequest // to be made
-	seen     Seen
+	asks     []ask
+	asked    *opsv1alpha1.EtcdOpsRequest // by the next step
+	obsolete *opsv1alpha1.EtcdOpsRequest
+	// noBackupClass says why the data could be kept nowhere while the etcd is made anew.
+	noBackupClass string
+	seen          Seen
 }
 
 // observe reads everything uncached but the requests, which are only told of.
@@ -52,7 +56,10 @@ func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Seen,
 	if err == nil {
 		err = p.observeCluster(ctx)
 	}
-	if err != nil || s.Deleting || s.Unclear != "" || s.Restore != "" {
+	if err == nil {
+		err = p.observeRequests(ctx)
+	}
+	if err != nil || s.Deleting || s.Unclear != "" || s.Restore != "" || s.Recreating != "" {
 		return *s, p, err
 	}
 	err = p.observeWish(ctx)
@@ -121,7 +128,7 @@ func (p *pass) observeWish(ctx context.Context) error {
 			p.seen.Cluster.Ready++
 		}
 	}
-	if err := p.observeRequests(ctx); err != nil {
+	if err := p.observeAsks(ctx); err != nil {
 		return err
 	}
 	return p.observeStep(ctx)
@@ -151,13 +158,24 @@ func (p *pass) tryWish(ctx context.Context) error {
 		if err = replaceSpec(p.wanted, p.cluster, spec); err != nil {
 			return err
 		}
+		if err = p.keepImmutables(); err != nil {
+			return err
+		}
 		err = p.Client.Patch(ctx, p.wanted, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
 	}
 	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) {
-		p.seen.Refused, p.wanted = err.Error(), nil
+		p.seen.Refused, p.wanted = err.Error()+p.classLeftOut(), nil
 		return nil
 	}
 	return err
+}
+
+// classLeftOut adds the remedy for the revert of a commit that has named a StorageClass for the first time.
+func (p *pass) classLeftOut() string {
+	if p.cluster == nil || p.cluster.Spec.Storage.StorageClassName == nil || p.etcd.Spec.Storage.StorageClassName != nil {
+		return ""
+	}
+	return fmt.Sprintf(". Write %q as spec.storage.storageClassName, or the class to move to", *p.cluster.Spec.Storage.StorageClassName)
 }
 
 func (p *pass) shrinks() string {
@@ -168,7 +186,7 @@ func (p *pass) shrinks() string {
 	return fmt.Sprintf("spec.storage.size: %s is less than the %s of the running etcd, and its volumes never shrink: write %s or more", &want, &has, &has)
 }
 
-// observeRequests reads those for this very cluster: another one of the same name has others.
+// observeRequests reads those of the Etcd, and those of this very cluster: another one of the same name has others.
 func (p *pass) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := p.Client.List(ctx, list, client.InNamespace(p.etcd.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: p.etcd.Name}); err != nil {
@@ -176,8 +194,11 @@ func (p *pass) observeRequests(ctx context.Context) error {
 	}
 	p.requests = []opsv1alpha1.EtcdOpsRequest{}
 	for _, r := range list.Items {
-		if metav1.IsControlledBy(&r, p.cluster) {
+		if metav1.IsControlledBy(&r, p.etcd) || p.cluster != nil && metav1.IsControlledBy(&r, p.cluster) {
 			p.requests = append(p.requests, r)
+		}
+		if recreates(&r) && !r.AwaitsWord() && !r.Status.Phase.Terminal() {
+			p.seen.Recreating = r.Name
 		}
 	}
 	slices.SortFunc(p.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {

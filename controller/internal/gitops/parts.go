@@ -125,11 +125,32 @@ func (p *pass) observeStep(ctx context.Context) error {
 		}
 		if at >= 0 || !step.Written {
 			p.seen.Cluster.Next, p.next = step, &parts[i]
+			p.migrateInstead()
 			return nil
 		}
 	}
+	if len(p.asks) > 0 { // last, so that no other commit waits for a confirmation
+		p.observeAsk(p.asks[0])
+	}
 	p.observeLast()
 	return nil
+}
+
+// migrateInstead keeps volumes from growing that are to be left: their class may not allow it, and the new ones have the new size.
+func (p *pass) migrateInstead() {
+	for _, a := range p.asks {
+		if p.next.what == opsv1alpha1.VolumeExpansion && a.Spec.Type == opsv1alpha1.StorageMigration {
+			p.observeAsk(a)
+		}
+	}
+}
+
+// mode is annotation cozy-etcd.io/changes; empty where it leaves changes to the controller.
+func (p *pass) mode() string {
+	if mode := p.cluster.Annotations[opsv1alpha1.AnnotationChanges]; mode != opsv1alpha1.ChangesAutomatic {
+		return mode
+	}
+	return ""
 }
 
 // observeLast finds the request that still looks whether the members are well, which have everything by now.
@@ -166,15 +187,13 @@ func (p *pass) observeEdit(step *Step, edit drift.Edit) error {
 	} else {
 		step.Request = p.denied(request.Name)
 	}
-	if mode := p.cluster.Annotations[opsv1alpha1.AnnotationChanges]; mode != opsv1alpha1.ChangesAutomatic {
-		step.Mode = mode
-	}
+	step.Mode = p.mode()
 	_, step.Shared = p.former(edit.Type)
 	return nil
 }
 
 func requestOf(r *opsv1alpha1.EtcdOpsRequest) *Request {
-	return &Request{Name: r.Name, Message: r.Status.Message, Waits: r.AwaitsWord(), Failed: r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied}
+	return &Request{Name: r.Name, Message: r.Status.Message, Waits: r.AwaitsWord(), Recreates: recreates(r), Failed: r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied}
 }
 
 // noted tells that the status has the end of a request for the present generation.

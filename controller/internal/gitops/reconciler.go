@@ -29,7 +29,7 @@ import (
 // +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds/status,verbs=patch
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=get;list;watch
-// +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=get;list;watch
+// +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=get;list;watch;create;delete
 
 // Reconciler follows Etcds.
 type Reconciler struct {

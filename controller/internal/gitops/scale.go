@@ -1,9 +1,6 @@
 package gitops
 
 import (
-	"context"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -12,8 +9,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 )
-
-// +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=create
 
 // replicasOf is the number of members that a spec asks for.
 func replicasOf(spec etcdv1alpha2.EtcdClusterSpec) int32 {
@@ -32,19 +27,17 @@ func (p *pass) observeScaling(step *Step, want etcdv1alpha2.EtcdClusterSpec) err
 	if err != nil {
 		return err
 	}
-	if step.Scales = true; request.UID != "" {
+	if step.Asks = true; request.UID != "" {
 		step.Request = requestOf(request)
 		return nil
 	}
 	request.Spec.HorizontalScaling, request.Spec.AllowDowntime = &opsv1alpha1.HorizontalScalingSpec{Replicas: to}, to == 1
-	metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationApproved, opsv1alpha1.ChangesAutomatic) // the commit is the word
-	p.scaling = request
+	approve(request)
+	p.asked = request
 	return nil
 }
 
-func (p *pass) scale(ctx context.Context) error {
-	if err := p.Client.Create(ctx, p.scaling, fieldOwner); !apierrors.IsAlreadyExists(err) {
-		return err
-	}
-	return nil // the cache has not heard of it yet
+// approve lets a request go: the commit is the word.
+func approve(request *opsv1alpha1.EtcdOpsRequest) {
+	metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationApproved, opsv1alpha1.ChangesAutomatic)
 }

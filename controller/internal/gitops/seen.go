@@ -1,6 +1,9 @@
 package gitops
 
-import "github.com/cozy-etcd/cozy-etcd/controller/internal/quorum"
+import (
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/quorum"
+)
 
 // Seen is everything that a decision rests on: facts about one Etcd and its EtcdCluster at one moment.
 type Seen struct {
@@ -12,6 +15,8 @@ type Seen struct {
 	Restore  string   // who replaces the EtcdCluster at the moment, or keeps its place closed
 	Had      bool     // there was an EtcdCluster with data
 	Cluster  *Cluster // nil where there is none
+	// Recreating is the request of a commit that somebody has confirmed, and that makes the etcd anew.
+	Recreating string
 	// Shrinks and Refused say why the EtcdCluster cannot be made, or changed, as the spec has it.
 	Shrinks, Refused string
 }
@@ -25,6 +30,10 @@ type Cluster struct {
 	Next     *Step  // nil where every member has what the spec says
 	Wanted   int    // members
 	Ready    int    // those that vote
+	// Obsolete is a request that has changed nothing, and that the spec asks for no more or that was denied long ago.
+	Obsolete string
+	// RootSecret is where the operator reads root's password, if the spec names another Secret.
+	RootSecret string
 }
 
 // Step is the first part of the spec that is not everywhere.
@@ -32,7 +41,8 @@ type Step struct {
 	Part    string // of the spec
 	Last    bool   // it is the version, which waits until all members are there
 	Written bool   // the EtcdCluster has it, and members do not
-	Scales  bool   // its request writes it to the EtcdCluster, step by step
+	Asks    bool   // it is not written here: a request is made that brings it
+	Lacks   string // why that request cannot be made
 	// Shared tells that all members run with the same other value.
 	Shared  bool
 	Request *Request // that brings it to the members; nil while there is none
@@ -44,6 +54,7 @@ type Request struct {
 	Name, Message string
 	Failed        bool // or denied
 	Waits         bool // for somebody's word
+	Recreates     bool // the etcd
 	Noted         bool // in the status of this generation: what was denied goes with its value, and must not be made anew
 }
 
@@ -52,6 +63,16 @@ func (s Seen) next() *Step { return s.Cluster.Next }
 // failed tells that members did not take what the spec says.
 func (s Seen) failed() bool {
 	return s.next() != nil && s.next().Request != nil && s.next().Request.Failed
+}
+
+// unasked tells that the request for the next part is still to be made, and may be.
+func (s Seen) unasked() bool {
+	return s.next() != nil && s.next().Asks && s.next().Request == nil && s.next().Mode != opsv1alpha1.ChangesOff
+}
+
+// unconfirmed tells that the next part takes an outage, to which nobody has said yes.
+func (s Seen) unconfirmed() bool {
+	return s.next() != nil && s.next().Request != nil && s.next().Request.Recreates
 }
 
 // incomplete tells that members are still to come.

@@ -1,6 +1,7 @@
 package opsrequest
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ func (p *pass) proposal() string {
 		effect = "restarts nobody"
 	}
 	return fmt.Sprintf("would bring %s, which %s. To let it go: kubectl -n %s annotate etcdops %s %s=true",
-		p.seen.Wish, effect, p.Request.Namespace, p.Request.Name, opsv1alpha1.AnnotationApproved)
+		cmp.Or(p.seen.Wish, "what was committed"), effect, p.Request.Namespace, p.Request.Name, opsv1alpha1.AnnotationApproved)
 }
 
 // startOf is how long a Pod took to start its container the last time.

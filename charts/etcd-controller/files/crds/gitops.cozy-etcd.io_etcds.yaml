@@ -1226,9 +1226,6 @@ spec:
                     - ""
                     - Memory
                     type: string
-                    x-kubernetes-validations:
-                    - message: 'storage.medium cannot be changed: recreate the cluster'
-                      rule: self == oldSelf
                   size:
                     anyOf:
                     - type: integer
@@ -1237,10 +1234,6 @@ spec:
                     description: Size of the volume. It never shrinks.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
-                    x-kubernetes-validations:
-                    - message: storage.size cannot shrink
-                      rule: quantity(string(self)).compareTo(quantity(string(oldSelf)))
-                        >= 0
                   storageClassName:
                     description: StorageClassName of the volume; the cluster's default
                       class when absent. Immutable.
@@ -1559,30 +1552,6 @@ spec:
             - version
             type: object
             x-kubernetes-validations:
-            - message: spec.tls can neither be added to nor taken from a cluster that
-                exists
-              rule: has(self.tls) == has(oldSelf.tls)
-            - message: 'spec.tls cannot be changed: recreate the cluster'
-              rule: '!(has(self.tls) && has(oldSelf.tls)) || self.tls == oldSelf.tls'
-            - message: spec.auth can neither be added to nor taken from a cluster
-                that exists
-              rule: has(self.auth) == has(oldSelf.auth)
-            - message: 'spec.auth cannot be changed: recreate the cluster'
-              rule: '!(has(self.auth) && has(oldSelf.auth)) || self.auth == oldSelf.auth'
-            - message: spec.bootstrap can neither be added to nor taken from a cluster
-                that exists
-              rule: has(self.bootstrap) == has(oldSelf.bootstrap)
-            - message: 'spec.bootstrap cannot be changed: it is read at the first
-                start only'
-              rule: '!(has(self.bootstrap) && has(oldSelf.bootstrap)) || self.bootstrap
-                == oldSelf.bootstrap'
-            - message: spec.storage.storageClassName can neither be added to nor taken
-                from a cluster that exists
-              rule: has(self.storage.storageClassName) == has(oldSelf.storage.storageClassName)
-            - message: 'spec.storage.storageClassName cannot be changed: recreate
-                the cluster'
-              rule: '!(has(self.storage.storageClassName) && has(oldSelf.storage.storageClassName))
-                || self.storage.storageClassName == oldSelf.storage.storageClassName'
             - message: a cluster with spec.storage.medium Memory cannot be parked
                 with spec.replicas 0
               rule: '!(has(self.storage) && has(self.storage.medium) && self.storage.medium
@@ -2808,10 +2777,6 @@ spec:
                         - ""
                         - Memory
                         type: string
-                        x-kubernetes-validations:
-                        - message: 'storage.medium cannot be changed: recreate the
-                            cluster'
-                          rule: self == oldSelf
                       size:
                         anyOf:
                         - type: integer
@@ -2820,10 +2785,6 @@ spec:
                         description: Size of the volume. It never shrinks.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: storage.size cannot shrink
-                          rule: quantity(string(self)).compareTo(quantity(string(oldSelf)))
-                            >= 0
                       storageClassName:
                         description: StorageClassName of the volume; the cluster's
                           default class when absent. Immutable.

@@ -24,6 +24,9 @@ const (
 	DeletionDelete           = "Delete"
 )
 
+// AnnotationBackupClass is on an Etcd and names the BackupClass that keeps the data while a commit makes the etcd anew. Without it that is the only one for etcds.
+const AnnotationBackupClass = "cozy-etcd.io/backup-class"
+
 // Reasons of the Ready condition.
 const (
 	ReasonCurrent           = "Current"
@@ -33,6 +36,9 @@ const (
 	ReasonWaitingForRequest = "WaitingForRequest"
 	ReasonWaitingForRestore = "WaitingForRestore"
 	ReasonDeleting          = "Deleting"
+
+	ReasonWaitingForConfirmation = "WaitingForConfirmation"
+	ReasonRecreating             = "Recreating"
 
 	ReasonSpecRefused     = "SpecRefused"
 	ReasonVolumeShrinks   = "VolumeShrinks"

@@ -14,7 +14,7 @@ const (
 	ChangesOff        = "Off"       // not at all
 )
 
-// LabelEdited is on requests that follow from an edit, with the name of the EtcdCluster.
+// LabelEdited is on requests that follow from an edit or a commit, with the name of the EtcdCluster.
 const LabelEdited = "cozy-etcd.io/edited-cluster"
 
 // AnnotationApproved lets such a request go, whatever its value but "false".

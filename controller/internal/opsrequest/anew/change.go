@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -20,6 +21,8 @@ import (
 type Change struct {
 	// Did says what has become of the members, such as "have their new volumes".
 	Did string
+	// Field is the part of the spec that changes.
+	Field string
 	// Wish names what they have then, such as `StorageClass "fast"`.
 	Wish func(*operation.World) string
 	// Apply changes a copy of the spec.
@@ -91,6 +94,9 @@ func (c Change) admit(ctx context.Context, w *operation.World) (*operation.Refus
 	if word := w.Request.Spec.Confirm; word != "" && word != named(w) {
 		return refuse(opsv1alpha1.ReasonNotConfirmed, "spec.confirm is %q, and the EtcdCluster is %q: write that, in another request", word, named(w)), nil
 	}
+	if refusal, err := c.againstGit(ctx, w); refusal != nil || err != nil {
+		return refusal, err
+	}
 	changed := w.Cluster.DeepCopy()
 	c.Apply(&w.Request.Spec, &changed.Spec)
 	if refusal, err := c.Admit(ctx, w, changed); refusal != nil || err != nil {
@@ -100,17 +106,23 @@ func (c Change) admit(ctx context.Context, w *operation.World) (*operation.Refus
 		return refusal, err
 	}
 	if _, err := Place(ctx, w); err != nil {
-		return terminal(err, "spec.backupClassName: ")
+		return operation.Terminal(err, "spec.backupClassName: ")
 	}
-	return terminal(w.Preflight.CheckLimits(ctx, changed, true, largest(w)), "")
+	return operation.Terminal(w.Preflight.CheckLimits(ctx, changed, true, largest(w)), "")
 }
 
-// terminal makes a refusal of what never heals by waiting.
-func terminal(err error, field string) (*operation.Refusal, error) {
-	if fault.ClassOf(err) == fault.Terminal {
-		return refuse(fault.ReasonOf(err, opsv1alpha1.ReasonSpecUnclear), "%s%v", field, err), nil
+// againstGit refuses what the Etcd in Git does not say, or says no longer: it would ask for the way back, and so for a second outage.
+func (c Change) againstGit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+	wish, err := w.InGit(ctx)
+	if wish == nil {
+		return nil, err
 	}
-	return nil, err
+	changed := wish.DeepCopy()
+	c.Apply(&w.Request.Spec, changed)
+	if equality.Semantic.DeepEqual(changed, wish) {
+		return nil, nil
+	}
+	return refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q, which the EtcdCluster follows, does not ask for %s: commit %s there", w.Cluster.Name, c.Wish(w), c.Field), nil
 }
 
 // rehearse asks the API server whether it takes the new spec. That a cluster of the name is there is the pass.

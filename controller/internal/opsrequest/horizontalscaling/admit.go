@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
@@ -33,11 +30,11 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 	case to == 1 && w.Size > 1 && !w.Request.Spec.AllowDowntime:
 		return refuse(opsv1alpha1.ReasonDowntimeNotAllowed, "%s is 1: such an etcd does not answer while its member restarts, and has its data in one place. Set spec.allowDowntime to true to accept that", field)
 	}
-	if wish, err := inGit(ctx, w); err != nil || wish != nil && *wish != w.Request.Spec.HorizontalScaling.Replicas {
+	if wish, err := w.InGit(ctx); err != nil || wish != nil && int(ptr.Deref(wish.Replicas, int32(to))) != to {
 		if err != nil {
 			return nil, err
 		}
-		return refuse(opsv1alpha1.ReasonFollowsGit, "%s is %d, and Etcd %q, which the EtcdCluster follows, says %d: commit spec.replicas there", field, to, w.Cluster.Name, *wish)
+		return refuse(opsv1alpha1.ReasonFollowsGit, "%s is %d, and Etcd %q, which the EtcdCluster follows, says %d: commit spec.replicas there", field, to, w.Cluster.Name, *wish.Replicas)
 	}
 	if to <= w.Size {
 		return nil, nil
@@ -52,17 +49,4 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 		return refuse(opsv1alpha1.ReasonMembersNotAdmitted, "%v", err)
 	}
 	return nil, err
-}
-
-// inGit is the number of members that the Etcd in Git asks for; nil where there is none, or it does not say.
-func inGit(ctx context.Context, w *operation.World) (*int32, error) {
-	if _, follows := w.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; !follows {
-		return nil, nil
-	}
-	wish := &gitopsv1alpha1.Etcd{}
-	err := w.Reader.Get(ctx, client.ObjectKeyFromObject(w.Cluster), wish)
-	if meta.IsNoMatchError(err) {
-		err = nil
-	}
-	return wish.Spec.Replicas, client.IgnoreNotFound(err)
 }

@@ -12,6 +12,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
@@ -65,6 +66,14 @@ type Wide struct {
 
 // Refusal is why a request is not carried out.
 type Refusal struct{ Reason, Message string }
+
+// Terminal makes a refusal of an error that never heals by waiting, with a prefix such as the field. Any other stays an error.
+func Terminal(err error, prefix string) (*Refusal, error) {
+	if fault.ClassOf(err) == fault.Terminal {
+		return &Refusal{Reason: fault.ReasonOf(err, opsv1alpha1.ReasonSpecUnclear), Message: prefix + err.Error()}, nil
+	}
+	return nil, err
+}
 
 // Values are what members are made from, as far as operations change it. They are noted on a member while it is under way.
 type Values struct {

@@ -19,8 +19,9 @@ import (
 
 // Operation makes the cluster anew: the API server lets nobody change spec.tls of an EtcdCluster, and members with certificates of two authorities would be strangers.
 var Operation = anew.Change{
-	Did:  "have their new certificates",
-	Wish: func(*operation.World) string { return "spec.reconfigureTLS.tls as its spec.tls" },
+	Did:   "have their new certificates",
+	Field: "spec.tls",
+	Wish:  func(*operation.World) string { return "spec.reconfigureTLS.tls as its spec.tls" },
 	Apply: func(from *opsv1alpha1.EtcdOpsRequestSpec, to *etcdv1alpha2.EtcdClusterSpec) {
 		to.TLS = from.ReconfigureTLS.TLS.DeepCopy()
 	},

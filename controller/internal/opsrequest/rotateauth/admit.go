@@ -34,6 +34,11 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 	if refusal := fixed(secret); refusal != nil {
 		return refusal, nil
 	}
+	if len(secret.Data[keyNext]) == 0 { // else a change that has begun is finished
+		if _, err := choose(ctx, w); err != nil {
+			return operation.Terminal(err, "")
+		}
+	}
 	return rehearse(ctx, w, secret)
 }
 

@@ -4,7 +4,6 @@ package rotateauth
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 
@@ -72,7 +71,11 @@ func rotate(ctx context.Context, w *operation.World) error {
 		return nil
 	}
 	if next == "" {
-		return write(ctx, w, secret, func() { secret.Data[keyNext] = []byte(rand.Text()) })
+		chosen, err := choose(ctx, w)
+		if err != nil {
+			return err
+		}
+		return write(ctx, w, secret, func() { secret.Data[keyNext] = chosen })
 	}
 	if err := login(ctx, w, next, nil); errors.Is(err, etcd.ErrLoginRefused) {
 		err = change(ctx, w, secret, next)

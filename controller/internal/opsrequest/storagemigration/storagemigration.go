@@ -22,7 +22,8 @@ import (
 
 // Operation makes the cluster anew: the API server lets nobody change the class of an EtcdCluster, and no volume shrinks.
 var Operation = anew.Change{
-	Did: "have their new volumes",
+	Did:   "have their new volumes",
+	Field: "spec.storage",
 	Wish: func(w *operation.World) string {
 		to, size := w.Request.Spec.StorageMigration, ""
 		if to.Size != nil {
@@ -69,7 +70,7 @@ func admit(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCl
 // has tells that each member has a volume of the class.
 func has(w *operation.World, class string) bool {
 	for _, m := range w.Members {
-		if m.Claim == nil || m.Claim.Spec.StorageClassName == nil || *m.Claim.Spec.StorageClassName != class {
+		if !m.HasClass(class) {
 			return false
 		}
 	}

@@ -1,0 +1,169 @@
+package gitops
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// requestsIn are the tenant's requests that have one of the phases.
+func requestsIn(t *testing.T, tenant *harness.Tenant, phases ...opsv1alpha1.Phase) []opsv1alpha1.EtcdOpsRequest {
+	t.Helper()
+	list := &opsv1alpha1.EtcdOpsRequestList{}
+	require.NoError(t, tenant.Client.List(t.Context(), list, client.InNamespace(tenant.Namespace)))
+	return slices.DeleteFunc(list.Items, func(r opsv1alpha1.EtcdOpsRequest) bool { return !slices.Contains(phases, r.Status.Phase) })
+}
+
+// proposal waits until the Etcd asks for a confirmation of the one request that there is.
+func proposal(t *testing.T, tenant *harness.Tenant, text string) *opsv1alpha1.EtcdOpsRequest {
+	t.Helper()
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonWaitingForConfirmation, text)
+	open := requestsIn(t, tenant, opsv1alpha1.Proposed, opsv1alpha1.Denied)
+	require.Len(t, open, 1)
+	return &open[0]
+}
+
+func confirm(t *testing.T, r *opsv1alpha1.EtcdOpsRequest) {
+	t.Helper()
+	before := r.DeepCopy()
+	r.Spec.Confirm = r.Namespace + "/" + harness.ReleaseName
+	require.NoError(t, platform.Client.Patch(t.Context(), r, client.MergeFrom(before)))
+}
+
+// deniedByHand makes a request, and gives the message of its denial.
+func deniedByHand(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) string {
+	t.Helper()
+	spec.ClusterRef.Name = harness.ReleaseName
+	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "by-hand-"}, Spec: spec}
+	require.NoError(t, tenant.Client.Create(t.Context(), r))
+	require.Eventually(t, func() bool {
+		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r) == nil && r.Status.Phase == opsv1alpha1.Denied
+	}, time.Minute, 50*time.Millisecond)
+	require.NoError(t, tenant.Client.Delete(t.Context(), r.DeepCopy()))
+	return r.Status.Message
+}
+
+// succeeded are the types of the requests that the status lists as Successful, the oldest first.
+func succeeded(e *gitopsv1alpha1.Etcd) (types []opsv1alpha1.Type) {
+	for _, g := range slices.Backward(e.Status.GitOps.Generations) {
+		for _, r := range g.Requests {
+			if r.Phase == opsv1alpha1.Successful {
+				types = append(types, r.Type)
+			}
+		}
+	}
+	return types
+}
+
+// Through the release: a slip, a proposal that holds up no other commit and is taken back, and one that is confirmed.
+func TestACommitOfAnotherStorageClass(t *testing.T) {
+	controller := stage.Controller(t, platform)
+	require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: "cozy-etcd.test/loopback"}))
+	tenant := install(t, "gitops-class", values(1, true, nil))
+	first := await(t, tenant, gitopsv1alpha1.Current, 1)
+	c := stage.Login(t, tenant)
+	require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 20))
+	want, err := harness.ReadKeys(t.Context(), c)
+	require.NoError(t, err)
+	set := func(replicas int, class, size string) {
+		require.NoError(t, tenant.SetValues(t.Context(), values(replicas, true, map[string]any{"storageClass": class, "size": size})))
+	}
+
+	set(1, "fsat", "4Gi")
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonRequestFailed, `there is no StorageClass "fsat"`)
+	set(1, "fast", "4Gi")
+	r := proposal(t, tenant, `StorageClass "fast"`)
+	set(3, "fast", "4Gi")
+	_, err = tenant.AwaitWhole(t.Context(), 3, 3*time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, r.UID, proposal(t, tenant, `{"spec":{"confirm":"gitops-class/etcd"}}`).UID)
+
+	// Confirmed, and taken back before any controller has seen it.
+	controller.Kill()
+	confirm(t, r)
+	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage = first.Spec.Storage }))
+	controller = stage.Controller(t, platform)
+	require.Equal(t, first.Status.GitOps.ClusterUID, await(t, tenant, gitopsv1alpha1.Current, 1).Status.GitOps.ClusterUID)
+	require.Empty(t, requestsIn(t, tenant, opsv1alpha1.Proposed, opsv1alpha1.Denied))
+	require.Contains(t, deniedByHand(t, tenant, r.Spec), "commit spec.storage there")
+
+	set(3, "fast", "6Gi")
+	confirm(t, proposal(t, tenant, `volumes of 6Gi of StorageClass "fast"`))
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonRecreating, "")
+	controller.Kill()
+	stage.Controller(t, platform)
+	last := awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "")
+	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.HorizontalScaling, opsv1alpha1.StorageMigration, opsv1alpha1.Reconfigure}, succeeded(last), "the quota follows the volumes")
+	claims := &corev1.PersistentVolumeClaimList{}
+	require.NoError(t, tenant.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace)))
+	require.Len(t, claims.Items, 3)
+	for _, claim := range claims.Items {
+		require.Equal(t, "fast 6Gi", *claim.Spec.StorageClassName+" "+claim.Spec.Resources.Requests.Storage().String())
+	}
+	got, err := harness.ReadKeys(t.Context(), c)
+	require.NoError(t, err)
+	require.Empty(t, want.Diff(got))
+
+	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage.StorageClassName = nil }))
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonSpecRefused, `Write "fast" as spec.storage.storageClassName`)
+	(&lives{T: t}).remove(last)
+}
+
+// Without the chart, which has values for neither.
+func TestACommitOfAnotherPasswordAndOtherCertificates(t *testing.T) {
+	controller := stage.Controller(t, platform)
+	tenant := stage.Tenant(t, platform, "gitops-secrets", time.Hour, harness.Quick(1))
+	require.NoError(t, tenant.AskForPassword(t.Context(), 1, "the-first-secret"))
+	require.NoError(t, tenant.GrantPassword(t.Context()))
+	cluster, err := tenant.Cluster(t.Context())
+	require.NoError(t, err)
+	e := single(tenant.Namespace)
+	e.Spec = cluster.Spec
+	require.NoError(t, tenant.Client.Create(t.Context(), e))
+	await(t, tenant, gitopsv1alpha1.Current, 1)
+	pods := podsOf(t, tenant)
+	hasPassword := func(want string) {
+		got, err := tenant.RootPassword(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+
+	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.Auth.Enabled = false }))
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonSpecRefused, "spec.auth")
+	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) {
+		e.Spec.Auth.Enabled, e.Spec.Auth.RootCredentialsSecretRef.Name = true, "second"
+	}))
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonRequestFailed, `there is no Secret "second"`)
+	hasPassword("the-first-secret")
+
+	second := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"}, StringData: map[string]string{"password": "the-second-secret"}}
+	require.NoError(t, tenant.Client.Create(t.Context(), second))
+	stage.Certificate(t, tenant, "peer-other", "etcd-peer", "etcd-issuer")
+	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.TLS.Peer.SecretRef.Name = "peer-other" }))
+	r := proposal(t, tenant, "would make the etcd anew")
+	hasPassword("the-second-secret")
+	require.Equal(t, pods, podsOf(t, tenant))
+	require.Contains(t, deniedByHand(t, tenant, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.RotateAuth}), `takes the password from Secret "second"`)
+
+	confirm(t, r)
+	e = awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, `Keep Secret "etcd-root"`)
+	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.RotateAuth, opsv1alpha1.ReconfigureTLS}, succeeded(e))
+	require.Equal(t, "peer-other", membersOf(t, tenant)[0].Spec.TLS.PeerSecretRef.Name)
+	hasPassword("the-second-secret")
+	said, err := json.Marshal([]any{e, requestsIn(t, tenant, opsv1alpha1.Successful), controller.LogTail(1 << 20)})
+	require.NoError(t, err)
+	require.NotContains(t, string(said), "the-second-secret")
+	(&lives{T: t}).remove(e)
+}
