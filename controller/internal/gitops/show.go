@@ -51,8 +51,9 @@ func history(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 		})
 	}
 	all = slices.DeleteFunc(all, func(g gitopsv1alpha1.Generation) bool { return len(g.Requests) == 0 })
+	first := horizon(all, e, requests)
 	for _, r := range requests {
-		if r.Name != ended && r.CreationTimestamp.Before(&e.CreationTimestamp) {
+		if r.Name != ended && r.CreationTimestamp.Before(first) {
 			continue
 		}
 		now, known := shown(&r), false
@@ -70,6 +71,20 @@ func history(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 		all[0].Requests = append(all[0].Requests, now)
 	}
 	return all[:min(len(all), maxGenerations)]
+}
+
+// horizon is how far the history goes back: to the Etcd's creation, or to the oldest request in it. Older ones have left it, and must not come back as new.
+func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest) *metav1.Time {
+	for i := range requests {
+		r := &requests[i]
+		listed := func(g gitopsv1alpha1.Generation) bool {
+			return slices.ContainsFunc(g.Requests, func(c gitopsv1alpha1.ChangeRequest) bool { return c.Name == r.Name })
+		}
+		if slices.ContainsFunc(all, listed) && !r.CreationTimestamp.Before(&e.CreationTimestamp) {
+			return &r.CreationTimestamp
+		}
+	}
+	return &e.CreationTimestamp
 }
 
 func shown(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {

@@ -1,6 +1,7 @@
 package gitops
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,4 +26,19 @@ func TestADenialCountsForTheCommitThatMeetsIt(t *testing.T) {
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
 	require.NotNil(t, (&pass{etcd: e}).denied("r"), "though the request is gone by now")
+}
+
+func TestRequestsThatHaveLeftTheHistoryStayOut(t *testing.T) {
+	e := &gitopsv1alpha1.Etcd{}
+	var all []gitopsv1alpha1.Generation
+	var requests []opsv1alpha1.EtcdOpsRequest
+	for range 2 * maxGenerations {
+		e.Generation++
+		r := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: strconv.FormatInt(e.Generation, 10), CreationTimestamp: metav1.Unix(e.Generation, 0)}}
+		r.Status.Phase = opsv1alpha1.Successful
+		requests = append(requests, r)
+		all = history(history(all, e, requests, ""), e, requests, "")
+		require.Equal(t, []gitopsv1alpha1.ChangeRequest{shown(&r)}, all[0].Requests)
+	}
+	require.Len(t, all, maxGenerations)
 }
