@@ -95,6 +95,9 @@ func TestAFinishedRestoreDoesNotRunAgain(t *testing.T) {
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
 	newer := write(t, c, "newer")
+	require.Eventually(t, func() bool { // until then, its record remembers how it ended
+		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job) == nil && len(job.Finalizers) == 0
+	}, patience, 50*time.Millisecond)
 
 	controller.Stop(10 * time.Second)
 	hoursAgo := time.Now().Add(-3 * time.Hour).UTC().Format(time.RFC3339)
