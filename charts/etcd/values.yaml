@@ -40,7 +40,7 @@ resources:
 # What becomes of an upgrade that changes version, resources, quota or size. Manual: the controller of this project proposes an EtcdOpsRequest for each, and brings it to the running members once somebody approves it. Automatic: it does so by itself, one member after the other. Off: running members keep what they have. Empty means Automatic for a new etcd; a running one keeps what it has, which is Manual where nothing ever said it. Argo CD cannot look at a running one: there, empty is always Automatic.
 changes: ""
 
-# Affinity of the member Pods, set verbatim in place of the default, which prefers to spread members over nodes (`kubernetes.io/hostname`) and zones (`topology.kubernetes.io/zone`) and never leaves one Pending; `{podAntiAffinity: {}}` asks for no spreading. The operator applies it when it makes a Pod; running members stay where they are.
+# Affinity of the member Pods, set verbatim in place of the default, which prefers to spread members over nodes (`kubernetes.io/hostname`) and zones (`topology.kubernetes.io/zone`) and never leaves one Pending; `{podAntiAffinity: {}}` asks for no spreading. The operator applies it when it makes a Pod; running members stay where they are until an EtcdOpsRequest `Restart`.
 # @type affinity
 affinity: {}
 

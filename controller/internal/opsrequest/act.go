@@ -65,7 +65,7 @@ func (p *pass) change() error {
 	if p.operation.Bring == nil {
 		return p.patchMember(m, n, nil)
 	}
-	now := valuesOf(m)
+	now := m.Values()
 	n.Former = &operation.Values{}
 	p.operation.Bring(n.Former, &now)
 	return p.bring(m, n, now)
@@ -73,8 +73,8 @@ func (p *pass) change() error {
 
 // wanted is what the request brings, as the EtcdCluster has it by now.
 func (p *pass) wanted() (brought operation.Values) {
-	spec := p.Cluster.Spec
-	p.operation.Bring(&brought, &operation.Values{Version: spec.Version, Resources: spec.Resources, Options: spec.Options})
+	all := p.Values()
+	p.operation.Bring(&brought, &all)
 	return brought
 }
 
@@ -91,11 +91,7 @@ func (p *pass) changeAgain() error {
 	if n.At, n.Missed = metav1.NewTime(p.Now), 0; m.Pod != nil {
 		n.Pod = m.Pod.UID
 	}
-	return p.bring(m, &n, valuesOf(m))
-}
-
-func valuesOf(m *operation.Member) operation.Values {
-	return operation.Values{Version: m.Spec.Version, Resources: m.Spec.Resources, Options: m.Spec.Options}
+	return p.bring(m, &n, m.Values())
 }
 
 // putBack gives the member its former values again. A Pod that has the new ones has to go; one that never went has the former ones.
@@ -107,7 +103,7 @@ func (p *pass) putBack() error {
 	} else if m.Pod != nil {
 		n.Pod = m.Pod.UID
 	}
-	values := valuesOf(m)
+	values := m.Values()
 	p.operation.Bring(&values, n.Former)
 	return p.patchMember(m, &n, &values)
 }
@@ -129,7 +125,7 @@ func (p *pass) forget() error {
 func (p *pass) patchMember(m *operation.Member, n *note, values *operation.Values) error {
 	before := m.EtcdMember.DeepCopy()
 	if values != nil {
-		m.Spec.Version, m.Spec.Resources, m.Spec.Options = values.Version, values.Resources, values.Options
+		m.SetValues(*values)
 	}
 	delete(m.Annotations, opsv1alpha1.AnnotationUnderWay)
 	if n != nil {

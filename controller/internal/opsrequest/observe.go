@@ -66,7 +66,7 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	}
 	s.Deleting, s.Held = !request.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
 	p.Patience = s.Timeout
-	s.Ended, s.Brings, s.InPlace, s.Did = request.Status.Phase.Terminal(), p.operation.Bring != nil, p.operation.InPlace != nil, p.operation.Did
+	s.Ended, s.InPlace, s.Did = request.Status.Phase.Terminal(), p.operation.InPlace != nil, p.operation.Did
 	s.Harmless, s.HalfDone = p.operation.Harmless, p.operation.HalfDone
 	if r.Leaving != nil && !s.Ended {
 		s.Leaving = r.Leaving(ctx)
@@ -173,6 +173,7 @@ func (p *pass) observeMembers() error {
 		p.Members = append(p.Members, &operation.Member{Member: m, Done: done})
 		if n := noteOn(m.EtcdMember, p.Request.UID); n != nil {
 			p.notes[m.Name] = n
+			p.seen.Brings = n.Former != nil && (p.operation.Wish != nil || !equality.Semantic.DeepEqual(n.Former, n.Wanted))
 		}
 	}
 	if !p.seen.Ended {

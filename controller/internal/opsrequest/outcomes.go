@@ -113,21 +113,26 @@ func clusterGone(s Seen) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonClusterNotFound, "%s%s", s.Gone, s.sleepsOn())
 }
 
+// values names what the member under way has got.
+func (s Seen) values() string {
+	return cmp.Or(s.Wish, "the EtcdCluster's affinity, topologySpreadConstraints and imagePullSecrets")
+}
+
 func notBack(s Seen) Decision {
 	m, remedy := s.underWay(), "change the EtcdCluster"
 	if m.UnderWay.Missed >= maxMissed {
 		remedy = "its Pods come up with other values, so look for an autoscaler, a webhook or a mirror of images that changes them"
 	}
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and has its former values again. %s, and the others were left alone: "+
-		"%s, and create another request", m.Name, s.Wish, s.state(), remedy)
+		"%s, and create another request", m.Name, s.values(), s.state(), remedy)
 }
 
 func tryAgain(s Seen) Decision {
-	return do("Forget", (*pass).forget, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and is tried again: %d retries are left", s.underWay().Name, s.Wish, s.Retries-1)
+	return do("Forget", (*pass).forget, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and is tried again: %d retries are left", s.underWay().Name, s.values(), s.Retries-1)
 }
 
 func changeAgain(s Seen) Decision {
-	return do("ChangeAgain", (*pass).changeAgain, opsv1alpha1.ReasonChangingMember, "the EtcdCluster was changed meanwhile: member %s gets %s as it is now", s.underWay().Name, s.Wish)
+	return do("ChangeAgain", (*pass).changeAgain, opsv1alpha1.ReasonChangingMember, "the EtcdCluster was changed meanwhile: member %s gets %s anew", s.underWay().Name, s.values())
 }
 
 func putBack(s Seen) Decision {

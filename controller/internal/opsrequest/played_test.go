@@ -276,7 +276,7 @@ func (p *played) run(m *etcdv1alpha2.EtcdMember) {
 				Annotations:     map[string]string{"version": m.Spec.Version},
 				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
 			},
-			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}}},
+			Spec: corev1.PodSpec{Affinity: m.Spec.Affinity, Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}}},
 		}
 		if p.admits != nil {
 			p.admits(pod)

@@ -14,7 +14,7 @@ type Seen struct {
 	Now      time.Time
 	Wish     string // what members run with then, such as spec.version 3.6.16
 	Did      string // where there is no wish: what has become of a member, such as "were restarted"
-	Brings   bool   // other values, which can be taken back
+	Brings   bool   // the member under way other values, which can be taken back
 	InPlace  bool   // restarts nobody
 	Harmless bool   // members serve meanwhile
 	HalfDone string // what is amiss if it stops halfway; empty where nothing is

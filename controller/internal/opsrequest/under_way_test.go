@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
@@ -142,4 +143,29 @@ func TestASuccessorThatDoesNotComeUpIsNotRestarted(t *testing.T) {
 		}
 	}
 	p.ends(opsv1alpha1.Failed)
+}
+
+func TestARestartBringsThePlacement(t *testing.T) {
+	apart := &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: "zone"}}}}
+	place := func(p *played, a *corev1.Affinity) { p.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Affinity = a }) }
+	for name, c := range map[string]struct {
+		meanwhile func(*played)
+		phase     opsv1alpha1.Phase
+		affinity  *corev1.Affinity
+	}{
+		"to each Pod":             {func(*played) {}, opsv1alpha1.Successful, apart},
+		"unless no node fits":     {func(p *played) { p.never = func(pod *corev1.Pod) bool { return pod.Spec.Affinity != nil } }, opsv1alpha1.Failed, nil},
+		"unless it is taken back": {func(p *played) { p.once(p.evicted, func(string) { place(p, nil) }) }, opsv1alpha1.Successful, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := play(t, 3)
+			place(p, apart)
+			p.request("r", opsv1alpha1.Restart)
+			c.meanwhile(p)
+			p.ends(c.phase)
+			for _, m := range p.members() {
+				require.Equal(t, c.affinity, p.pod(m.Name).Spec.Affinity, m.Name)
+			}
+		})
+	}
 }

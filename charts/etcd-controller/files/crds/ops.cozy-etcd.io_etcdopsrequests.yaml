@@ -313,7 +313,8 @@ spec:
               type:
                 description: |-
                   Type is what is done to each member. VerticalScaling brings what spec.resources of the EtcdCluster says by now, Reconfigure spec.options, UpdateVersion
-                  spec.version, VolumeExpansion spec.storage.size. Restart changes nothing else. Defragment restarts nobody: it gives the free pages of the database file back.
+                  spec.version, VolumeExpansion spec.storage.size. Restart brings spec.affinity, topologySpreadConstraints and imagePullSecrets.
+                  Defragment restarts nobody: it gives the free pages of the database file back.
                 enum:
                 - Restart
                 - VerticalScaling

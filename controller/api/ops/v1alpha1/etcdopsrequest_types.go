@@ -79,7 +79,8 @@ type EtcdOpsRequestSpec struct {
 	// ClusterRef names the EtcdCluster, in the namespace of the request.
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`
 	// Type is what is done to each member. VerticalScaling brings what spec.resources of the EtcdCluster says by now, Reconfigure spec.options, UpdateVersion
-	// spec.version, VolumeExpansion spec.storage.size. Restart changes nothing else. Defragment restarts nobody: it gives the free pages of the database file back.
+	// spec.version, VolumeExpansion spec.storage.size. Restart brings spec.affinity, topologySpreadConstraints and imagePullSecrets.
+	// Defragment restarts nobody: it gives the free pages of the database file back.
 	Type Type `json:"type"`
 	// Member is the EtcdMember that ReplaceMember replaces, or that leads after MoveLeader. RecoverFromQuorumLoss names one in its message, and does nothing before that name is
 	// written here.

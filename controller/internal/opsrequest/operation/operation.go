@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -73,13 +72,6 @@ func Terminal(err error, prefix string) (*Refusal, error) {
 		return &Refusal{Reason: fault.ReasonOf(err, opsv1alpha1.ReasonSpecUnclear), Message: prefix + err.Error()}, nil
 	}
 	return nil, err
-}
-
-// Values are what members are made from, as far as operations change it. They are noted on a member while it is under way.
-type Values struct {
-	Version   string                      `json:"version,omitempty"`
-	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	Options   *etcdv1alpha2.EtcdOptions   `json:"options,omitempty"`
 }
 
 // World is what one pass has read of a request and its cluster, and what an operation works with.
