@@ -64,7 +64,7 @@ func deleted() state.Seen {
 func gone() state.Seen {
 	s := deleted()
 	s.Cluster = nil
-	s.Job.Gone = true
+	s.Job.Deleted = true
 	return s
 }
 
@@ -266,7 +266,7 @@ func deletedCases() []decideCase {
 		at("WaitGone", "C28 held", engine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, deleted(), func(s *state.Seen) { s.Cluster.Deleting = true; s.Cluster.Finalizers = []string{"hold"} }),
 		at("WaitGone", "C28 leftovers", engine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, gone(), func(s *state.Seen) { s.Leftovers = []string{"PersistentVolumeClaim data-x"} }),
 		at("WaitGone", "somebody deletes the recreated one", engine.Wait, "", "", whole3(), func(s *state.Seen) { s.Cluster.Deleting = true }),
-		at("AnnounceGone", "gone, but it is not shown yet", engine.Intend, replace.ActionAnnounceGone.Name, "", gone(), func(s *state.Seen) { s.Job.Gone = false }),
+		at("AnnounceGone", "gone, but it is not shown yet", engine.Intend, replace.ActionAnnounceGone.Name, "", gone(), func(s *state.Seen) { s.Job.Deleted = false }),
 		at("Recreate", "gone", engine.Do, replace.ActionRecreate.Name, backupsv1alpha1.ReasonRecreating, gone(), func(*state.Seen) {}),
 		at("Recreate", "C62 however late", engine.Do, replace.ActionRecreate.Name, "", gone(), func(s *state.Seen) { s.Now = now.Add(24 * time.Hour) }),
 		at("Own", "recreated", engine.Do, step.ActionOwn.Name, "", whole3(), func(s *state.Seen) { s.Cluster.Owned = false }),

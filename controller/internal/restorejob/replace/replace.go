@@ -38,7 +38,7 @@ var DeletedRows = []step.Row{
 	engine.On("RollbackStuck", func(s state.Seen) bool { return s.RollingBack() && s.Remains() && s.Expired() }, rollbackStuck),
 	engine.On("ExpiredDeleting", func(s state.Seen) bool { return s.Remains() && s.Expired() }, expiredDeleting),
 	engine.On("WaitGone", state.Seen.Remains, waitGone),
-	engine.On("AnnounceGone", func(s state.Seen) bool { return s.Cluster == nil && !s.Job.Gone }, announceGone),
+	engine.On("AnnounceGone", func(s state.Seen) bool { return s.Cluster == nil && !s.Job.Deleted }, announceGone),
 	engine.On("Recreate", func(s state.Seen) bool { return s.Cluster == nil }, recreate),
 	engine.On("Own", func(s state.Seen) bool { return !s.Cluster.Owned }, step.Own),
 	engine.On("RolledBack", func(s state.Seen) bool { return s.RollingBack() && s.Whole() }, rolledBack),

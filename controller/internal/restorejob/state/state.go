@@ -75,8 +75,6 @@ type JobFacts struct {
 	Announced string
 	// Deleted tells that the Deleted condition is there: the job has begun to delete the former cluster.
 	Deleted bool
-	// Gone tells that the Deleted condition is true already.
-	Gone bool
 	// Reported tells that the Reported condition is true already.
 	Reported bool
 	// Serving tells that the Serving condition is true already.

@@ -249,7 +249,6 @@ func JobFacts(job *backupsv1alpha1.RestoreJob) state.JobFacts {
 		Phase:          job.Status.Phase,
 		CreatedAt:      job.CreationTimestamp.Time,
 		Deleted:        meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil,
-		Gone:           meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionDeleted),
 		Reported:       meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionReported),
 		Serving:        meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionServing),
 		RollbackShown:  meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionRolledBack) != nil,
