@@ -106,6 +106,7 @@ func TestACommitOfAnotherStorageClass(t *testing.T) {
 	stage.Controller(t, platform)
 	last := awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "")
 	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.HorizontalScaling, opsv1alpha1.StorageMigration, opsv1alpha1.Reconfigure}, succeeded(last), "the quota follows the volumes")
+	awaitRelease(t, tenant, 1)
 	claims := &corev1.PersistentVolumeClaimList{}
 	require.NoError(t, tenant.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace)))
 	require.Len(t, claims.Items, 3)

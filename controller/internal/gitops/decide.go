@@ -181,7 +181,11 @@ func awaitConfirmation(s Seen) Decision {
 }
 
 func awaitRecreation(s Seen) Decision {
-	return stall(wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating, "EtcdOpsRequest %q makes the etcd anew", s.Recreating))
+	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating, "EtcdOpsRequest %q makes the etcd anew", s.Recreating)
+	if s.Replaced { // the upgrade that follows the restore waits, and succeeds
+		return d
+	}
+	return stall(d)
 }
 
 func awaitRequest(s Seen) Decision {

@@ -85,7 +85,8 @@ var examples = []struct {
 	{"another class that is proposed", seen(next(Step{Asks: true, Request: &Request{Name: "r", Waits: true, Recreates: true}})), "AwaitConfirmation", engine.Fail},
 	{"one that was denied", seen(next(Step{Asks: true, Request: &Request{Name: "r", Waits: true, Recreates: true, Failed: true}})), "RequestFailed", engine.Fail},
 	{"one that was taken back", seen(func(s *Seen) { s.Cluster.Obsolete = "r" }), "Retract", engine.Do},
-	{"one that is being brought", seen(without, restored, func(s *Seen) { s.Recreating = "r" }), "AwaitRecreation", engine.Fail},
+	{"one that is being brought", seen(restored, func(s *Seen) { s.Recreating = "r" }), "AwaitRecreation", engine.Fail},
+	{"one whose former cluster is gone", seen(without, restored, func(s *Seen) { s.Recreating, s.Replaced = "r", true }), "AwaitRecreation", engine.Wait},
 	{"all are there", seen(), "Current", engine.Succeed},
 }
 

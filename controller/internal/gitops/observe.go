@@ -198,7 +198,7 @@ func (p *pass) observeRequests(ctx context.Context) error {
 			p.requests = append(p.requests, r)
 		}
 		if recreates(&r) && !r.AwaitsWord() && !r.Status.Phase.Terminal() {
-			p.seen.Recreating = r.Name
+			p.seen.Recreating, p.seen.Replaced = r.Name, p.cluster == nil || r.CreationTimestamp.Before(&p.cluster.CreationTimestamp)
 		}
 	}
 	slices.SortFunc(p.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {

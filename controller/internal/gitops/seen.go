@@ -17,6 +17,8 @@ type Seen struct {
 	Cluster  *Cluster // nil where there is none
 	// Recreating is the request of a commit that somebody has confirmed, and that makes the etcd anew.
 	Recreating string
+	// Replaced tells that the EtcdCluster which that request was made for is gone.
+	Replaced bool
 	// Shrinks and Refused say why the EtcdCluster cannot be made, or changed, as the spec has it.
 	Shrinks, Refused string
 }
