@@ -20,6 +20,15 @@ import (
 // Finder finds the control planes that use an etcd, and their API servers.
 type Finder struct {
 	Reader client.Reader // uncached
+	// MayLag takes DataStores and control planes from the API server's cache as it is. After any write, a current list waits up to 0.1 s for that cache.
+	MayLag bool
+}
+
+func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
+	if f.MayLag {
+		return f.Reader.List(ctx, list, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
+	}
+	return f.Reader.List(ctx, list)
 }
 
 // APIServers finds the Pods of a control plane's API server: those that its Deployment controls, directly or through a ReplicaSet. Labels are anybody's to
@@ -85,7 +94,7 @@ func (f *Finder) ControlPlanes(ctx context.Context, namespace, application strin
 		names = append(names, stores[i].Name)
 	}
 	planes := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := f.Reader.List(ctx, planes); err != nil {
+	if err := f.list(ctx, planes); err != nil {
 		return nil, nil, fmt.Errorf("list TenantControlPlanes: %w", err)
 	}
 	return names, restorereport.UsersOf(planes.Items, names), nil
@@ -94,7 +103,7 @@ func (f *Finder) ControlPlanes(ctx context.Context, namespace, application strin
 // DataStores are those whose endpoints are this cluster's. Without Kamaji there are none.
 func (f *Finder) DataStores(ctx context.Context, namespace, application string) ([]kamajiv1alpha1.DataStore, error) {
 	list := &kamajiv1alpha1.DataStoreList{}
-	if err := f.Reader.List(ctx, list); meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
+	if err := f.list(ctx, list); meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("list DataStores: %w", err)

@@ -147,7 +147,9 @@ func (w *World) sleepers(ctx context.Context) ([]string, error) {
 	case !anew && !rec.Whole(), anew && !w.Seen.SeeksSleepers():
 		return nil, nil
 	}
-	_, planes, err := w.Planes().ControlPlanes(ctx, w.Job.Namespace, w.Application())
+	finder := w.Planes()
+	finder.MayLag = anew && w.Seen.Forgets() // they fell asleep before this restore, and a second look follows
+	_, planes, err := finder.ControlPlanes(ctx, w.Job.Namespace, w.Application())
 	if err != nil && !anew { // else the restore ends, whatever Kamaji says
 		return nil, err
 	}

@@ -10,15 +10,14 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/application"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/pods"
@@ -27,39 +26,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
 )
 
-// leftoverKinds are what the operator makes for a cluster, with the kind that controls each. The Pods of snapshot Jobs and the Service that the chart makes
-// carry the same label, but have another controller or none.
-var leftoverKinds = []struct {
-	kind  schema.GroupVersionKind
-	owner string
-}{
-	{etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "EtcdCluster"},
-	{corev1.SchemeGroupVersion.WithKind("Pod"), "EtcdMember"},
-	{corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), "EtcdMember"},
-	{corev1.SchemeGroupVersion.WithKind("Service"), "EtcdCluster"},
-	{policyv1.SchemeGroupVersion.WithKind("PodDisruptionBudget"), "EtcdCluster"},
-}
-
 // observeRemains lists what is left of the former cluster, between its deletion and the recreation.
 func (w *World) observeRemains(ctx context.Context) error {
 	if w.Seen.Record == nil || !w.Seen.Record.DeleteIntended || w.Seen.Ours() {
 		return nil
 	}
-	for _, k := range leftoverKinds {
-		list := &metav1.PartialObjectMetadataList{}
-		list.SetGroupVersionKind(k.kind.GroupVersion().WithKind(k.kind.Kind + "List"))
-		err := w.Reader.List(ctx, list, client.InNamespace(w.Job.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: w.Application()})
-		if err != nil {
-			return fmt.Errorf("list what is left of kind %s: %w", k.kind.Kind, err)
-		}
-		for i := range list.Items {
-			o := &list.Items[i]
-			if c := metav1.GetControllerOf(o); c != nil && c.Kind == k.owner {
-				w.Seen.Leftovers = append(w.Seen.Leftovers, k.kind.Kind+" "+o.Name+state.HeldBy(o.Finalizers))
-			}
-		}
+	left, err := application.Leftovers(ctx, w.Reader, client.ObjectKey{Namespace: w.Job.Namespace, Name: w.Application()})
+	for _, o := range left {
+		w.Seen.Leftovers = append(w.Seen.Leftovers, o.Kind+" "+o.Name+state.HeldBy(o.Finalizers))
 	}
-	return nil
+	return err
 }
 
 // observeMembers looks at the recreated cluster until it is decided how the restore ends.
