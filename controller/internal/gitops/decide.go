@@ -193,6 +193,9 @@ func awaitRequest(s Seen) Decision {
 	switch {
 	case step.Mode != "" && (step.Request == nil || step.Request.Waits):
 		return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest, "running members have another %s, and keep it until a person says go, as annotation %s is %s", step.Part, opsv1alpha1.AnnotationChanges, step.Mode)
+	case step.Asks && step.Request != nil && step.Request.Waits:
+		return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest, "somebody has written another password into Secret %q, where the operator reads it: stop them. EtcdOpsRequest %q %s",
+			s.Cluster.RootSecret, step.Request.Name, step.Request.Message)
 	case step.Request != nil:
 		return wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonWaitingForRequest, "EtcdOpsRequest %q brings %s to the members", step.Request.Name, step.Part)
 	}

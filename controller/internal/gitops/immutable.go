@@ -109,7 +109,8 @@ func (p *pass) observeAsk(a ask) {
 	p.seen.Cluster.Next, p.asked = step, a.EtcdOpsRequest
 }
 
-// rotation is named after the version of the Secret: a hash of the password would give a weak one away.
+// rotation is named after the version of the Secret: a hash of the password would give a weak one away. Only the first attempt goes by itself, as whoever has
+// written the former password back would do so again.
 func (p *pass) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	p.seen.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 	other := drift.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
@@ -117,8 +118,13 @@ func (p *pass) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error
 	if err != nil || arrived {
 		return nil, err
 	}
-	request, err := drift.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []string{other, secret.ResourceVersion, p.mode()}}.Request(p.cluster, p.requests...)
-	if err == nil && request.UID == "" && p.mode() == "" {
+	edit := drift.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.mode(), p.etcd.Generation}}
+	first, err := edit.Request(p.cluster)
+	if err != nil {
+		return nil, err
+	}
+	request, err := edit.Request(p.cluster, p.requests...)
+	if err == nil && request.UID == "" && request.Name == first.Name && p.mode() == "" {
 		approve(request)
 	}
 	return request, err

@@ -94,3 +94,19 @@ func TestWhatBecomesOfAMigration(t *testing.T) {
 		require.Equal(t, c.row, decided(t, p).Row, name)
 	}
 }
+
+func TestAPasswordThatIsWrittenBackIsNotRotatedOnAndOn(t *testing.T) {
+	p := migrating(nil)
+	p.Reader, p.cluster.Spec = p.Client, p.etcd.Spec
+	for name, spec := range map[string]*etcdv1alpha2.EtcdClusterSpec{"first": &p.cluster.Spec, "second": &p.etcd.Spec} {
+		spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: name}}
+		require.NoError(t, p.Client.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}))
+	}
+	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
+		require.Equal(t, "Ask", decided(t, p).Row)
+		require.Equal(t, phase == opsv1alpha1.Proposed, p.asked.AwaitsWord())
+		p.asked.UID, p.asked.Status.Phase = "request", phase
+		p.requests = append(p.requests, *p.asked)
+	}
+	require.Contains(t, decided(t, p).Message, `another password into Secret "first"`)
+}
