@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,7 +68,7 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	for _, o := range policy {
 		require.NoError(t, f.Client.Create(ctx, o))
 	}
-	upgrade := func(namespace string) (chart string) {
+	upgrade := func(t require.TestingT, namespace string) (chart string) {
 		objects, err := harness.Parse(cozystack.Release())
 		require.NoError(t, err)
 		release := objects[0]
@@ -80,7 +81,10 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	}
 	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant-ours", Labels: map[string]string{"cozy-etcd.io/tenant-chart": "enabled"}}}))
 	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant-theirs"}}))
-	require.Eventually(t, func() bool { return upgrade("tenant-ours") == "cozy-etcd-tenant" }, time.Minute, 100*time.Millisecond, "the API server takes note of a new policy")
-	require.Equal(t, "cozy-etcd-tenant", upgrade("tenant-ours"), "the next upgrade")
-	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade("tenant-theirs"))
+	// Where a policy mutates a kind, the API server answers 503 for up to five seconds after its CRD was made.
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"))
+	}, time.Minute, 100*time.Millisecond, "the API server takes note of a new policy")
+	require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"), "the next upgrade")
+	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade(t, "tenant-theirs"))
 }
