@@ -12,12 +12,17 @@ import (
 type Mode string
 
 // Modes. Kill: the write is carried out, and the controller is killed before it hears of that. Lose: the write is carried out, and its answer is an error.
-// Refuse: the write is not carried out, and its answer is an error.
+// Refuse: the write is not carried out, and its answer is an error. KillBefore: the write is not carried out, and the controller is killed.
 const (
-	Kill   Mode = "kill"
-	Lose   Mode = "lose"
-	Refuse Mode = "refuse"
+	Kill       Mode = "kill"
+	Lose       Mode = "lose"
+	Refuse     Mode = "refuse"
+	KillBefore Mode = "kill-before"
 )
+
+func (m Mode) kills() bool { return m == Kill || m == KillBefore }
+
+func (m Mode) withholds() bool { return m == Refuse || m == KillBefore }
 
 // errDisturbed is the answer of a disturbed write.
 var errDisturbed = errors.New("disturbed")
@@ -40,7 +45,7 @@ type Journal struct {
 	hooks  map[string]func()
 }
 
-// Arm forgets the writes so far and disturbs one from now on, once; the zero Point disturbs none. Kill is called in mode Kill.
+// Arm forgets the writes so far and disturbs one from now on, once; the zero Point disturbs none. Kill is called in the modes that kill.
 func (j *Journal) Arm(at Point, mode Mode, kill func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -71,12 +76,17 @@ func (j *Journal) Disturbed() bool {
 // before tells whether a write that is about to be carried out must not be.
 func (j *Journal) before(write string) error {
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.mode == Refuse && !j.done && j.at.Write == write && j.left == 1 {
-		j.done = true
-		return errDisturbed
+	mode, kill := j.mode, j.kill
+	due := mode.withholds() && !j.done && j.at.Write == write && j.left == 1
+	j.done = j.done || due
+	j.mu.Unlock()
+	if !due {
+		return nil
 	}
-	return nil
+	if mode.kills() {
+		kill()
+	}
+	return errDisturbed
 }
 
 // after notes a write that was carried out; an error says that its answer must be lost.
@@ -93,9 +103,9 @@ func (j *Journal) after(write string) error {
 		}
 	}
 	var err error
-	if j.mode != Refuse && !j.done && j.at.Write == write && j.left == 0 {
+	if !j.mode.withholds() && !j.done && j.at.Write == write && j.left == 0 {
 		err, j.done = errDisturbed, true
-		if j.mode == Kill {
+		if j.mode.kills() {
 			kill = j.kill
 		}
 	}

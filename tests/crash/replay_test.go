@@ -99,7 +99,11 @@ func undisturbed(t *testing.T, d drama) outcome {
 func replay(t *testing.T, d drama, sample int) {
 	want := undisturbed(t, d)
 	gone, kills, runs := whileGone(want.writes), 0, 0
-	all := disturbances(t, want.writes, sample)
+	all, last := disturbances(t, want.writes, sample), beforeCreations(want.writes)
+	plain := d.name == restore.name && d.rival == nil
+	if plain || everyWrite() {
+		all = append(all, last...)
+	}
 	for _, how := range all {
 		t.Run(fmt.Sprintf("%s %02d %s", how.mode, how.n, how.at.Write), func(t *testing.T) {
 			runs++
@@ -107,7 +111,7 @@ func replay(t *testing.T, d drama, sample int) {
 				got := play(t, platform, d, how)
 				requireEqual(t, want, got)
 				if journal.Disturbed() {
-					if how.mode == Kill && gone[how.n] {
+					if how.mode == KillBefore || how.mode == Kill && gone[how.n] {
 						kills++
 					}
 					return
@@ -123,10 +127,10 @@ func replay(t *testing.T, d drama, sample int) {
 		})
 	}
 	t.Log("\n" + table(d.name, want.writes))
-	if d.name != restore.name || d.rival != nil {
+	if !plain {
 		return
 	}
-	require.GreaterOrEqual(t, len(gone), 3, "writes from the cluster's deletion to its creation, the deletion itself included")
+	require.GreaterOrEqual(t, len(gone)+len(last), 3, "kill points from the cluster's deletion to its creation, the deletion itself included")
 	if everyWrite() && runs == len(all) { // -run may choose one
 		require.GreaterOrEqual(t, kills, 3, "kills that did happen there")
 	}
@@ -186,6 +190,16 @@ func whileGone(writes []string) map[int]bool {
 	return gone
 }
 
+// beforeCreations are kills right before the cluster is created again. Nothing is left of the former one then, and no write has said so.
+func beforeCreations(writes []string) (kills []disturbance) {
+	for i, w := range writes {
+		if w == "POST etcdclusters" {
+			kills = append(kills, disturbance{mode: KillBefore, at: Point{Write: w, Nth: len(kills) + 1}, n: i + 1})
+		}
+	}
+	return kills
+}
+
 // table lists the writes and marks those after which the cluster is deleted and not yet created again.
 func table(job string, writes []string) string {
 	var b strings.Builder
@@ -198,7 +212,7 @@ func table(job string, writes []string) string {
 		fmt.Fprintf(&b, "%s %2d  %s%s\n", job, i+1, w, mark)
 	}
 	if job != backup.name {
-		fmt.Fprintf(&b, "kill points between delete and create, the deletion included: %d\n", len(gone))
+		fmt.Fprintf(&b, "kill points between delete and create, the deletion included: %d\n", len(gone)+len(beforeCreations(writes)))
 	}
 	return b.String()
 }

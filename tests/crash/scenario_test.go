@@ -180,7 +180,7 @@ func (s *scenario) disturb(ctx context.Context, d drama, how disturbance) error 
 		s.start(ctx)
 		return <-ended
 	case err := <-ended:
-		if how.mode == Kill && err == nil {
+		if how.mode.kills() && err == nil {
 			s.replace(ctx, killed)
 		}
 		return err
