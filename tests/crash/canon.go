@@ -157,17 +157,15 @@ func Difference(want, got []string) string {
 	for _, line := range extra {
 		fmt.Fprintf(&b, "+ %.300s\n", line)
 	}
-	if b.Len() == 0 && len(want) != len(got) {
-		fmt.Fprintf(&b, "%d objects, expected %d\n", len(got), len(want))
-	}
 	return b.String()
 }
 
+// without takes one line away for each of the others: two members may read the same.
 func without(lines, others []string) []string {
-	var left []string
-	for _, line := range lines {
-		if !slices.Contains(others, line) {
-			left = append(left, line)
+	left := slices.Clone(lines)
+	for _, other := range others {
+		if i := slices.Index(left, other); i >= 0 {
+			left = slices.Delete(left, i, i+1)
 		}
 	}
 	return left

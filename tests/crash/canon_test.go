@@ -46,3 +46,7 @@ func canon(t *testing.T, text, namespace string) []string {
 	require.NoError(t, err)
 	return []string{line}
 }
+
+func TestObjectsThatReadTheSameAreCounted(t *testing.T) {
+	require.Equal(t, "- Pod a\n+ Secret b\n", Difference([]string{"Pod a", "Pod a", "Secret b"}, []string{"Pod a", "Secret b", "Secret b"}))
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,7 +47,10 @@ func request(name string, values, edit map[string]any, spec opsv1alpha1.EtcdOpsR
 				if err := s.tenant.Client.List(ctx, list, client.InNamespace(s.tenant.Namespace)); err != nil {
 					return err
 				}
-				r.Spec.Member = list.Items[0].Name
+				// The same one in each run: names are random, and each member's spec tells how many came before it.
+				seed := slices.IndexFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return m.Spec.Bootstrap })
+				require.NotEqual(s.t, -1, seed)
+				r.Spec.Member = list.Items[seed].Name
 			}
 			return s.tenant.Client.Create(ctx, r)
 		},
