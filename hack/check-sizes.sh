@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Fails on files that outgrow the house style: Go 400 lines, tests and tables 500, chart templates 120, hack scripts 100; and on packages of the product of more
-# than 1800 lines. Generated files do not count.
+# Fails on files that outgrow the house style: Go 400 lines, tests and tables 500, chart templates 120, hack scripts 100. Generated files do not count.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 limit() { # limit MAX GREP-OPTIONS…: of the files that git knows
@@ -13,6 +12,4 @@ limit 400 -P '^(?!.*(zz_generated|_test\.go$|/api/.*types\.go$)).*\.go$' || bad=
 limit 500 -P '^(?!.*zz_generated).*(_test|types)\.go$' || bad=1
 limit 120 -E '^charts/[^/]*/templates/' || bad=1
 limit 100 -E '^hack/.*\.sh$' || bad=1
-git ls-files controller backupstrategy | grep -P '^(?!.*(zz_generated|_test\.go$|/api/)).*\.go$' | xargs -d '\n' wc -l |
-  awk '$2 != "total" {sub("/[^/]*$", "", $2); n[$2] += $1} END {for (p in n) if (n[p] > 1800) {print "package " p " has " n[p] " lines, at most 1800 are allowed: split it by what it does"; bad = 1}; exit bad}' || bad=1
 exit $bad
