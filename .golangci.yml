@@ -60,11 +60,11 @@ linters:
         facts:
           list-mode: strict
           files: ["**/controller/internal/seen/**", "**/controller/internal/restorejob/state/**", "!$test"]
-          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/record, github.com/cozy-etcd/cozy-etcd/controller/internal/seen]
+          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/record, github.com/cozy-etcd/cozy-etcd/controller/internal/seen]
         decide:
           list-mode: strict
           files: ["**/controller/internal/*/decide.go", "**/controller/internal/*/seen.go", "**/controller/internal/*/rows*.go", "**/controller/internal/*/outcomes.go"]
-          allow: [$gostd, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/engine, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum]
+          allow: [$gostd, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/engine, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum]
         # Imports point down: state, world, step, the phases, the reconciler; and no room knows an operation.
         world:
           files: ["**/controller/internal/restorejob/world/**", "!$test"]
