@@ -32,13 +32,17 @@ type Manifest struct {
 	Strategy    string                           `json:"strategy"`
 	TakenAt     metav1.Time                      `json:"takenAt"`
 	StoredAt    metav1.Time                      `json:"storedAt"`
+	// Lineage names the history of data that the snapshot belongs to. Manifests of earlier releases have none.
+	Lineage string `json:"lineage,omitempty"`
+	// SafetyFor names the RestoreJob that took the snapshot before it changed the etcd.
+	SafetyFor string `json:"safetyFor,omitempty"`
 
 	Object ManifestObject `json:"object"`
 	Etcd   ManifestEtcd   `json:"etcd"`
 	// ClusterSpec is the EtcdCluster's, without spec.bootstrap.
 	ClusterSpec json.RawMessage `json:"clusterSpec,omitempty"`
 	// ControlPlanes are those whose data were in the etcd.
-	ControlPlanes []ManifestControlPlane `json:"controlPlanes,omitempty"`
+	ControlPlanes []ManifestControlPlane `json:"controlPlanes,omitzero"`
 }
 
 // ManifestObject is the snapshot. File is its name in the manifest's own folder, so that a bucket may be moved.
@@ -63,16 +67,24 @@ type ManifestControlPlane struct {
 	DataStore         string `json:"dataStore"`
 	DataStoreSchema   string `json:"dataStoreSchema"`
 	DataStoreUsername string `json:"dataStoreUsername,omitempty"`
+	// UID and KubernetesVersion are empty in manifests of earlier releases.
+	UID               string `json:"uid,omitempty"`
+	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// HalfRestored means that a restore had written only some of its keys. It must not be started on this data.
+	HalfRestored bool `json:"halfRestored,omitempty"`
 }
 
-// NewManifest describes a Backup whose object has this key.
+// NewManifest describes a Backup whose object has this key. The planes are used only if the Backup does not record its own.
 func NewManifest(b *backupsv1alpha1.Backup, key string, planes []ManifestControlPlane) Manifest {
 	facts := FactsOf(b.Spec.DriverMetadata)
+	if own, recorded := ControlPlanesOf(b); recorded {
+		planes = own
+	}
 	m := Manifest{
 		Kind: ManifestKind, APIVersion: ManifestAPIVersion, Namespace: b.Namespace, Name: b.Name, Application: b.Spec.ApplicationRef, Strategy: b.Spec.StrategyRef.Name,
 		TakenAt: b.Spec.TakenAt, StoredAt: b.Spec.TakenAt, Object: ManifestObject{File: path.Base(key)},
 		Etcd:          ManifestEtcd{Version: facts.Version, ClusterID: facts.ClusterID, ClusterUID: facts.ClusterUID, Revision: facts.Revision},
-		ControlPlanes: planes,
+		ControlPlanes: planes, Lineage: RecordedLineage(b), SafetyFor: SafetyFor(b),
 	}
 	if b.Spec.PlanRef != nil {
 		m.Plan = b.Spec.PlanRef.Name
@@ -114,5 +126,8 @@ func ParseManifest(raw []byte) (Manifest, error) {
 func (m Manifest) Facts() Facts {
 	var spec bytes.Buffer
 	_ = json.Compact(&spec, m.ClusterSpec) // what was parsed is valid
-	return Facts{Version: m.Etcd.Version, ClusterID: m.Etcd.ClusterID, ClusterUID: m.Etcd.ClusterUID, Revision: m.Etcd.Revision, ClusterSpec: spec.String()}
+	return Facts{
+		Version: m.Etcd.Version, ClusterID: m.Etcd.ClusterID, ClusterUID: m.Etcd.ClusterUID, Revision: m.Etcd.Revision,
+		ClusterSpec: spec.String(), Lineage: m.Lineage, ControlPlanes: EncodeControlPlanes(m.ControlPlanes), SafetyFor: m.SafetyFor,
+	}
 }

@@ -45,6 +45,12 @@ type Facts struct {
 	ClusterUID  string
 	Revision    string // decimal; the snapshot holds at least this one
 	ClusterSpec string // JSON, without bootstrap
+	// Lineage names the history of data that the cluster belongs to.
+	Lineage string
+	// ControlPlanes is the result of EncodeControlPlanes.
+	ControlPlanes string
+	// SafetyFor names the RestoreJob whose safety snapshot this is.
+	SafetyFor string
 	// Corrupt tells that etcd's CORRUPT alarm is on. It is not written down: the snapshot holds its alarms itself.
 	Corrupt bool
 }
@@ -53,11 +59,14 @@ type Facts struct {
 func (f Facts) Metadata() map[string]string {
 	m := map[string]string{}
 	for key, value := range map[string]string{
-		backupsv1alpha1.MetadataEtcdVersion: f.Version,
-		backupsv1alpha1.MetadataClusterID:   f.ClusterID,
-		backupsv1alpha1.MetadataClusterUID:  f.ClusterUID,
-		backupsv1alpha1.MetadataRevision:    f.Revision,
-		backupsv1alpha1.MetadataClusterSpec: f.ClusterSpec,
+		backupsv1alpha1.MetadataEtcdVersion:   f.Version,
+		backupsv1alpha1.MetadataClusterID:     f.ClusterID,
+		backupsv1alpha1.MetadataClusterUID:    f.ClusterUID,
+		backupsv1alpha1.MetadataRevision:      f.Revision,
+		backupsv1alpha1.MetadataClusterSpec:   f.ClusterSpec,
+		backupsv1alpha1.MetadataLineage:       f.Lineage,
+		backupsv1alpha1.MetadataControlPlanes: f.ControlPlanes,
+		backupsv1alpha1.MetadataSafetyFor:     f.SafetyFor,
 	} {
 		if value != "" {
 			m[key] = value
@@ -69,11 +78,14 @@ func (f Facts) Metadata() map[string]string {
 // FactsOf reads facts back from a map that Metadata made, or from one that holds it among other keys.
 func FactsOf(m map[string]string) Facts {
 	return Facts{
-		Version:     m[backupsv1alpha1.MetadataEtcdVersion],
-		ClusterID:   m[backupsv1alpha1.MetadataClusterID],
-		ClusterUID:  m[backupsv1alpha1.MetadataClusterUID],
-		Revision:    m[backupsv1alpha1.MetadataRevision],
-		ClusterSpec: m[backupsv1alpha1.MetadataClusterSpec],
+		Version:       m[backupsv1alpha1.MetadataEtcdVersion],
+		ClusterID:     m[backupsv1alpha1.MetadataClusterID],
+		ClusterUID:    m[backupsv1alpha1.MetadataClusterUID],
+		Revision:      m[backupsv1alpha1.MetadataRevision],
+		ClusterSpec:   m[backupsv1alpha1.MetadataClusterSpec],
+		Lineage:       m[backupsv1alpha1.MetadataLineage],
+		ControlPlanes: m[backupsv1alpha1.MetadataControlPlanes],
+		SafetyFor:     m[backupsv1alpha1.MetadataSafetyFor],
 	}
 }
 
@@ -104,11 +116,17 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write the parameters of the BackupClass row as JSON: %w", err)
 	}
+	if kindOf(r.Job) == "RestoreJob" {
+		r.Facts.SafetyFor = r.Job.GetName()
+	}
 	annotations := r.Facts.Metadata()
 	annotations[AnnotationStrategy] = r.Strategy
 	annotations[AnnotationParameters] = string(parameters)
-	if bytesOf(annotations) > maxAnnotations {
-		delete(annotations, backupsv1alpha1.MetadataClusterSpec) // the one fact that may be large, and that a restore finds elsewhere, too
+	// These facts may be large. The spec is dropped first, because a restore can also find it elsewhere.
+	for _, large := range []string{backupsv1alpha1.MetadataClusterSpec, backupsv1alpha1.MetadataControlPlanes} {
+		if bytesOf(annotations) > maxAnnotations {
+			delete(annotations, large)
+		}
 	}
 	location := r.Destination.Location()
 	return &etcdv1alpha2.EtcdSnapshot{

@@ -23,6 +23,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 )
 
 // patience bounds the questions to etcd: they are worth an annotation, not a delay.
@@ -82,6 +83,7 @@ func (m Maker) Facts(ctx context.Context, whole *unstructured.Unstructured) (bac
 		return backupstrategy.Facts{}, err
 	}
 	facts := backupstrategy.Facts{ClusterSpec: raw, ClusterUID: string(cluster.UID), ClusterID: cluster.Status.ClusterID}
+	facts.Lineage, facts.ControlPlanes = lineage.OfCluster(whole), m.ControlPlanes(ctx, cluster.Namespace, cluster.Name)
 	access, err := etcd.AccessTo(ctx, m.Reader, cluster)
 	if refused := access.Refused(snapshotHost(cluster)); refused != nil {
 		return facts, m.mend(ctx, cluster, access, refused)

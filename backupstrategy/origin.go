@@ -1,0 +1,47 @@
+package backupstrategy
+
+import (
+	"cmp"
+	"encoding/json"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// RecordedLineage returns the lineage that a Backup was written with or has joined since. It is empty if there is none.
+func RecordedLineage(b *backupsv1alpha1.Backup) string {
+	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage], b.Annotations[backupsv1alpha1.AnnotationLineage])
+}
+
+// SafetyFor returns the name of the RestoreJob that took a Backup as its safety snapshot. It is empty for other Backups.
+func SafetyFor(b *backupsv1alpha1.Backup) string {
+	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor], b.Labels[backupsv1alpha1.LabelRestoreJobName])
+}
+
+// ControlPlanesOf returns the control planes that used the etcd when a Backup's snapshot was requested.
+// Recorded is false if the Backup does not list them, which is not the same as an empty list.
+func ControlPlanesOf(b *backupsv1alpha1.Backup) (planes []ManifestControlPlane, recorded bool) {
+	if json.Unmarshal([]byte(b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]), &planes) != nil {
+		return nil, false
+	}
+	return planes, planes != nil
+}
+
+// EncodeControlPlanes returns the value of Facts.ControlPlanes. Nil means "not known" and gives the empty string.
+func EncodeControlPlanes(planes []ManifestControlPlane) string {
+	raw, err := json.Marshal(planes)
+	if err != nil || planes == nil {
+		return ""
+	}
+	return string(raw)
+}
+
+// HalfRestored returns the half-restored control planes of a list, as namespace/name.
+func HalfRestored(planes []ManifestControlPlane) []string {
+	var names []string
+	for _, p := range planes {
+		if p.HalfRestored {
+			names = append(names, p.Namespace+"/"+p.Name)
+		}
+	}
+	return names
+}

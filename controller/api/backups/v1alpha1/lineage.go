@@ -1,0 +1,27 @@
+package v1alpha1
+
+// Keys of Backup.spec.driverMetadata that describe where the data came from. Backups of earlier releases do not have them.
+const (
+	// MetadataLineage is the lineage of the EtcdCluster that was backed up.
+	MetadataLineage = "cozy-etcd.io/lineage"
+	// MetadataControlPlanes lists, as JSON, the control planes that used the etcd when the snapshot was requested.
+	MetadataControlPlanes = "cozy-etcd.io/control-planes"
+	// MetadataSafetyFor names the RestoreJob that took the Backup as its safety snapshot.
+	MetadataSafetyFor = "cozy-etcd.io/safety-for"
+)
+
+// Annotations that record and release lineages.
+const (
+	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues and the snapshot that it was restored from.
+	AnnotationRestoredLineage = "cozy-etcd.io/restored-lineage"
+	// AnnotationLineage on a Backup that was written without a lineage holds the lineage that it joined later.
+	AnnotationLineage = "cozy-etcd.io/lineage"
+	// AnnotationReleaseLineages on a Plan lists the earlier lineages whose Backups its retention rules may delete.
+	AnnotationReleaseLineages = "cozy-etcd.io/release-lineages"
+)
+
+// LabelImported is set on Backups that an import created. No retention rule deletes such a Backup; removing the label adopts it.
+const LabelImported = "cozy-etcd.io/imported"
+
+// AnnotationHalfRestored on a TenantControlPlane means that a restore wrote only some of its keys. Any value counts.
+const AnnotationHalfRestored = "cozy-etcd.io/half-restored"
