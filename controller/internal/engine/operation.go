@@ -44,6 +44,11 @@ type Hooks[O client.Object, S, P, X any] struct {
 	Gone func(context.Context, types.NamespacedName)
 	// Unread decides where the world could not be read. False leaves it at the back-off.
 	Unread func(S, error) (Decision[P, X], bool)
+	// UnreadDeadline is when an operation whose state cannot be read has expired; zero means not yet. S may be incomplete.
+	UnreadDeadline func(O, S) time.Time
+	// Abandon ends or releases an operation whose state cannot be read, once it has expired, is being deleted or has ended.
+	// S and P may be incomplete. False keeps retrying, for what is unsafe to do without the full state.
+	Abandon func(S, P, Unreadable) (Decision[P, X], bool)
 	// Before is the last look before a deed. An error keeps it from being done.
 	Before func(context.Context, P, Decision[P, X]) error
 	// Overcome decides what a failed deed comes to, in place of the class of its error. False leaves it at that.
@@ -106,16 +111,7 @@ func (o *Operation[O, S, P, X]) Reconcile(ctx context.Context, req ctrl.Request)
 func (o *Operation[O, S, P, X]) pass(ctx context.Context, object O) (ctrl.Result, error) {
 	s, p, err := o.Observe(ctx, object)
 	if err != nil {
-		if o.Unread != nil {
-			if d, told := o.Unread(s, err); told {
-				result, saveErr := o.settle(ctx, object, s, p, d, nil)
-				if d.Verb == Fail {
-					return result, saveErr
-				}
-				return ctrl.Result{}, errors.Join(err, saveErr)
-			}
-		}
-		return ctrl.Result{}, err
+		return o.unreadable(ctx, object, s, p, err)
 	}
 	d := o.Table.Decide(s)
 	err = o.carryOut(ctx, p, d)

@@ -51,6 +51,8 @@ type Decision[P, X any] struct {
 	// Phase is a final phase of the operation's own, in place of that of Succeed or Fail.
 	Phase  string
 	Detail X
+	// Unread reports that the state could not be read: hooks must not derive a status from the incomplete facts.
+	Unread bool
 	// Err is why the deed could not be done; the verb tells what that comes to.
 	Err error
 }
