@@ -1,0 +1,47 @@
+package v1alpha1
+
+import (
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ConditionAutoApproved is set on a request that the controller approves automatically. It is False while the controller withholds the
+// approval. Unlike AnnotationApproved, it cannot be set by the author of a request.
+const ConditionAutoApproved = "AutoApproved"
+
+// Reasons of ConditionAutoApproved.
+const (
+	ReasonSlotGranted          = "SlotGranted"
+	ReasonWaitingForSlot       = "WaitingForSlot"
+	ReasonVersionNotRestorable = "VersionNotRestorable"
+)
+
+// AnnotationAutoApprove is set to "true" on a request that a commit to an Etcd has already authorized. The controller approves it as soon
+// as a slot is free, regardless of AnnotationChanges.
+const AnnotationAutoApprove = "cozy-etcd.io/auto-approve"
+
+// ApprovalWithheld explains why the controller has not approved the request yet. It returns nil if the request does not wait for that.
+func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
+	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
+	if c == nil || c.Status != metav1.ConditionFalse || !r.AwaitsWord() || r.Status.Phase.Terminal() {
+		return nil
+	}
+	return c
+}
+
+// ChangesPolicy returns the canonical spelling of a value of AnnotationChanges, ignoring case and surrounding whitespace.
+// An unknown value is returned trimmed, and is treated like ChangesManual.
+func ChangesPolicy(value string) string {
+	value = strings.TrimSpace(value)
+	for _, policy := range []string{ChangesAutomatic, ChangesManual, ChangesOff} {
+		if strings.EqualFold(value, policy) {
+			return policy
+		}
+	}
+	if strings.EqualFold(value, "false") { // YAML 1.1 reads an unquoted Off as false
+		return ChangesOff
+	}
+	return value
+}
