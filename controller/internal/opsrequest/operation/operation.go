@@ -102,6 +102,8 @@ type Tools struct {
 	Snapshots etcd.SnapshotDialer
 	Places    source.Strategies
 	Objects   Objects
+	// Restores checks the RestoreJob that a request would create; nil checks nothing.
+	Restores Restores
 }
 
 // Objects keeps snapshots in the store.
