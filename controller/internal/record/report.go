@@ -25,6 +25,10 @@ type Findings struct {
 	// Tenants are the first path segments of the snapshot's keys. MoreTenants tells that there are others.
 	Tenants     []string `json:"tenants,omitempty"`
 	MoreTenants bool     `json:"moreTenants,omitempty"`
+	// OtherRoots are the Tenants that do not hold a Kubernetes cluster.
+	OtherRoots []string `json:"otherRoots,omitempty"`
+
+	Review
 
 	// Lost says which control planes are lost, where no report can.
 	Lost string `json:"lost,omitempty"`
