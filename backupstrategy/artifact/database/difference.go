@@ -15,6 +15,8 @@ type Difference struct {
 type Change struct {
 	Keys     int64            `json:"keys"`
 	Prefixes map[string]int64 `json:"prefixes,omitempty"`
+	// Nodes are the Kubernetes Nodes among the keys, in order, as root/name.
+	Nodes []string `json:"nodes,omitempty"`
 }
 
 func (c *Change) add(prefix string) {
@@ -35,10 +37,12 @@ func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 		if len(key) == 0 {
 			continue
 		}
+		r.nodes.listed(key)
 		if err := r.tally.list(key, r.prefixes.number(key)); err != nil {
 			return err
 		}
 	}
+	r.facts.Difference.Vanish.Nodes, r.facts.Difference.Appear.Nodes = r.nodes.with(stateListed), r.nodes.with(stateLive)
 	return nil
 }
 
@@ -54,6 +58,10 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		if s.flags&stateLive != 0 {
 			counts[s.prefix].Keys++
 			counts[s.prefix].Bytes += s.bytes
+			r.traits.live[s.trait] = true
+		}
+		if s.flags&stateLeased != 0 {
+			r.facts.LeasedKeys++
 		}
 		if d := r.facts.Difference; d != nil {
 			d.count(s, r.prefixes.names[s.prefix])
@@ -77,6 +85,7 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		}
 	}
 	r.facts.MoreRoots = counts[0].Keys > 0
+	r.facts.Kubernetes, r.facts.Encryption = r.traits.summary()
 	return r.facts, nil
 }
 
@@ -89,7 +98,7 @@ func (r *report) rest(c Count) {
 }
 
 func (d *Difference) count(s keyState, prefix string) {
-	switch s.flags {
+	switch s.flags &^ stateLeased {
 	case stateLive:
 		d.Appear.add(prefix)
 	case stateListed:

@@ -33,6 +33,8 @@ type Facts struct {
 	Leases int64   `json:"leases"`
 	Auth   Auth    `json:"auth"`
 	Alarms []Alarm `json:"alarms,omitempty"`
+	// LeasedKeys counts the live keys that are attached to a lease.
+	LeasedKeys int64 `json:"leasedKeys,omitempty"`
 	// Members are those of the cluster that the snapshot was taken from.
 	Members []Member `json:"members,omitempty"`
 
@@ -42,6 +44,10 @@ type Facts struct {
 	// Roots counts the live keys by Root. MoreRoots tells that some keys are in none of them.
 	Roots     map[string]int64 `json:"roots,omitempty"`
 	MoreRoots bool             `json:"moreRoots,omitempty"`
+	// Kubernetes lists, in order, the roots that hold the objects of a Kubernetes cluster.
+	Kubernetes []string `json:"kubernetes,omitempty"`
+	// Encryption lists, by root, the encryption keys that an API server needs to read the live values.
+	Encryption map[string][]EncryptionKey `json:"encryption,omitempty"`
 	// Difference compares the live keys with a list that was given; nil without one.
 	Difference *Difference `json:"difference,omitempty"`
 }

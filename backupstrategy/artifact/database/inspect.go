@@ -66,13 +66,15 @@ type report struct {
 	facts    Facts
 	prefixes *prefixes
 	tally    *tally
+	traits   *traits
+	nodes    nodes
 	sawKeys  bool
 }
 
 func newReport(spillDir string) *report {
 	return &report{
 		facts:    Facts{Revision: 1, Auth: Auth{hashes: map[string][]byte{}}, Prefixes: map[string]Count{}, Roots: map[string]int64{}},
-		prefixes: newPrefixes(), tally: newTally(spillDir),
+		prefixes: newPrefixes(), tally: newTally(spillDir), traits: newTraits(), nodes: nodes{},
 	}
 }
 

@@ -148,7 +148,7 @@ func TestManyPrefixesEndInTheRest(t *testing.T) {
 	r := newReport(t.TempDir())
 	for i := range 3 * maxPrefixes {
 		key := fmt.Appendf(nil, "/p/%d/k", i)
-		require.NoError(t, r.tally.put(key, r.prefixes.number(key), 10))
+		require.NoError(t, r.tally.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
 	}
 	f, err := r.finish(nil)
 	require.NoError(t, err)

@@ -26,6 +26,9 @@ func Prefix(key []byte) string {
 	return string(key[:lead+end-1])
 }
 
+// maxNameBytes bounds the length of a prefix or root that is kept in memory. A key can be as large as a request.
+const maxNameBytes = 512
+
 // maxRoots bounds the number of first path segments.
 const maxRoots = 1000
 
@@ -59,11 +62,14 @@ func (p *prefixes) number(key []byte) uint32 {
 	if n, ok := p.numbers[name]; ok {
 		return n
 	}
-	if len(p.numbers) < maxPrefixes {
+	if len(p.numbers) < maxPrefixes && len(name) <= maxNameBytes {
 		p.numbers[name] = p.add(name, Root(key))
 		return p.numbers[name]
 	}
 	root := Root(key)
+	if len(root) > maxNameBytes {
+		root = "" // counted like a key without a root, so that the list of roots still counts as complete
+	}
 	n, ok := p.rests[root]
 	switch {
 	case ok:

@@ -20,11 +20,11 @@ func TestEveryRootIsCounted(t *testing.T) {
 		for i := range roots {
 			for j := range 5 {
 				key := fmt.Appendf(nil, "/t%d/r%d/k", i, j)
-				require.NoError(t, r.tally.put(key, r.prefixes.number(key), 10))
+				require.NoError(t, r.tally.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
 			}
 		}
 		for _, key := range []string{"flat", "/x"} {
-			require.NoError(t, r.tally.put([]byte(key), r.prefixes.number([]byte(key)), 1))
+			require.NoError(t, r.tally.put([]byte(key), keyState{prefix: r.prefixes.number([]byte(key)), bytes: 1}))
 		}
 		f, err := r.finish(nil)
 		require.NoError(t, err)

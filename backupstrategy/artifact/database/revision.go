@@ -17,21 +17,26 @@ func (r *report) revision(key, value []byte, at int64) error {
 	if !ok {
 		return broken(at, "%s is no revision of a key", short(key))
 	}
-	name, size, err := keyValue(value)
+	kv, err := keyValue(value)
 	if err != nil {
 		return broken(at, "what revision %d wrote cannot be read: %v", main, err)
 	}
 	r.facts.Revision = max(r.facts.Revision, main)
 	r.facts.Revisions++
-	if len(name) == 0 {
+	if len(kv.key) == 0 {
 		// What a restore with a bump leaves behind: it moves the revision and is no key.
 		return nil
 	}
-	prefix := r.prefixes.number(name)
+	prefix := r.prefixes.number(kv.key)
+	r.nodes.written(kv.key, deleted)
 	if deleted {
-		return r.tally.remove(name, prefix)
+		return r.tally.remove(kv.key, prefix)
 	}
-	return r.tally.put(name, prefix, int64(len(name)+size))
+	s := keyState{bytes: int64(len(kv.key) + len(kv.value)), prefix: prefix, trait: r.traits.number(kv.key, kv.value)}
+	if kv.leased {
+		s.flags = stateLeased
+	}
+	return r.tally.put(kv.key, s)
 }
 
 func parseRevision(b []byte) (main int64, deleted, ok bool) {
@@ -41,17 +46,24 @@ func parseRevision(b []byte) (main int64, deleted, ok bool) {
 	return int64(binary.BigEndian.Uint64(b)), len(b) > revisionSize, true //nolint:gosec // the sign bit is clear
 }
 
-// keyValue reads key and length of the value of a mvccpb.KeyValue.
-func keyValue(b []byte) (key []byte, valueSize int, err error) {
-	err = fields(b, func(number protowire.Number, text []byte, _ uint64) {
+// storedKey is the part of a mvccpb.KeyValue that is counted.
+type storedKey struct {
+	key, value []byte
+	leased     bool
+}
+
+func keyValue(b []byte) (kv storedKey, err error) {
+	err = fields(b, func(number protowire.Number, text []byte, n uint64) {
 		switch number {
 		case 1:
-			key = text
+			kv.key = text
 		case 5:
-			valueSize = len(text)
+			kv.value = text
+		case 6:
+			kv.leased = n != 0
 		}
 	})
-	return key, valueSize, err
+	return kv, err
 }
 
 // fields calls back for each field of a protobuf message: text for bytes, value for numbers.

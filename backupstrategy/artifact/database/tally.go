@@ -37,12 +37,14 @@ type keyHash [2]uint64
 type keyState struct {
 	bytes  int64
 	prefix uint32
+	trait  uint16 // see traits
 	flags  uint8
 }
 
 const (
 	stateLive   = 1 << iota // in the snapshot
 	stateListed             // in the list
+	stateLeased             // live, and attached to a lease
 )
 
 type partition struct {
@@ -55,8 +57,9 @@ func newTally(dir string) *tally {
 }
 
 // put notes a revision that wrote the key, remove one that deleted it.
-func (t *tally) put(key []byte, prefix uint32, bytes int64) error {
-	return t.note(key, keyState{bytes: bytes, prefix: prefix, flags: stateLive})
+func (t *tally) put(key []byte, s keyState) error {
+	s.flags |= stateLive
+	return t.note(key, s)
 }
 
 func (t *tally) remove(key []byte, prefix uint32) error { return t.note(key, keyState{prefix: prefix}) }
@@ -153,6 +156,7 @@ func (t *tally) spill(h keyHash, s keyState) error {
 	le.PutUint64(row[16:], uint64(s.bytes)) //nolint:gosec // a length
 	le.PutUint32(row[24:], s.prefix)
 	row[28] = s.flags
+	le.PutUint16(row[29:], s.trait)
 	if _, err := t.partitions[h[0]%tallyPartitions].writer.Write(row[:]); err != nil {
 		return scratch.Failed(err)
 	}
@@ -178,6 +182,6 @@ func (p *partition) read() (map[keyHash]keyState, error) {
 			return nil, fmt.Errorf("read a partition of keys: %w", err)
 		}
 		h := keyHash{le.Uint64(row[0:]), le.Uint64(row[8:])}
-		merge(state, h, keyState{bytes: int64(le.Uint64(row[16:])), prefix: le.Uint32(row[24:]), flags: row[28]}) //nolint:gosec // a length
+		merge(state, h, keyState{bytes: int64(le.Uint64(row[16:])), prefix: le.Uint32(row[24:]), flags: row[28], trait: le.Uint16(row[29:])})
 	}
 }

@@ -1,0 +1,145 @@
+package database
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+)
+
+// Identity is the name of the provider that stores values unencrypted.
+const Identity = "identity"
+
+// EncryptionKey is a key of an API server's EncryptionConfiguration that live values were written with.
+type EncryptionKey struct {
+	// Name is provider, version and key name, such as aescbc:v1:key1. For unencrypted Secrets it is Identity.
+	Name string `json:"name"`
+	// Secrets is true if the values are Secrets, and false if they are other resources.
+	Secrets bool `json:"secrets,omitempty"`
+}
+
+// EncryptionKeyOf returns the name of the key that a value is encrypted with, such as aescbc:v1:key1, or "" if it is not encrypted.
+func EncryptionKeyOf(value []byte) string {
+	rest, ok := bytes.CutPrefix(value[:min(len(value), maxNameBytes)], []byte("k8s:enc:"))
+	if !ok {
+		return ""
+	}
+	parts := bytes.SplitN(rest, []byte(":"), 4)
+	if len(parts) < 4 {
+		return ""
+	}
+	return string(bytes.Join(parts[:3], []byte(":")))
+}
+
+// splitKey divides /root/resource/rest. All parts are empty for a key of another shape.
+func splitKey(key []byte) (root, resource, rest []byte) {
+	key, rooted := bytes.CutPrefix(key, []byte("/"))
+	root, key, _ = bytes.Cut(key, []byte("/"))
+	resource, rest, ok := bytes.Cut(key, []byte("/"))
+	if !rooted || !ok || len(root) == 0 || len(root) > maxNameBytes {
+		return nil, nil, nil
+	}
+	return root, resource, rest
+}
+
+// maxTraits bounds the table of traits. A control plane has about three.
+const maxTraits = 16 << 10
+
+// trait is what a key and its value reveal about the API server that wrote them.
+type trait struct {
+	root       string
+	kubernetes bool
+	key        EncryptionKey
+}
+
+// traits numbers the traits, so that the tally can keep the last one of each key in two bytes. Number 0 means none.
+type traits struct {
+	numbers map[trait]uint16
+	live    []bool // by number
+}
+
+func newTraits() *traits { return &traits{numbers: map[trait]uint16{}, live: []bool{false}} }
+
+func (t *traits) number(key, value []byte) uint16 {
+	root, resource, _ := splitKey(key)
+	found := trait{key: EncryptionKey{Name: EncryptionKeyOf(value)}}
+	switch string(resource) {
+	case "namespaces", "ranges", "serviceaccounts", "configmaps", "pods", "minions", "masterleases":
+		found.kubernetes = true
+	case "secrets":
+		found.key = EncryptionKey{Name: cmp.Or(found.key.Name, Identity), Secrets: true}
+	}
+	if root == nil || found == (trait{}) {
+		return 0
+	}
+	found.root = string(root)
+	n, known := t.numbers[found]
+	if !known && len(t.live) < maxTraits {
+		n = uint16(len(t.live))
+		t.numbers[found], t.live = n, append(t.live, false)
+	}
+	return n
+}
+
+// summary returns Facts.Kubernetes and Facts.Encryption.
+func (t *traits) summary() (kubernetes []string, encryption map[string][]EncryptionKey) {
+	byNumber := make([]trait, len(t.live))
+	for found, n := range t.numbers {
+		if t.live[n] {
+			byNumber[n] = found
+		}
+	}
+	encryption = map[string][]EncryptionKey{}
+	for _, found := range byNumber {
+		if found.kubernetes {
+			kubernetes = append(kubernetes, found.root)
+		}
+		if found.key.Name != "" && !slices.Contains(encryption[found.root], found.key) {
+			encryption[found.root] = append(encryption[found.root], found.key)
+		}
+	}
+	slices.Sort(kubernetes)
+	return slices.Compact(kubernetes), encryption
+}
+
+// maxNodes bounds the table of Nodes. Kubernetes supports 5,000 in one cluster.
+const maxNodes = 20_000
+
+// nodes has the flags stateLive and stateListed of each Kubernetes Node, by root/name.
+type nodes map[string]uint8
+
+func (n nodes) written(key []byte, deleted bool) {
+	if name := nodeOf(key); deleted {
+		delete(n, name)
+	} else {
+		n.set(name, stateLive)
+	}
+}
+
+func (n nodes) listed(key []byte) { n.set(nodeOf(key), stateListed) }
+
+func (n nodes) set(name string, flag uint8) {
+	if name != "" && (n[name] != 0 || len(n) < maxNodes) {
+		n[name] |= flag
+	}
+}
+
+// with returns the Nodes that have exactly these flags.
+func (n nodes) with(flags uint8) []string {
+	var names []string
+	for name, has := range n {
+		if has == flags {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// nodeOf returns root/name for the key of a Node, and "" for any other.
+func nodeOf(key []byte) string {
+	root, resource, name := splitKey(key)
+	if string(resource) != "minions" || len(name) > maxNameBytes {
+		return ""
+	}
+	return string(root) + "/" + string(name)
+}
