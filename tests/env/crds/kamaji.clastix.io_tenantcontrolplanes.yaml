@@ -148,6 +148,17 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              kubernetesResources:
+                properties:
+                  version:
+                    properties:
+                      status:
+                        type: string
+                      version:
+                        type: string
+                    type: object
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
                 format: int64
                 type: integer

@@ -136,6 +136,30 @@ type TenantControlPlaneStatus struct {
 	// Certificates are the keys that the control plane is known by.
 	// +optional
 	Certificates CertificatesStatus `json:"certificates,omitzero"`
+	// Kubernetes describes the running control plane.
+	// +optional
+	Kubernetes KubernetesStatus `json:"kubernetesResources,omitzero"`
+}
+
+// KubernetesStatus describes the running control plane.
+// +kubebuilder:pruning:PreserveUnknownFields
+type KubernetesStatus struct {
+	// Version is the running version and its state.
+	// +optional
+	Version KubernetesVersion `json:"version,omitzero"`
+}
+
+// VersionMigrating is the state of a control plane whose keys Kamaji is copying to another DataStore.
+const VersionMigrating = "Migrating"
+
+// KubernetesVersion is the running version and its state.
+type KubernetesVersion struct {
+	// Version of Kubernetes that runs. It differs from the spec until an upgrade has finished.
+	// +optional
+	Version string `json:"version,omitempty"`
+	// Status such as Ready, Upgrading or Migrating.
+	// +optional
+	Status string `json:"status,omitempty"`
 }
 
 // CertificatesStatus are the keys that the control plane is known by.
