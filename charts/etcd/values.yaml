@@ -120,8 +120,11 @@ dataStore:
   # Its name, unique in the Kubernetes cluster, at most 63 characters, because Kamaji labels its Pods with it. Empty means the release's namespace.
   # @schema {"maxLength": 63}
   name: ""
-  # For Kamaji before 26.6.1, which refuses a DataStore that comes before its Secrets, or from 26.3.2 on leaves it unready: make the two Secrets, empty, where they do not exist. Needs an installer that can look objects up in the cluster (Helm, Flux); Argo CD leaves them out, and the output of `helm template` must not be applied over filled ones.
-  precreateSecrets: false
+  # Create the DataStore's two Secrets, empty, if they are missing. Kamaji before 26.6.1 needs them before the DataStore.
+  # Unset: only if the installer can look them up (Helm, Flux); Argo CD uses sync waves instead. `false`: never.
+  # `true`: also in the output of `helm template`, which must then not be applied over existing Secrets.
+  # @type boolean
+  precreateSecrets: null
 
 # @section GitOps
 # The EtcdCluster by way of an Etcd of `gitops.cozy-etcd.io`, whose changes reach running members one by one: docs/gitops.md.

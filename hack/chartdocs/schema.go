@@ -115,7 +115,9 @@ func (p *param) property(checked bool) (map[string]any, error) {
 	if err := p.value.Decode(&value); err != nil {
 		return nil, err
 	}
-	property["default"] = value
+	if value != nil {
+		property["default"] = value
+	}
 	return property, nil
 }
 

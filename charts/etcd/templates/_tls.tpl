@@ -17,6 +17,11 @@ ipAddresses:
   - "::1"
 {{- end }}
 
+{{/* etcd.tls.syncWave: Argo CD applies the DataStore and the cluster only after the Issuers and Certificates are Ready. */}}
+{{- define "etcd.tls.syncWave" -}}
+argocd.argoproj.io/sync-wave: "-2"
+{{- end }}
+
 {{- define "etcd.tls.subject" -}}
 subject:
   organizations:

@@ -8,6 +8,8 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" $ | nindent 4 }}
+  annotations:
+    {{- include "etcd.tls.syncWave" $ | nindent 4 }}
 spec:
   commonName: {{ $name }}
   secretName: {{ $name }}-tls

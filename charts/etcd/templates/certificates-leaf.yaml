@@ -14,11 +14,12 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" $ | nindent 4 }}
-  {{- if eq .name "etcd-client" }}
   annotations:
+    {{- include "etcd.tls.syncWave" $ | nindent 4 }}
+    {{- if eq .name "etcd-client" }}
     # By this the next upgrade knows which DataStore it would delete.
     cozy-etcd.io/datastore: {{ ternary (include "etcd.dataStoreName" $) "" $.Values.dataStore.enabled | quote }}
-  {{- end }}
+    {{- end }}
 spec:
   commonName: {{ .commonName }}
   secretName: {{ .name }}-tls

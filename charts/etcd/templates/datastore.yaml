@@ -6,6 +6,15 @@ metadata:
   name: {{ include "etcd.dataStoreName" . | quote }}
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
+  annotations:
+    # After the Certificates, whose Secrets Kamaji must find when it first sees the DataStore.
+    argocd.argoproj.io/sync-wave: "0"
+    {{- include "etcd.live.served" . }}
+    {{- $live := lookup "kamaji.clastix.io/v1alpha1" "DataStore" "" (include "etcd.dataStoreName" .) }}
+    {{- if not (dig "status" "ready" true $live) }}
+    # Any change makes Kamaji validate an unready DataStore again.
+    cozy-etcd.io/revalidate: {{ .Release.Revision | quote }}
+    {{- end }}
 spec:
   driver: etcd
   endpoints:

@@ -11,6 +11,8 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" $ | nindent 4 }}
+  annotations:
+    {{- include "etcd.tls.syncWave" $ | nindent 4 }}
 spec:
   {{- toYaml $spec | nindent 2 }}
 {{- end }}

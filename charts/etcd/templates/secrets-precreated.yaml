@@ -1,12 +1,17 @@
 {{- include "etcd.checks.types" . -}}
 {{- /*
-Empty Secrets for a webhook that wants to see them before cert-manager has filled them. Hooks, so that no later upgrade prunes the filled ones; rendered
-only where none exists; and with a delete policy that never fires, because Helm's default deletes an existing object before it creates its own. Argo CD renders
-without a cluster, would take them for missing and empty the filled ones with each sync, so it is told to leave them out.
+Kamaji before 26.6.1 checks that a DataStore's Secrets exist when the DataStore changes, and not when the Secrets appear. These empty
+Secrets exist before the DataStore does, and cert-manager fills them.
+
+They must never replace filled ones. So they are hooks, which no upgrade prunes; their delete policy never fires, whereas Helm's default
+deletes an existing object first; and by default they are rendered only if a lookup shows that they are missing. Without a cluster every
+lookup is empty, even that of a list. Argo CD has no cluster when it renders: it skips them, and orders the objects by sync waves.
 */}}
-{{- if and .Values.dataStore.enabled .Values.dataStore.precreateSecrets }}
+{{- $setting := .Values.dataStore.precreateSecrets }}
+{{- $auto := kindIs "invalid" $setting }}
+{{- if and .Values.dataStore.enabled (or $setting $auto) }}
 {{- range $name := list "etcd-ca-tls" "etcd-client-tls" }}
-{{- if not (lookup "v1" "Secret" $.Release.Namespace $name) }}
+{{- if and (not (lookup "v1" "Secret" $.Release.Namespace $name)) (or $setting (lookup "v1" "Secret" $.Release.Namespace "")) }}
 ---
 apiVersion: v1
 kind: Secret

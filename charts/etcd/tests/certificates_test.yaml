@@ -63,14 +63,14 @@ tests:
       - equal: {path: spec.secretName, value: etcd-client-tls}
       - notExists: {path: spec.dnsNames}
       - notExists: {path: spec.ipAddresses}
-      - equal: {path: metadata.annotations, value: {cozy-etcd.io/datastore: tenant-a}}
+      - equal: {path: 'metadata.annotations["cozy-etcd.io/datastore"]', value: tenant-a}
   - it: only the client's certificate names the DataStore, and says so where there is none
     template: certificates-leaf.yaml
     set: {dataStore: {enabled: false}}
     asserts:
-      - notExists: {path: metadata.annotations}
+      - notExists: {path: 'metadata.annotations["cozy-etcd.io/datastore"]'}
         documentSelector: {path: metadata.name, value: etcd-server}
-      - equal: {path: metadata.annotations, value: {cozy-etcd.io/datastore: ""}}
+      - equal: {path: 'metadata.annotations["cozy-etcd.io/datastore"]', value: ""}
         documentSelector: {path: metadata.name, value: etcd-client}
 
   - it: "C12: names, with the platform's domain"

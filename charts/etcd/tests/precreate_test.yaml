@@ -2,7 +2,7 @@ suite: Secrets made before cert-manager fills them
 templates: [secrets-precreated.yaml]
 release: {name: etcd, namespace: tenant-a}
 tests:
-  - it: by default none is made
+  - it: by default none is rendered without a cluster, where they could replace filled ones
     asserts:
       - hasDocuments: {count: 0}
   - it: none without a DataStore

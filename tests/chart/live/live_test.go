@@ -47,6 +47,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"own namespace only":    needsNoRightsOutsideItsNamespace,
 		"terminating DataStore": waitsForTheDataStoreToGo,
 		"precreated Secrets":    fillsPrecreatedSecrets,
+		"DataStore is ready":    dataStoreIsReadyWithDefaultValues,
 		"leftover Secrets":      reinstallsOverLeftovers,
 		"uninstall leaves":      uninstallLeavesOnlySecrets,
 		"quick start":           keepsTheTenantOfAQuickStart,

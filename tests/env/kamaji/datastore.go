@@ -44,9 +44,15 @@ func (c *Controller) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl
 	return ctrl.Result{}, c.client.Status().Update(ctx, ds)
 }
 
-// releaseStore lets a deleted DataStore go once no control plane's status names it.
+// releaseStore removes the finalizer of a deleted DataStore once no control plane's status names it. Kamaji 26.3.6 does so only if the
+// deletion was blocked before: a DataStore that was unused when it was deleted keeps its finalizer forever.
 func (c *Controller) releaseStore(ctx context.Context, ds *kamajiv1alpha1.DataStore) error {
 	if len(ds.Status.UsedBy) == 0 {
+		wasBlocked := meta.IsStatusConditionFalse(ds.Status.Conditions, kamajiv1alpha1.ConditionDataStoreAllowedDeletion)
+		if c.opts.Mode == Unwatching && !wasBlocked {
+			ds.Status.ObservedGeneration = ds.Generation
+			return c.client.Status().Update(ctx, ds)
+		}
 		return c.finalizer(ctx, ds, controllerutil.RemoveFinalizer, kamajiv1alpha1.DataStoreFinalizer)
 	}
 	meta.SetStatusCondition(&ds.Status.Conditions, metav1.Condition{

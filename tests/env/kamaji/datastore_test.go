@@ -1,0 +1,30 @@
+package kamaji_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+)
+
+func TestUnusedDataStoreKeepsItsFinalizerWhereSecretsAreNotWatched(t *testing.T) {
+	s := start(t, kamaji.Unwatching)
+	s.secrets(t)
+	ds := s.dataStore(t)
+	eventually(t, readiness(t, ds, true))
+	require.NoError(t, cl.Delete(t.Context(), ds))
+	eventually(t, func() error {
+		if err := cl.Get(t.Context(), client.ObjectKeyFromObject(ds), ds); err != nil {
+			return err
+		}
+		if ds.DeletionTimestamp.IsZero() || ds.Status.ObservedGeneration != ds.Generation {
+			return errors.New("the deletion has not been reconciled")
+		}
+		return nil
+	})
+	require.Contains(t, ds.Finalizers, kamajiv1alpha1.DataStoreFinalizer)
+}
