@@ -12,6 +12,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
 
@@ -28,6 +29,7 @@ func Capture(live *unstructured.Unstructured) map[string]any {
 	metadata := map[string]any{"name": u.GetName(), "namespace": u.GetNamespace()}
 	annotations := u.GetAnnotations()
 	delete(annotations, backupsv1alpha1.AnnotationRestoredBy)
+	delete(annotations, backupsv1alpha1.AnnotationRestoredLineage)
 	u.SetAnnotations(annotations)
 	for _, field := range []string{"labels", "annotations", "ownerReferences", "managedFields"} {
 		if value, found, err := unstructured.NestedFieldNoCopy(u.Object, "metadata", field); found && err == nil && value != nil {
@@ -101,6 +103,11 @@ func Recreated(r *record.Record) *unstructured.Unstructured {
 		u.Object["spec"] = spec
 	}
 	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3Location(r.Start())}}}
+	if r.Rollback != nil {
+		lineage.Stamp(u, r.PreviousLineage)
+	} else {
+		lineage.Stamp(u, r.Lineage)
+	}
 	if deadline, raised := raisedDeadline(r); raised {
 		spec["progressDeadlineSeconds"] = deadline
 	}

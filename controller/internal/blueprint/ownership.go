@@ -19,6 +19,7 @@ var (
 	bootstrapPath = fieldPath{"f:spec", "f:bootstrap"}
 	markPath      = fieldPath{"f:metadata", "f:annotations", "f:" + backupsv1alpha1.AnnotationRestoredBy}
 	restoredPath  = fieldPath{"f:metadata", "f:annotations", "f:" + backupsv1alpha1.AnnotationRestored}
+	lineagePath   = fieldPath{"f:metadata", "f:annotations", "f:" + backupsv1alpha1.AnnotationRestoredLineage}
 	deadlinePath  = fieldPath{"f:spec", "f:progressDeadlineSeconds"}
 )
 
@@ -36,12 +37,12 @@ func WantedFields(live *unstructured.Unstructured, r *record.Record) []metav1.Ma
 		}
 		restored[fieldsKey(entry)] = true
 		wanted = append(wanted, mapFields(entry, func(fields map[string]any) {
-			for _, ours := range []fieldPath{bootstrapPath, markPath, restoredPath} {
+			for _, ours := range []fieldPath{bootstrapPath, markPath, restoredPath, lineagePath} {
 				remove(fields, ours)
 			}
 		}))
 	}
-	keep := []fieldPath{bootstrapPath, markPath, restoredPath}
+	keep := []fieldPath{bootstrapPath, markPath, restoredPath, lineagePath}
 	if DeadlineRaised(live, r) {
 		keep = append(keep, deadlinePath)
 	}

@@ -47,6 +47,10 @@ type Record struct {
 
 	// BackupUID is that of the Backup that is restored; empty in records of earlier versions.
 	BackupUID types.UID `json:"backupUID,omitempty"`
+	// Lineage is that of the restored Backup, and PreviousLineage that of the replaced cluster, which a rollback continues.
+	// Both are empty in records of earlier versions.
+	Lineage         string `json:"lineage,omitempty"`
+	PreviousLineage string `json:"previousLineage,omitempty"`
 	// Source is the object in S3 that is restored.
 	Source Source `json:"source"`
 	// Revision that the snapshot holds at least; 0 means that nobody recorded it.

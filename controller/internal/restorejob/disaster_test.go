@@ -108,7 +108,7 @@ func TestRestoreWithoutALiveClusterFromTheHelmRelease(t *testing.T) {
 	require.EqualValues(t, 3060164198, quota)
 	require.Contains(t, job.Status.Message, "all 1 members")
 	for _, leaf := range ownFields(t, u) {
-		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by)?$`, leaf, "Flux can take every other field away")
+		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf, "Flux can take every other field away")
 	}
 }
 

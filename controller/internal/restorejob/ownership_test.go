@@ -58,7 +58,7 @@ func TestC57cServerSideApplyAfterARestore(t *testing.T) {
 
 	after := g.cluster()
 	for _, leaf := range ownFields(t, after) {
-		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by)?$`, leaf)
+		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf)
 	}
 	require.Equal(t, mainFields(before), mainFields(after, record.FieldManager), "everybody else owns what they owned before")
 	deadline, _ := blueprint.Number(after.Object, "spec", "progressDeadlineSeconds")
@@ -185,6 +185,7 @@ func TestC25CaptureIsLossless(t *testing.T) {
 	require.Equal(t, before.GetOwnerReferences(), after.GetOwnerReferences())
 	kept := after.GetAnnotations()
 	delete(kept, backupsv1alpha1.AnnotationRestoredBy)
+	delete(kept, backupsv1alpha1.AnnotationRestoredLineage)
 	delete(kept, backupsv1alpha1.AnnotationRestored)
 	require.Equal(t, before.GetAnnotations(), kept)
 }

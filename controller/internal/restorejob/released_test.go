@@ -32,8 +32,13 @@ var (
 // takeOver gives the API server what it held when the released controller was stopped at a point, and the store the copies that were prepared.
 func takeOver(t *testing.T, point string) *rig {
 	t.Helper()
+	return takeOverFrom(t, "d325007", point)
+}
+
+func takeOverFrom(t *testing.T, release, point string) *rig {
+	t.Helper()
 	g := newRigIn(t, "restore-"+point)
-	raw, err := os.ReadFile(filepath.Join("testdata", "d325007", point+".yaml"))
+	raw, err := os.ReadFile(filepath.Join("testdata", release, point+".yaml"))
 	require.NoError(t, err)
 	// The garbage collector remembers UIDs that are gone, so each run has others. Names and cluster IDs are made of their first half.
 	raw = uids.ReplaceAll(recent(t, raw), fmt.Appendf(nil, "${1}%012x", platform.names.Add(1)))
@@ -118,8 +123,10 @@ func TestARestoreThatTheReleasedControllerBegan(t *testing.T) {
 		undisturbed.small("again")
 		c.play(undisturbed)
 		require.Equal(t, c.phase, undisturbed.finish("again").Status.Phase)
-		// An old record does not tell the Backup's UID, without which nothing is remembered.
-		want := strings.NewReplacer(`"cozy-etcd.io/restored",`, "", `"f:cozy-etcd.io/restored":{},`, "").Replace(undisturbed.canonical("again"))
+		// An old record has neither the Backup's UID, without which nothing is remembered, nor a lineage.
+		want := strings.NewReplacer(`"cozy-etcd.io/restored",`, "", `"f:cozy-etcd.io/restored":{},`, "",
+			`"cozy-etcd.io/restored-lineage",`, "", `"f:cozy-etcd.io/restored-lineage":{},`, "", `,"f:cozy-etcd.io/restored-lineage":{}`, "",
+		).Replace(undisturbed.canonical("again"))
 		for _, point := range c.points {
 			t.Run(c.name+"/"+point, func(t *testing.T) {
 				t.Parallel()

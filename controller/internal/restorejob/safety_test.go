@@ -358,7 +358,7 @@ func TestRollbackOfASeedThatFails(t *testing.T) {
 	require.Equal(t, 2, count(g.writes, "create EtcdCluster"))
 	require.Equal(t, "Helm", g.cluster().GetLabels()["app.kubernetes.io/managed-by"])
 	for _, leaf := range ownFields(t, g.cluster()) {
-		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored-by$`, leaf)
+		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored-(by|lineage)$`, leaf)
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
@@ -113,11 +114,14 @@ func keep(ctx context.Context, w *operation.World, from *operation.Member, name 
 	request.Facts = backupstrategy.Facts{
 		Version: from.Answer.Version, Revision: strconv.FormatInt(proven.Revision, 10), ClusterUID: string(w.Cluster.UID), ClusterID: w.Cluster.Status.ClusterID,
 	}
+	maker := safekeep.Maker{Client: w.Client, Reader: w.Reader}
+	request.Facts.Lineage = lineage.OfCluster(w.Whole)
+	request.Facts.ControlPlanes = maker.ControlPlanes(ctx, w.Cluster.Namespace, w.Cluster.Name)
 	if request.Facts.ClusterSpec, err = backupstrategy.ClusterSpec(spec); err != nil {
 		return err
 	}
 	request.Name, request.Snapshot, request.TakenAt = name, name, metav1.NewTime(w.Now)
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
 	request.Artifact = backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: proven.SizeBytes, Checksum: proven.Checksum}
-	return safekeep.Maker{Client: w.Client, Reader: w.Reader}.Keep(ctx, request)
+	return maker.Keep(ctx, request)
 }

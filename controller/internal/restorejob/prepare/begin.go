@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step"
@@ -54,6 +55,8 @@ func known(proof string) string {
 	switch proof {
 	case backupsv1alpha1.ProofRestorable:
 		return ""
+	case backupsv1alpha1.ProofFailed:
+		return "; the Backup failed its last verification, which is repeated now"
 	case backupsv1alpha1.ProofVerified:
 		return "; no etcd was ever started from the Backup, but it was read whole"
 	}
@@ -85,6 +88,7 @@ func (w Preparing) capture(ctx context.Context) error {
 			SpecFrom: w.Seen.Request.SpecFrom, EtcdVersion: w.Request.Version,
 			TakenAt:  w.Request.Backup.Spec.TakenAt,
 			Strategy: w.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(w.Request.Backup),
+			Lineage: lineage.OfBackup(w.Request.Backup, w.Cluster),
 		}
 		rec.HighWater = w.highWater(w.Request.Older)
 		if older := w.Request.Older; older != nil {
@@ -104,6 +108,7 @@ func (w Preparing) capture(ctx context.Context) error {
 		delete(rec.Steps, record.StepKeep) // other volumes
 	}
 	rec.OldUID, rec.OldClusterID, rec.Ran = "", "", nil
+	rec.PreviousLineage = lineage.OfCluster(w.Cluster)
 	if w.Cluster != nil {
 		rec.OldUID, rec.OldClusterID = w.Cluster.GetUID(), w.Seen.Cluster.ClusterID
 		var err error

@@ -17,7 +17,7 @@ var UntouchedRows = []step.Row{
 	engine.On("RefuseOptions", func(s state.Seen) bool { return s.Request.Options != nil }, refuseOptions),
 	engine.On("RefuseNoBackup", func(s state.Seen) bool { return s.Request.Backup == nil }, refuseNoBackup),
 	engine.On("RefuseDeletingBackup", func(s state.Seen) bool { return s.Request.Backup.Deleting }, refuseDeletingBackup),
-	engine.On("RefuseUnreadyBackup", func(s state.Seen) bool { return s.Request.Backup.Phase != backupsv1alpha1.BackupReady }, refuseUnreadyBackup),
+	engine.On("RefuseUnreadyBackup", func(s state.Seen) bool { return !s.Request.Backup.Usable() }, refuseUnreadyBackup),
 	engine.On("RefuseTarget", func(s state.Seen) bool {
 		return s.Request.Target != "" && s.Request.Target != s.Request.Backup.Application
 	}, refuseTarget),
@@ -73,6 +73,11 @@ func refuseDeletingBackup(s state.Seen) step.Decision {
 }
 
 func refuseUnreadyBackup(s state.Seen) step.Decision {
+	if s.Request.Backup.Proof == backupsv1alpha1.ProofFailed {
+		return step.Fail(backupsv1alpha1.ReasonBackupNotReady, "Backup %q failed its test restore: see its condition Restorable. "+
+			"Nothing was changed. Choose another Backup, or repeat the test restore by annotating it with cozy-etcd.io/next-proof=now",
+			s.Request.BackupName)
+	}
 	if s.Request.Backup.Phase == "" {
 		return step.Fail(backupsv1alpha1.ReasonBackupNotReady, "Backup %q has no status, so nothing is known of its artifact: it is being made just now, or was copied or brought back without status",
 			s.Request.BackupName)

@@ -114,6 +114,8 @@ type BackupFacts struct {
 	Application string // group/kind/name
 	Etcd        bool   // the application is an Etcd of Cozystack's group
 	Proof       string // how far it is proven
+	// Retryable reports that the Backup failed only checks that a restore repeats before it changes anything.
+	Retryable bool
 }
 
 // RecordFacts is what the record says.
@@ -235,3 +237,6 @@ type SafetyFacts struct {
 func (f SafetyFacts) SafetyCopied() bool {
 	return f.Off || (f.Decided && (f.Skipped != "" || f.Prepared && f.Problem == ""))
 }
+
+// Usable reports whether a restore may read the Backup.
+func (f *BackupFacts) Usable() bool { return f.Phase == backupsv1alpha1.BackupReady || f.Retryable }

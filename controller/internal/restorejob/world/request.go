@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -57,7 +58,7 @@ func (w *World) observeRequest(ctx context.Context) error {
 	f.Backup = &state.BackupFacts{
 		Deleting: !backup.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(backup), Phase: backup.Status.Phase,
 		Application: applicationName(backup.Spec.ApplicationRef), Etcd: IsEtcd(backup.Spec.ApplicationRef),
-		Proof: backup.Labels[backupsv1alpha1.LabelProof],
+		Proof: backup.Labels[backupsv1alpha1.LabelProof], Retryable: retryable(backup),
 	}
 	if revision, err := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64); err == nil && revision > 0 {
 		w.Request.Revision = revision
@@ -67,6 +68,15 @@ func (w *World) observeRequest(ctx context.Context) error {
 		return err
 	}
 	return w.observeSource(ctx)
+}
+
+// retryable reports whether a Backup failed verification, but not its test restore, which a restore does not repeat.
+func retryable(b *backupsv1alpha1.Backup) bool {
+	if b.Status.Phase != backupsv1alpha1.BackupFailed || b.Labels[backupsv1alpha1.LabelProof] != backupsv1alpha1.ProofFailed {
+		return false
+	}
+	c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionRestorable)
+	return c == nil || c.Reason != backupsv1alpha1.ReasonBootstrapFailed && c.Reason != backupsv1alpha1.ReasonDataMismatch
 }
 
 // observeMethod reads the options once more, with the method that the BackupClass has for jobs that name none.
@@ -85,7 +95,7 @@ func (w *World) observeMethod(ctx context.Context) error {
 
 // observeSource asks where the artifact lies. A terminal answer is a fact about the request.
 func (w *World) observeSource(ctx context.Context) error {
-	if !w.Seen.Request.Backup.Etcd || w.Request.Backup.Status.Phase != backupsv1alpha1.BackupReady {
+	if !w.Seen.Request.Backup.Etcd || !w.Seen.Request.Backup.Usable() {
 		return nil
 	}
 	source, err := w.Sources.Source(ctx, w.Request.Backup)
