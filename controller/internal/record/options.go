@@ -26,6 +26,7 @@ type Options struct {
 	StorageClassName string `json:"storageClassName,omitempty"`
 	StorageSize      string `json:"storageSize,omitempty"`
 	TLS              string `json:"tls,omitempty"`
+	Overrides
 }
 
 // WholePrefix is that of all control planes on an etcd.

@@ -59,6 +59,8 @@ type Record struct {
 	EtcdVersion string `json:"etcdVersion,omitempty"`
 	// TakenAt is the moment whose data the snapshot holds, as the Backup says.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
+	// Origin is what the Backup says about its control planes; empty in records of earlier releases.
+	Origin Origin `json:"origin,omitzero"`
 	// HighWater is the highest revision that the restore before this one knew of; 0 where there was none.
 	HighWater int64 `json:"highWater,omitempty"`
 	// Proof is what the source turned out to be; nil until it has passed.

@@ -102,10 +102,14 @@ func (w telling) reportedCondition(c status.Conditions) {
 		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused, "%s; %s%s", w.Record.Unreported, text, f.Lost)
 	case w.Report != nil:
 		reason, lost := backupsv1alpha1.ReasonReported, w.Report.Annotations[backupsv1alpha1.AnnotationLost]
+		if len(f.Warnings) > 0 {
+			reason = backupsv1alpha1.ReasonReportHasWarnings
+		}
 		if lost != "" {
 			reason = backupsv1alpha1.ReasonControlPlanesLost
 		}
-		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s", text, status.Brief(lost), w.Report.Name)
+		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
+			text, status.Brief(lost), w.Report.Name, w.Seen.Record.WarningsNote())
 	}
 }
 

@@ -96,7 +96,8 @@ func (r *Reconciler) tellCondition(w *world.World, now metav1.Condition, first b
 	if now.Type == backupsv1alpha1.ConditionReady && meta.IsStatusConditionTrue(w.Job.Status.Conditions, backupsv1alpha1.ConditionStalled) {
 		kind = corev1.EventTypeWarning
 	}
-	if now.Reason == backupsv1alpha1.ReasonControlPlanesLost || now.Reason == backupsv1alpha1.ReasonConsumersNotRestarted {
+	switch now.Reason {
+	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings:
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(w.Job, nil, kind, now.Reason, "Restore", "%s", eventNote(now))

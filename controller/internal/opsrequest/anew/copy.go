@@ -66,6 +66,7 @@ func leave(ctx context.Context, w *operation.World, options map[string]any) erro
 	name := backupstrategy.SnapshotName(w.Request)
 	options = maps.Clone(options)
 	options["keepOldVolumes"], options["method"] = keepVolumes, "Replace" // whatever the platform's default is
+	options["allowUnknownEncryptionKeys"] = true                          // these are the data that the cluster had a moment ago
 	raw, err := json.Marshal(options)
 	if err != nil {
 		return err

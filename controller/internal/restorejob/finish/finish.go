@@ -75,7 +75,8 @@ var LeavingRows = []step.Row{
 }
 
 func succeeded(s state.Seen) step.Decision {
-	return step.Decision{Verb: engine.Succeed, Reason: s.Record.Outcome.Reason, Message: s.Record.Outcome.Message + s.Stays()}
+	message := s.Record.Outcome.Message + s.Stays() + s.Record.WarningsNote()
+	return step.Decision{Verb: engine.Succeed, Reason: s.Record.Outcome.Reason, Message: message}
 }
 
 func failed(s state.Seen) step.Decision {

@@ -88,7 +88,7 @@ func (w Preparing) capture(ctx context.Context) error {
 			SpecFrom: w.Seen.Request.SpecFrom, EtcdVersion: w.Request.Version,
 			TakenAt:  w.Request.Backup.Spec.TakenAt,
 			Strategy: w.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(w.Request.Backup),
-			Lineage: lineage.OfBackup(w.Request.Backup, w.Cluster),
+			Lineage: lineage.OfBackup(w.Request.Backup, w.Cluster), Origin: originOf(w.Request.Backup, w.Cluster),
 		}
 		rec.HighWater = w.highWater(w.Request.Older)
 		if older := w.Request.Older; older != nil {

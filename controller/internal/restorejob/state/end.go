@@ -74,3 +74,11 @@ func (s Seen) AsItWas() string {
 
 // Sentence begins a message with a capital letter.
 func Sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+// WarningsNote returns the report's warnings as sentences to append to a message.
+func (f *RecordFacts) WarningsNote() string {
+	if len(f.Warnings) == 0 {
+		return ""
+	}
+	return ". Warning: " + strings.Join(f.Warnings, ". Warning: ")
+}

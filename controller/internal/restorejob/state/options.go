@@ -47,7 +47,7 @@ const optionTLS = "tls"
 
 var knownOptions = []string{
 	optionAllowOtherMinor, optionControlPlane, optionDryRun, optionKeepVolumes, optionMethod, optionPause, optionPrefix, OptionRestartConsumers, optionTimeout, optionSafetySnapshot,
-	optionStorageClass, optionStorageSize, optionTLS, optionUnwritten,
+	optionStorageClass, optionStorageSize, optionTLS, optionUnwritten, OptionAllowUnknownEncryptionKeys, OptionIncludeControlPlanes,
 }
 
 // optionMethod is spec.options.method: Replace makes the cluster anew, Live writes into the running one.
@@ -95,6 +95,7 @@ func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *se
 	restart, copied, pause := true, true, true
 	for name, to := range map[string]*bool{
 		optionAllowOtherMinor: &o.AllowOtherMinor, optionDryRun: &o.DryRun, OptionRestartConsumers: &restart, optionSafetySnapshot: &copied, optionPause: &pause, optionUnwritten: &o.Unwritten,
+		OptionAllowUnknownEncryptionKeys: &o.AllowUnknownEncryptionKeys,
 	} {
 		if value, ok := fields[name]; ok {
 			if err := json.Unmarshal(value, to); err != nil || string(value) == "null" { // a dry run that somebody forgot to spell out must not delete anything
@@ -116,6 +117,9 @@ func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *se
 			return o, optionProblem("spec.options.%s is %s: give a whole number of seconds from %d to %d", optionTimeout, shorten(string(value)), minTimeoutSeconds, maxTimeoutSeconds)
 		}
 		o.TimeoutSeconds = seconds
+	}
+	if problem := ParseIncludedControlPlanes(&o.Overrides, fields); problem != nil {
+		return o, problem
 	}
 	if problem := changesOf(&o, fields); problem != nil {
 		return o, problem

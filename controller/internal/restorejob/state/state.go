@@ -150,6 +150,8 @@ type RecordFacts struct {
 	WasSuspended    bool // by somebody else
 	Parked          bool // spec.replicas of the captured cluster is 0
 	FromLive        bool // the captured cluster was there when the restore began
+	// Warnings are those of the report.
+	Warnings []string
 	// Superseded names a record that an earlier restore kept, and that this one's success has made out of date.
 	Superseded string
 	Outcome    *OutcomeFacts

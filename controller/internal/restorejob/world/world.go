@@ -310,6 +310,9 @@ func (w *World) ObserveRecord(ctx context.Context) error {
 	if rec.GraceUntil != nil {
 		f.GraceUntil = rec.GraceUntil.Time
 	}
+	if rec.Findings != nil {
+		f.Warnings = rec.Findings.Warnings
+	}
 	f.OldUID, f.OldClusterID = former(rec)
 	f.Left, f.CopiesOnly = rec.Left, rec.CopiesOnly
 	if b := rec.Rollback; b != nil {
