@@ -3,6 +3,7 @@ package backupstrategy
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
@@ -22,6 +23,7 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 	if _, err := sealing.Recipients(strategy.Annotations); err != nil {
 		problems = append(problems, err.Error())
 	}
+	problems = append(problems, checkNames(strategy, classes)...)
 	s3 := strategy.Spec.Template.Destination.S3
 	if s3 == nil {
 		return append(problems, fieldPath+" is not set: it is the only store that the strategy knows")
@@ -32,10 +34,14 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 	problems = append(problems, eachRow(strategy, classes, checkRow)...)
 	problems = append(problems, eachRow(strategy, classes, checkHost)...)
 	return append(problems, eachRow(strategy, classes, func(_ strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-		_, retention := ParseRetention(row.Parameters, nil)
-		_, schedule := ParseSchedule(row.Parameters, nil)
-		_, proofs := proving.PolicyOf(row.Parameters)
-		return errors.Join(retention, schedule, proofs, restoring.Check(row.Parameters))
+		parameters := maps.Clone(row.Parameters)
+		for _, mistake := range parameterMistakes(strategy, row) {
+			delete(parameters, mistake.Name) // checkNames has reported it
+		}
+		_, retention := ParseRetention(parameters, nil)
+		_, schedule := ParseSchedule(parameters, nil)
+		_, proofs := proving.PolicyOf(parameters)
+		return errors.Join(retention, schedule, proofs, restoring.Check(parameters))
 	})...)
 }
 

@@ -1,6 +1,7 @@
 package backupstrategy
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,10 +10,9 @@ import (
 	"time"
 
 	"github.com/prometheus/common/model"
-)
 
-// annotationPrefix turns the name of a class parameter into that of the annotation by which a Plan says otherwise.
-const annotationPrefix = "cozy-etcd.io/"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+)
 
 // setting is what a class row or a Plan says, and where.
 type setting struct{ value, from string }
@@ -23,6 +23,11 @@ type readers map[string]func(string) error
 // readFamily reads all parameters of a class row whose names begin with the family's, such as "retention.". A Plan's annotations come before them. A name that nobody
 // knows is an error: it may be a rule with a slip in it.
 func readFamily(family string, parameters, annotations map[string]string, known readers) error {
+	for _, mistake := range slices.Concat(spelling.Parameters(parameters), spelling.Annotations(annotations)) {
+		if strings.HasPrefix(mistake.Meant, family) {
+			return errors.New(mistake.Message)
+		}
+	}
 	settings := map[string]setting{}
 	for name, value := range parameters {
 		if strings.HasPrefix(name, family) {
@@ -30,7 +35,7 @@ func readFamily(family string, parameters, annotations map[string]string, known 
 		}
 	}
 	for key, value := range annotations {
-		if name, ours := strings.CutPrefix(key, annotationPrefix); ours && strings.HasPrefix(name, family) {
+		if name, ours := strings.CutPrefix(key, spelling.Prefix); ours && strings.HasPrefix(name, family) {
 			settings[name] = setting{value, fmt.Sprintf("annotation %q", key)}
 		}
 	}
@@ -60,22 +65,22 @@ func number(to *int) func(string) error {
 // span reads times as people write them: 30d, 12w, 36h. One below the least is refused, as m means minutes.
 func span(to *time.Duration, least time.Duration) func(string) error {
 	return func(text string) error {
-		d, err := model.ParseDuration(text)
-		if err != nil {
-			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h, or 0 for no such rule")
+		d, ok := spelling.Duration(text)
+		if !ok {
+			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h (months are not supported), or 0 for no such rule")
 		}
-		if d != 0 && time.Duration(d) < least {
+		if d != 0 && d < least {
 			return fmt.Errorf("it must be %s at least (m means minutes), or 0 for no such rule", model.Duration(least))
 		}
-		*to = time.Duration(d)
+		*to = d
 		return nil
 	}
 }
 
 func yes(to *bool) func(string) error {
 	return func(text string) error {
-		b, err := strconv.ParseBool(strings.ToLower(text))
-		if err != nil {
+		b, ok := spelling.Bool(text)
+		if !ok {
 			return fmt.Errorf("write true or false")
 		}
 		*to = b

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // Parameters of a BackupClass row that say how its Backups are proven. A Backup keeps those that it was made with.
@@ -27,7 +28,6 @@ const (
 const (
 	defaultDrillEvery = 24 * time.Hour
 	leastEvery        = time.Minute
-	day               = 24 * time.Hour
 )
 
 // Policy says how Backups are proven.
@@ -71,8 +71,8 @@ func PolicyOf(parameters map[string]string) (Policy, error) {
 		if text == "" {
 			continue
 		}
-		d, err := interval(text)
-		if err != nil || d != 0 && d < leastEvery {
+		d, ok := spelling.Duration(text)
+		if !ok || d != 0 && d < leastEvery {
 			problems = append(problems, fmt.Sprintf("%s %q: write a time such as 24h or 7d, at least 1m, or 0 for never", name, text))
 		} else {
 			*every = d
@@ -83,22 +83,6 @@ func PolicyOf(parameters map[string]string) (Policy, error) {
 	}
 	slices.Sort(problems)
 	return p, fmt.Errorf("parameters: %s", strings.Join(problems, "; "))
-}
-
-// interval reads a time as Go writes it, or in days.
-func interval(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.Atoi(days)
-		if err != nil || n < 0 || n > 36500 {
-			return 0, fmt.Errorf("%q is no number of days", text)
-		}
-		return time.Duration(n) * day, nil
-	}
-	d, err := time.ParseDuration(text)
-	if err == nil && d < 0 {
-		err = fmt.Errorf("%q is negative", text)
-	}
-	return d, err
 }
 
 // ParametersOf are those of the BackupClass row that a Backup was made with.

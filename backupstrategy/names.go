@@ -1,0 +1,60 @@
+package backupstrategy
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+)
+
+// checkNames reports misspelled and misplaced annotations and parameters of a strategy and of the classes that use it.
+func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
+	problems := messages(spelling.Annotations(strategy.Annotations))
+	usesStrategy := func(row backupsv1alpha1.BackupClassStrategy) bool {
+		return IsEtcdStrategy(row.StrategyRef) && row.StrategyRef.Name == strategy.Name
+	}
+	for i := range classes {
+		if !slices.ContainsFunc(classes[i].Spec.Strategies, usesStrategy) {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(classes[i].Annotations)) {
+			if strings.HasPrefix(name, spelling.Prefix) {
+				problems = append(problems, fmt.Sprintf("BackupClass %q: annotation %q has no effect on a BackupClass: "+
+					"move it to the strategy or the Plan, or use a parameter", classes[i].Name, name))
+			}
+		}
+	}
+	return append(problems, eachRow(strategy, classes, func(_ strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
+		if found := messages(parameterMistakes(strategy, row)); len(found) > 0 {
+			return errors.New(strings.Join(found, "; "))
+		}
+		return nil
+	})...)
+}
+
+// parameterMistakes leaves out the parameters that a template reads, because those may have any name.
+func parameterMistakes(strategy *strategyv1alpha1.Etcd, row backupsv1alpha1.BackupClassStrategy) []spelling.Mistake {
+	templates := strategy.Annotations[AnnotationFormerDestinations]
+	if s3 := strategy.Spec.Template.Destination.S3; s3 != nil {
+		for _, f := range fieldsOf(s3, &Destination{}) {
+			templates += f.template
+		}
+	}
+	return slices.DeleteFunc(spelling.Parameters(row.Parameters), func(m spelling.Mistake) bool {
+		return strings.Contains(templates, ".Parameters."+m.Name) || strings.Contains(templates, strconv.Quote(m.Name))
+	})
+}
+
+func messages(mistakes []spelling.Mistake) []string {
+	var all []string
+	for _, m := range mistakes {
+		all = append(all, m.Message)
+	}
+	return all
+}

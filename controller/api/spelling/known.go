@@ -1,0 +1,30 @@
+package spelling
+
+// A test compares these lists with the names in the source code and the charts.
+
+// planParameters are the class parameters that a Plan can override with an annotation of the same name.
+var planParameters = []string{
+	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly", "retention.othersMaxAge",
+	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning",
+}
+
+// classParameters can be set only in a BackupClass.
+var classParameters = []string{"proof.level", "proof.sample", "proof.verifyEvery", "proof.drillEvery", "restore.method"}
+
+// userAnnotations are the annotations that users set, without the domain.
+var userAnnotations = []string{
+	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes", "defragment",
+	"defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof", "release-lineages", "remove",
+	"secrets-recipients",
+}
+
+// otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
+var otherNames = []string{
+	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "datastore",
+	"delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob", "fence-source",
+	"finished", "half-restored", "hand-back", "high-water-revision", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage",
+	"lock", "lost-control-planes", "namespace", "ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by",
+	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
+	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",
+	"uninstall-since", "unreadable", "verification-attempts", "wrapper",
+}
