@@ -134,7 +134,7 @@ func (p *Prover) Confirm(ctx context.Context, namespace string, source record.So
 	if err != nil {
 		return err
 	}
-	if info.Size != prepared.SizeBytes {
+	if prepared.SizeBytes > 0 && info.Size != prepared.SizeBytes { // a Backup written manually may record no size
 		return store.Failed("HEAD "+prepared.Key, store.ErrChanged, fmt.Sprintf("%d bytes are there of the %d that were stored", info.Size, prepared.SizeBytes))
 	}
 	return nil
@@ -151,6 +151,18 @@ func (p *Prover) Describe(ctx context.Context, namespace string, source record.S
 		return err
 	}
 	return to.Put(ctx, source.Key+suffix, store.Content{Body: bytes.NewReader(text), Size: int64(len(text))})
+}
+
+// Exists reports whether the store has an object whose key is that of the source plus the suffix.
+func (p *Prover) Exists(ctx context.Context, namespace string, source record.Source, suffix string) (bool, error) {
+	from, err := p.store(ctx, namespace, source)
+	if err != nil {
+		return false, err
+	}
+	if _, err = from.Head(ctx, source.Key+suffix); errors.Is(err, store.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Takes tells whether the store would take an object at the source's key, which must not exist.
@@ -232,7 +244,7 @@ func (p *Prover) checkLogin(ctx context.Context, namespace string, auth artifact
 	if login.SecretName == "" || !auth.Enabled {
 		return nil
 	}
-	if err := p.checkCertificate(ctx, namespace, login); err != nil {
+	if err := p.CheckCertificate(ctx, namespace, login); err != nil {
 		return err
 	}
 	secret, err := p.secret(ctx, namespace, login.SecretName, "create it with the password that etcd's root had when the snapshot was taken, as spec.auth of the EtcdCluster names it")
@@ -246,9 +258,9 @@ func (p *Prover) checkLogin(ctx context.Context, namespace string, auth artifact
 	return auth.CheckPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
 }
 
-// checkCertificate sees that the operator gets into a restored cluster at all: it presents no password before it has discovered it, and etcd takes the common name of
+// CheckCertificate sees that the operator gets into a restored cluster at all: it presents no password before it has discovered it, and etcd takes the common name of
 // a client certificate for the user. Without either it would give the cluster up, and the way back with it.
-func (p *Prover) checkCertificate(ctx context.Context, namespace string, login Login) error {
+func (p *Prover) CheckCertificate(ctx context.Context, namespace string, login Login) error {
 	if login.OwnCertificate {
 		return nil
 	}
