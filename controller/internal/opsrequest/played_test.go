@@ -73,12 +73,19 @@ type played struct {
 
 var errKilled = errors.New("the controller is dead")
 
-func play(t *testing.T, replicas int32) *played {
+func newPlayed(t *testing.T, objects ...client.Object) *played {
 	t.Helper()
 	p := &played{T: t, now: noon, away: map[string]time.Time{}, never: func(*corev1.Pod) bool { return false }, onto: func(int) {}}
 	scheme := api.NewScheme()
 	p.store = fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())).
-		WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}, &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdMember{}, &corev1.PersistentVolumeClaim{}).Build()
+		WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}, &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdMember{}, &corev1.PersistentVolumeClaim{}).
+		WithObjects(objects...).Build()
+	return p
+}
+
+func play(t *testing.T, replicas int32) *played {
+	t.Helper()
+	p := newPlayed(t)
 	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "etcd", UID: "cluster"}, Status: etcdv1alpha2.EtcdClusterStatus{ClusterID: "1"}}
 	c.Spec = etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &replicas, Resources: limits("512Mi"), Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")}}
 	p.do(p.store.Create(p.Context(), c))

@@ -1,0 +1,47 @@
+package opsrequest
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// Each fixture holds all objects at a moment when release f25a9c6, running against the fake cluster, had a request in progress.
+func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
+	for name, phase := range map[string]opsv1alpha1.Phase{
+		"restart": opsv1alpha1.Successful, "reconfigure": opsv1alpha1.Successful, "update-version": opsv1alpha1.Successful,
+		"defragment": opsv1alpha1.Successful, "replace-member": opsv1alpha1.Successful, "rollback": opsv1alpha1.Failed,
+	} {
+		t.Run(name, func(t *testing.T) {
+			raw, err := os.ReadFile("testdata/f25a9c6/" + name + ".yaml")
+			require.NoError(t, err)
+			var fixture struct {
+				Now     time.Time                    `json:"now"`
+				Objects []*unstructured.Unstructured `json:"objects"`
+			}
+			require.NoError(t, yaml.Unmarshal(raw, &fixture))
+			var objects []client.Object
+			for _, o := range fixture.Objects {
+				objects = append(objects, o)
+			}
+			p := newPlayed(t, objects...)
+			p.now, p.made = fixture.Now, 50
+			p.restart()
+			p.operate()
+			p.ends(phase)
+			require.Len(t, p.members(), 3)
+			for _, m := range p.members() {
+				require.Empty(t, m.Annotations[opsv1alpha1.AnnotationUnderWay], m.Name)
+				require.Equal(t, p.cluster().Spec.Version, m.Spec.Version, m.Name)
+				require.Equal(t, "512Mi", memoryOf(p.pod(m.Name)), m.Name)
+			}
+		})
+	}
+}
