@@ -32,9 +32,9 @@ rules:
   - ""
   resources:
   - nodes
-  - secrets
   verbs:
   - get
+  - list
 - apiGroups:
   - ""
   resources:
@@ -67,6 +67,12 @@ rules:
   - pods/eviction
   verbs:
   - create
+- apiGroups:
+  - ""
+  resources:
+  - secrets
+  verbs:
+  - get
 - apiGroups:
   - ""
   resourceNames:
@@ -204,6 +210,12 @@ rules:
   - etcdclusters/status
   verbs:
   - patch
+- apiGroups:
+  - etcd-operator.cozystack.io
+  resources:
+  - etcddefrags
+  verbs:
+  - list
 - apiGroups:
   - etcd-operator.cozystack.io
   resources:

@@ -62,6 +62,9 @@ func (r *reader) Change(ctx context.Context, user, password string) error {
 	return nil
 }
 
+// Unauthorized reports whether etcd rejected a call because of its credentials.
+func Unauthorized(err error) bool { return refused(err) || errors.Is(err, rpctypes.ErrUserNotFound) }
+
 // refused tells that etcd does not know who asks, or does not let them.
 func refused(err error) bool {
 	return errors.Is(err, rpctypes.ErrAuthFailed) || errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrPermissionDenied)

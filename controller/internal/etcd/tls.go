@@ -34,18 +34,12 @@ type Access struct {
 const certificateName = "cert-manager.io/certificate-name"
 
 // AccessTo builds a client's TLS from the Secrets that the cluster's spec names: roots from ca.crt of the server's Secret, which is the trust of clients too,
-// and a certificate from the operator's client Secret where there is one. It reads exactly those Secrets, so reader should be uncached. Certificates that the
-// operator itself asks cert-manager for are not supported, as the names of their Secrets are not in the spec.
+// and a certificate from the operator's client Secret where there is one. It reads exactly those Secrets, so reader should be uncached.
 func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (Access, error) {
-	if cluster.Spec.TLS == nil || cluster.Spec.TLS.Client == nil {
+	if cluster.ServerSecret() == "" {
 		return Access{}, nil
 	}
-	spec := cluster.Spec.TLS.Client
-	if spec.ServerSecretRef == nil {
-		return Access{}, fmt.Errorf("EtcdCluster %s/%s: spec.tls.client.serverSecretRef is not set: certificates that the operator requests itself are not supported",
-			cluster.Namespace, cluster.Name)
-	}
-	server, err := secretOf(ctx, reader, cluster.Namespace, spec.ServerSecretRef.Name)
+	server, err := secretOf(ctx, reader, cluster.Namespace, cluster.ServerSecret())
 	if err != nil {
 		return Access{}, err
 	}
@@ -57,10 +51,10 @@ func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.E
 	if chain, err := cert.ParseCertsPEM(server.Data[corev1.TLSCertKey]); err == nil {
 		access.server = chain
 	}
-	if spec.OperatorClientSecretRef == nil {
+	if cluster.OperatorClientSecret() == "" {
 		return access, nil
 	}
-	own, err := secretOf(ctx, reader, cluster.Namespace, spec.OperatorClientSecretRef.Name)
+	own, err := secretOf(ctx, reader, cluster.Namespace, cluster.OperatorClientSecret())
 	if err != nil {
 		return access, err
 	}

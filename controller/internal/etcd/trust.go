@@ -55,10 +55,10 @@ func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
 // PeerOf is a member as the others see it, with the certificate that one would have which starts now; without TLS where peers use none that a Secret holds.
 func PeerOf(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string) (Target, error) {
 	target := Target{Host: host, Port: peerPort}
-	if cluster.Spec.TLS == nil || cluster.Spec.TLS.Peer == nil || cluster.Spec.TLS.Peer.SecretRef == nil {
+	if cluster.PeerSecret() == "" {
 		return target, nil
 	}
-	secret, err := secretOf(ctx, reader, cluster.Namespace, cluster.Spec.TLS.Peer.SecretRef.Name)
+	secret, err := secretOf(ctx, reader, cluster.Namespace, cluster.PeerSecret())
 	if err != nil {
 		return target, err
 	}

@@ -33,11 +33,27 @@ func (a *Asker) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, 
 	if err := a.Reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: name}, secret); err != nil {
 		return target, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", name, err)
 	}
-	target.User, target.Password = string(secret.Data[corev1.BasicAuthUsernameKey]), string(secret.Data[corev1.BasicAuthPasswordKey])
-	if target.User == "" {
-		target.User = "root"
-	}
+	target.User, target.Password = rootUser, string(secret.Data[corev1.BasicAuthPasswordKey])
 	return target, nil
+}
+
+// rootUser is the only user that the operator creates, whatever name the Secret has.
+const rootUser = "root"
+
+// AdminTarget returns a member with credentials for administrative calls: the operator's client certificate, and root's password if
+// auth is enabled and that certificate is not root's.
+func (a *Asker) AdminTarget(ctx context.Context, cluster *unstructured.Unstructured, host string) (etcd.Target, error) {
+	config, err := a.TLS(ctx, cluster)
+	target := MemberTarget(host, config)
+	if err != nil {
+		return target, err
+	}
+	if config != nil && len(config.Certificates) > 0 {
+		if leaf := config.Certificates[0].Leaf; leaf != nil && leaf.Subject.CommonName == rootUser {
+			return target, nil
+		}
+	}
+	return a.AsRoot(ctx, cluster, target)
 }
 
 // RootSecret names the Secret of an EtcdCluster's login; empty where auth is off.

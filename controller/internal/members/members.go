@@ -66,18 +66,22 @@ func MemberTarget(host string, config *tls.Config) etcd.Target {
 func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, seen.Answer) {
 	reader, err := a.Dialer.Dial(target)
 	if err != nil {
-		return nil, seen.Answer{Asked: true, Error: status.Brief(err.Error())}
+		return nil, failure(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	s, err := reader.Status(ctx)
 	if err != nil {
-		return reader, seen.Answer{Asked: true, Error: status.Brief(err.Error())}
+		return reader, failure(err)
 	}
 	return reader, seen.Answer{
 		Asked: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors, Learner: s.Learner, DBSize: s.DBSize,
-		Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID, Version: s.Version,
+		Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID, Version: s.Version, DBInUse: s.DBInUse,
 	}
+}
+
+func failure(err error) seen.Answer {
+	return seen.Answer{Asked: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
 // MemberHosts are the names under which a cluster's own members answer.
@@ -104,13 +108,26 @@ func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstruct
 			answers[i].Error = status.Brief(err.Error())
 			return
 		}
-		var reader etcd.Reader
-		reader, answers[i] = a.AskState(ctx, MemberTarget(hosts[i], config))
-		if reader != nil {
-			_ = reader.Close()
+		// A password is the second choice: logging in with one is slow and needs quorum.
+		target := MemberTarget(hosts[i], config)
+		if answers[i] = a.askOnce(ctx, target); !answers[i].Unauthorized || RootSecret(cluster.Object) == "" {
+			return
+		}
+		if target, err := a.AsRoot(ctx, cluster, target); err != nil {
+			answers[i].Error = status.Brief(err.Error())
+		} else {
+			answers[i] = a.askOnce(ctx, target)
 		}
 	})
 	return answers
+}
+
+func (a *Asker) askOnce(ctx context.Context, target etcd.Target) seen.Answer {
+	reader, answer := a.AskState(ctx, target)
+	if reader != nil {
+		_ = reader.Close()
+	}
+	return answer
 }
 
 // AskHashes compares the members at the highest revision that each of them has. Hashes count only where all have compacted equally far, as what is

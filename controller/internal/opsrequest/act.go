@@ -143,14 +143,15 @@ func (p *pass) patchMember(m *operation.Member, n *note, values *operation.Value
 const evictionPause = 2 * time.Second
 
 // evict asks for the end of exactly the Pod that was noted. It respects the cluster's PodDisruptionBudget, so that a drain of nodes at the same time cannot take a second one; where
-// downtime is allowed, there is nothing to protect.
+// downtime is allowed, there is nothing to protect. Under an alarm no Pod is ready, so the budget refuses every eviction, a drain's too:
+// the members' own answers have shown that the quorum holds.
 func (p *pass) evict() error {
 	m, _ := p.underWay()
 	uid := types.UID(p.seen.underWay().UnderWay.Pod)
 	only := metav1.Preconditions{UID: &uid}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name}}
 	var err error
-	if p.seen.tooFew() || p.seen.underWay().Crashing { // a budget may keep even Pods that are not ready
+	if p.seen.tooFew() || p.seen.underWay().Crashing || p.seen.Alarms != "" { // a budget may keep even Pods that are not ready
 		err = p.Client.Delete(p.ctx, pod, client.Preconditions(only))
 	} else {
 		err = p.Client.SubResource("eviction").Create(p.ctx, pod, &policyv1.Eviction{ObjectMeta: pod.ObjectMeta, DeleteOptions: &metav1.DeleteOptions{Preconditions: &only}})
@@ -167,6 +168,8 @@ func (p *pass) evict() error {
 func (p *pass) inPlace() error {
 	return p.operation.InPlace(p.ctx, &p.World, p.Named(p.seen.next().Name))
 }
+
+func (p *pass) clearAlarm() error { return p.ClearAlarm(p.ctx) }
 
 func (p *pass) wide() error { return p.operation.Wide.Do(p.ctx, &p.World) }
 

@@ -55,6 +55,9 @@ func scaled(target int) func(*Seen) {
 	}
 }
 
+func cordoned(s *Seen) { s.Blocked = &Refusal{Reason: "NodeUnavailable", Message: "cordoned"} }
+func timedOut(s *Seen) { s.Waiting = s.Now.Add(-s.Timeout) }
+
 func left(r Restore) func(*Seen) { return func(s *Seen) { s.Restore = &r } }
 
 func isBack(_ *Seen, c *Member)   { c.Pod, c.Current = "4", true }
@@ -93,6 +96,9 @@ var examples = []struct {
 	{"a restore has deleted the cluster for now", with(waiting(), func(s *Seen) {
 		s.Lock.Ahead, s.Gone, s.Refused, s.Members, s.Wanted = "RestoreJob", "gone", &Refusal{}, nil, 0
 	}), "Queue", engine.Wait},
+	{"an alarm has outlived its cause", with(waiting(), func(s *Seen) { s.Resolved = "NOSPACE" }), "ClearAlarmFirst", engine.Do},
+	{"a node is cordoned", with(waiting(), cordoned), "AwaitUnblocked", engine.Wait},
+	{"a node stays cordoned", with(waiting(), cordoned, timedOut), "NeverUnblocked", engine.Fail},
 	{"the controller is about to go", with(waiting(), func(s *Seen) { s.Leaving = "uninstalled" }), "BeginLater", engine.Wait},
 	{"hold it first", waiting(), "Hold", engine.Do},
 	{"then lock", with(waiting(), func(s *Seen) { s.Held = true }), "Lock", engine.Do},
@@ -110,6 +116,8 @@ var examples = []struct {
 	{"it has its former values again", away(func(s *Seen, c *Member) { isBack(s, c); restored(s, c) }), "NotBack", engine.Fail},
 	{"it has its former values again, and may be tried again", with(away(func(s *Seen, c *Member) { isBack(s, c); restored(s, c) }), func(s *Seen) { s.Retries = 1 }), "TryAgain", engine.Do},
 	{"not even those bring it back", away(func(s *Seen, c *Member) { restored(s, c); c.Pod, c.UnderWay.At = "", s.Now.Add(-21*time.Minute) }), "NotBack", engine.Fail},
+	{"the version was set back too late", with(away(isBack), func(s *Seen) { s.Overruled = "too late" }), "OverruledMidway", engine.Fail},
+	{"its node was cordoned before the eviction", with(away(func(*Seen, *Member) {}), cordoned), "AwaitMember", engine.Wait},
 	{"the edit was taken back meanwhile", away(func(s *Seen, c *Member) {
 		c.Pod, c.UnderWay.Outdated, c.UnderWay.At = "4", true, s.Now.Add(-10*time.Minute)
 	}), "ChangeAgain", engine.Do},
@@ -145,10 +153,19 @@ var examples = []struct {
 	{"another one has the Lease", with(rolling(), func(s *Seen) { s.Lock = LockFacts{Ahead: "RestoreJob"} }), "AwaitLock", engine.Wait},
 	{"another one is away for long", with(rolling(), func(s *Seen) { s.Members[0].Healthy, s.Waiting = false, s.Now.Add(-10*time.Minute) }), "OthersNotHealthy", engine.Fail},
 	{"another one is away", with(rolling(), func(s *Seen) { s.Members[0].Healthy, s.Waiting = false, s.Now.Add(-time.Minute) }), "AwaitQuorum", engine.Wait},
+	{"a node is cordoned midway", with(rolling(), cordoned), "Blocked", engine.Wait},
+	{"a node stays cordoned midway", with(rolling(), cordoned, timedOut), "BlockedTooLong", engine.Fail},
+	{"the database is still full", with(rolling(), scaled(0), func(s *Seen) { s.Unmet = &Refusal{Reason: "DatabaseFull"} }), "Unmet", engine.Fail},
+	{"the replacement waits for another member", with(rolling(), scaled(0), func(s *Seen) {
+		s.Replaces, s.Wanted, s.Members[2].Healthy, s.Members[2].Broken = true, 4, false, true
+	}), "Removed", engine.Succeed},
+	{"control planes are scaled down, and the controller is about to go", with(rolling(), func(s *Seen) {
+		s.Leaving, s.Asleep, s.Wide = "uninstalled", true, "copying"
+	}), "Wide", engine.Do},
 	{"a defragmentation", with(rolling(), func(s *Seen) { s.InPlace = true }), "InPlace", engine.Do},
 	{"room again, and the alarm is up", with(rolling(), func(s *Seen) {
-		s.InPlace, s.Wide, s.Members[1].Current, s.Members[2].Current = true, "lifting", true, true
-	}), "Wide", engine.Do},
+		s.InPlace, s.Resolved, s.Members[1].Current, s.Members[2].Current = true, "NOSPACE", true, true
+	}), "ClearAlarm", engine.Do},
 	{"members vote, and there are to be more", with(rolling(), scaled(5), func(s *Seen) { s.Wide = "scaling from 3 to 5 members" }), "Wide", engine.Do},
 	{"the number of members is not changed without the lock", with(rolling(), scaled(5), func(s *Seen) { s.Wide, s.Lock = "scaling", LockFacts{Ahead: "RestoreJob"} }), "AwaitLock", engine.Wait},
 	{"members are still to come", with(rolling(), scaled(5)), "AwaitInPlace", engine.Wait},

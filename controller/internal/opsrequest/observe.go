@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -67,11 +68,11 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	s.Deleting, s.Held = !request.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
 	p.Patience = s.Timeout
 	s.Ended, s.InPlace, s.Did = request.Status.Phase.Terminal(), p.operation.InPlace != nil, p.operation.Did
-	s.Harmless, s.HalfDone = p.operation.Harmless, p.operation.HalfDone
+	s.Harmless, s.HalfDone, s.Replaces = p.operation.Harmless, p.operation.HalfDone, p.operation.Replaces
 	if r.Leaving != nil && !s.Ended {
 		s.Leaving = r.Leaving(ctx)
 	}
-	s.IfReady, s.Retries = request.Spec.Apply != opsv1alpha1.ApplyAlways && !s.InPlace && !s.Harmless, int(request.Spec.MaxRetries-request.Status.Retries)
+	s.IfReady, s.Retries = request.Spec.Apply != opsv1alpha1.ApplyAlways && !s.Harmless, int(request.Spec.MaxRetries-request.Status.Retries)
 	if h := request.Spec.HorizontalScaling; h != nil {
 		s.Target, s.Timeout = int(h.Replicas), 2*s.Timeout // up to two members come or go at a time
 	}
@@ -80,6 +81,10 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	}
 	if at := request.Status.WaitingSince; at != nil {
 		s.Waiting = at.Time
+	}
+	if s.Refused = invalidClusterRef(request); s.Refused != nil { // no object, and no lock, can have that name
+		s.Gone = s.Refused.Message
+		return *s, p, nil
 	}
 	for _, look := range []func() error{p.observeRestore, p.observeCluster, p.observeMembers, p.observePlanes, p.observeRequests, p.observeLock} {
 		if err := look(); err != nil {
@@ -104,6 +109,14 @@ func (p *pass) observeProposal() (err error) {
 			return err
 		}
 	}
+	if !s.Ended && s.Refused == nil && s.Restore == nil {
+		if s.Blocked, err = p.blocker(); err != nil {
+			return err
+		}
+	}
+	if c := p.Request.ApprovalWithheld(); c != nil {
+		s.Withheld = &Refusal{Reason: c.Reason, Message: c.Message}
+	}
 	if p.Request.AwaitsWord() && (!p.operation.Sleeps || s.Refused == nil) { // what cannot be is refused before anybody is asked
 		s.Proposed = p.proposal()
 	}
@@ -127,6 +140,7 @@ func (p *pass) observeCluster() error {
 		return err
 	}
 	p.Whole = whole
+	p.seen.Downtime = p.seen.Downtime || opsv1alpha1.DowntimeAllowed(p.Cluster.Annotations)
 	p.Size = blueprint.DefaultReplicas
 	if n := p.Cluster.Spec.Replicas; n != nil {
 		p.Size = int(*n)
@@ -169,15 +183,15 @@ func (p *pass) observeMembers() error {
 		return err
 	}
 	for _, m := range found {
-		done := slices.ContainsFunc(p.Request.Status.Members, func(s opsv1alpha1.MemberStatus) bool { return s.Name == m.Name && s.Current })
-		p.Members = append(p.Members, &operation.Member{Member: m, Done: done})
+		recorded := p.recorded(m.Name)
+		p.Members = append(p.Members, &operation.Member{Member: m, Done: recorded.Current, SizeBefore: recorded.DBSizeBefore})
 		if n := noteOn(m.EtcdMember, p.Request.UID); n != nil {
 			p.notes[m.Name] = n
 			p.seen.Brings = n.Former != nil && (p.operation.Wish != nil || !equality.Semantic.DeepEqual(n.Former, n.Wanted))
 		}
 	}
-	if !p.seen.Ended {
-		p.AskMembers(p.ctx)
+	if err := p.observeHealth(); err != nil {
+		return err
 	}
 	if p.operation.Wish != nil {
 		p.seen.Wish = p.operation.Wish(p.Cluster.Spec)
@@ -190,6 +204,41 @@ func (p *pass) observeMembers() error {
 	}
 	for _, m := range p.Members {
 		p.seen.Members = append(p.seen.Members, p.factsOf(m))
+	}
+	return nil
+}
+
+// recorded returns what the status says about a member.
+func (p *pass) recorded(member string) opsv1alpha1.MemberStatus {
+	for _, s := range p.Request.Status.Members {
+		if s.Name == member {
+			return s
+		}
+	}
+	return opsv1alpha1.MemberStatus{}
+}
+
+// observeHealth asks the members for their status and alarms, and checks the nodes of those that do not respond.
+func (p *pass) observeHealth() (err error) {
+	s := &p.seen
+	if s.Ended {
+		return nil
+	}
+	p.AskMembers(p.ctx)
+	for _, m := range p.Members {
+		if m.Pod == nil || m.Answer.Responded() {
+			continue
+		}
+		if m.Stranded, err = p.Preflight.Endless(p.ctx, m.Pod, p.Now); err != nil {
+			return err
+		}
+	}
+	s.Alarms, s.Full = p.AlarmNames(), p.NoSpace()
+	if alarm := p.ResolvedAlarm(); alarm != nil && !p.operation.Sleeps { // a restore clears alarms itself
+		s.Resolved = alarm.Type
+	}
+	if p.operation.Unmet != nil {
+		s.Unmet = p.operation.Unmet(&p.World)
 	}
 	return nil
 }
@@ -215,28 +264,48 @@ func noteOn(m *etcdv1alpha2.EtcdMember, request types.UID) *note {
 
 func (p *pass) factsOf(m *operation.Member) Member {
 	f := Member{Name: m.Name, Leads: m.Answer.Leads, Trouble: p.Trouble(m)}
-	f.Healthy = f.Trouble == ""
+	f.Healthy, f.Learner, f.Ended, f.Broken = f.Trouble == "", !m.Status.IsVoter, m.PodEnded(), p.broken(m)
 	if m.Pod != nil {
 		f.Pod, f.Going = string(m.Pod.UID), !m.Pod.DeletionTimestamp.IsZero()
 		// A Pod counts its restarts for life, and is not ready without a quorum or with a full database either.
-		f.Crashing = m.Answer.Error != "" &&
+		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized &&
 			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
 	}
-	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going) && p.operation.Current(&p.World, m)
+	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going && !f.Ended) && p.operation.Current(&p.World, m)
 	if r := p.seen.Restore; r != nil && r.Succeeded {
 		f.Current = true // it was made with what the request brings
 	}
 	switch {
 	case f.Current:
+	case p.operation.NeedsRestart != nil && p.operation.NeedsRestart(&p.World, m):
+		f.NeedsRestart = true
 	case p.operation.Awaits != nil:
 		f.Awaits = p.operation.Awaits(&p.World, m)
 	case !p.seen.Started.IsZero() && m.CreationTimestamp.After(p.seen.Started):
 		f.Awaits = f.Trouble // the operator has made it with the new values: a restart would mend nothing
 	}
 	if n := p.notes[m.Name]; n != nil {
-		f.UnderWay = &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Missed: n.Missed, Outdated: n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())}
+		f.UnderWay = p.underWayOf(n)
 	}
 	return f
+}
+
+func (p *pass) underWayOf(n *note) *UnderWay {
+	u := &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Missed: n.Missed}
+	u.Outdated = n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())
+	if n.Former != nil && p.operation.Irreversible != nil {
+		u.Irreversible = p.operation.Irreversible(&p.World, *n.Former)
+	}
+	return u
+}
+
+// broken reports that a member is down or corrupt, and was not ready when the request started either.
+func (p *pass) broken(m *operation.Member) bool {
+	since := m.CreationTimestamp
+	if ready := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady); ready != nil {
+		since = ready.LastTransitionTime
+	}
+	return !m.Ready() && !since.After(p.seen.Started) && (!m.Answer.Responded() || p.IsCorrupt(m))
 }
 
 // maxCrashes is how often etcd may crash with new values. After five times the operator replaces the member, and makes the next one with the same values.

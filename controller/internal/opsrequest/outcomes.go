@@ -7,6 +7,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 )
 
 func do(name string, deed func(*pass) error, reason, format string, args ...any) Decision {
@@ -55,8 +56,13 @@ func superseded(s Seen) Decision {
 func proposed(s Seen) Decision {
 	d := wait(recheckProposed, opsv1alpha1.ReasonProposed, "%s", s.Proposed)
 	d.Phase = string(opsv1alpha1.Proposed)
-	if s.Refused != nil {
+	switch {
+	case s.Refused != nil:
 		d.Reason, d.Message = s.Refused.Reason, "this could not be done now: "+s.Refused.Message
+	case s.Withheld != nil:
+		d.Reason, d.Message = s.Withheld.Reason, s.Withheld.Message+". It "+d.Message
+	case s.Blocked != nil:
+		d.Message = "this would have to wait: " + s.Blocked.Message + ". It " + d.Message
 	}
 	return d
 }
@@ -65,7 +71,7 @@ func proposed(s Seen) Decision {
 const recheckProposed = 10 * time.Minute
 
 func awaitReady(s Seen) Decision {
-	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "waiting until all members are healthy; with spec.apply Always it would begin where the quorum allows it%s", s.trouble(""))
+	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "waiting for healthy members%s%s", s.trouble(""), s.remedy())
 }
 
 func refused(s Seen) Decision {
@@ -73,12 +79,13 @@ func refused(s Seen) Decision {
 }
 
 func awaitMembers(s Seen) Decision {
-	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "%d of %d members are there: waiting for the others", len(s.Members), s.Wanted)
+	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "%d of %s exist: waiting for the others%s%s",
+		len(s.Members), plural.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
 }
 
 func neverReady(s Seen) Decision {
-	return end(opsv1alpha1.Denied, opsv1alpha1.ReasonOthersNotHealthy, "after %s, %d of %d members are healthy%s. Nothing was changed: mend the others first",
-		s.Timeout, s.healthy(), s.Wanted, s.trouble(""))
+	return end(opsv1alpha1.Denied, opsv1alpha1.ReasonOthersNotHealthy, "after %s, %d of %s are healthy%s. Nothing was changed%s",
+		s.Timeout, s.healthy(), plural.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
 }
 
 func queue(s Seen) Decision {
@@ -120,6 +127,9 @@ func (s Seen) values() string {
 
 func notBack(s Seen) Decision {
 	m, remedy := s.underWay(), "change the EtcdCluster"
+	if m.UnderWay.Pod == "" && m.Healthy {
+		return notEvicted(s)
+	}
 	if m.UnderWay.Missed >= maxMissed {
 		remedy = "its Pods come up with other values, so look for an autoscaler, a webhook or a mirror of images that changes them"
 	}
@@ -137,7 +147,13 @@ func changeAgain(s Seen) Decision {
 
 func putBack(s Seen) Decision {
 	m := s.underWay()
-	if !s.Brings {
+	switch {
+	case !s.Brings && m.former() && m.UnderWay.Missed == 0:
+		return notEvicted(s)
+	case m.UnderWay.Irreversible != "":
+		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s (%s), and was not rolled back: %s%s",
+			m.Name, s.values(), m.Trouble, m.UnderWay.Irreversible, s.remedy())
+	case !s.Brings:
 		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back: %s. The others were left alone", m.Name, m.Trouble)
 	}
 	return do("PutBack", (*pass).putBack, opsv1alpha1.ReasonMemberNotBack, "member %s does not come back (%s): giving it its former values again", m.Name,
@@ -174,6 +190,9 @@ func awaitMember(s Seen) Decision {
 	if !m.replaced() {
 		d.Message = fmt.Sprintf("waiting until the former Pod of member %s is gone%s", m.Name, s.trouble(m.Name))
 	}
+	if s.Blocked != nil {
+		return awaitUnblocked(s)
+	}
 	d.Steady = true
 	return d
 }
@@ -183,7 +202,7 @@ func stopped(s Seen) Decision {
 }
 
 func successful(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Recheck: engine.Soon, Reason: opsv1alpha1.ReasonAllMembersCurrent, Message: s.state()}
+	return Decision{Verb: engine.Succeed, Recheck: engine.Soon, Reason: opsv1alpha1.ReasonAllMembersCurrent, Message: s.state() + s.alarms()}
 }
 
 func awaitInPlace(s Seen) Decision {
@@ -205,11 +224,16 @@ func (s Seen) amiss() string {
 }
 
 func othersNotHealthy(s Seen) Decision {
-	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "no member could be restarted for %s without a risk to the quorum%s. %s, and the others were left alone", s.Timeout, s.trouble(""), s.state())
+	if s.next() == nil {
+		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "%s, but not all became healthy within %s%s%s",
+			s.state(), s.Timeout, s.trouble(""), s.remedy())
+	}
+	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "no member could be restarted for %s without a risk to the quorum%s. %s, and the others were left alone%s",
+		s.Timeout, s.trouble(""), s.state(), s.remedy())
 }
 
 func awaitQuorum(s Seen) Decision {
-	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "%s; the next one waits until the others are well%s", s.state(), s.trouble(""))
+	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "%s; waiting for healthy members%s", s.state(), s.trouble(""))
 }
 
 func moveLeader(s Seen) Decision {

@@ -64,6 +64,8 @@ type played struct {
 	refuses    error                         // what etcd answers to everything but the question for its status
 	former     *etcdv1alpha2.EtcdClusterSpec // before the edit
 
+	incidents
+
 	writes int // of the controller
 	killAt int
 	absent time.Duration // until the next controller comes
@@ -90,6 +92,10 @@ func play(t *testing.T, replicas int32) *played {
 	c.Spec = etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &replicas, Resources: limits("512Mi"), Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")}}
 	p.do(p.store.Create(p.Context(), c))
 	p.do(p.store.Create(p.Context(), &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "grows"}, AllowVolumeExpansion: ptr.To(true)}))
+	p.addNodes()
+	for range replicas {
+		p.make(c)
+	}
 	for range 2 * int(comesUp/tick) {
 		p.operate()
 	}
@@ -154,10 +160,22 @@ func (p *played) between() interceptor.Funcs {
 			return alive(func() error { return write(c.Patch(ctx, o, patch, opts...)) })
 		},
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-			return alive(func() error { p.spares(o); return write(c.Delete(ctx, o, opts...)) })
+			return alive(func() error {
+				if err := p.protects(o); err != nil {
+					return err
+				}
+				p.spares(o)
+				return write(c.Delete(ctx, o, opts...))
+			})
 		},
 		SubResourceCreate: func(ctx context.Context, c client.Client, name string, o, sub client.Object, opts ...client.SubResourceCreateOption) error {
-			return alive(func() error { p.spares(o); return write(c.SubResource(name).Create(ctx, o, sub, opts...)) })
+			return alive(func() error {
+				if err := p.budget(o.GetName()); err != nil {
+					return err
+				}
+				p.spares(o)
+				return write(c.SubResource(name).Create(ctx, o, sub, opts...))
+			})
 		},
 		SubResourcePatch: func(ctx context.Context, c client.Client, name string, o client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
 			return alive(func() error { return write(c.SubResource(name).Patch(ctx, o, patch, opts...)) })
@@ -174,7 +192,8 @@ func (p *played) spares(o client.Object) {
 			healthy++
 		}
 	}
-	if p.answers(o.GetName()) {
+	p.disrupted++
+	if p.answers(o.GetName()) && len(all) > 1 {
 		require.GreaterOrEqual(p, healthy, quorum.Of(len(all)), "%T %s goes", o, o.GetName())
 		require.NotEqual(p, p.leader, o.GetName(), "the leader goes")
 	}
@@ -198,7 +217,7 @@ func (p *played) pod(member string) *corev1.Pod {
 // answers tells that a member is up.
 func (p *played) answers(member string) bool {
 	pod := p.pod(member)
-	return pod != nil && !p.never(pod) && !p.now.Before(pod.CreationTimestamp.Add(comesUp)) && !p.now.Before(p.away[member])
+	return pod != nil && p.running(pod) && !p.never(pod) && !p.now.Before(pod.CreationTimestamp.Add(comesUp)) && !p.now.Before(p.away[member])
 }
 
 func (p *played) cluster() *etcdv1alpha2.EtcdCluster {
@@ -223,6 +242,7 @@ func (p *played) operate() {
 			if pod := p.pod(m.Name); pod != nil {
 				p.do(p.store.Delete(p.Context(), pod))
 			}
+			p.removed = append(p.removed, m.Name)
 			controllerutil.RemoveFinalizer(m, "operator")
 			p.do(p.store.Update(p.Context(), m))
 		} else {
@@ -232,7 +252,9 @@ func (p *played) operate() {
 	}
 	switch {
 	case staying < int(*c.Spec.Replicas):
-		p.make(c)
+		if !slices.ContainsFunc(all, func(m etcdv1alpha2.EtcdMember) bool { return !p.ready(m.Name) }) {
+			p.make(c)
+		}
 	case staying > int(*c.Spec.Replicas):
 		p.do(p.store.Delete(p.Context(), &all[newest]))
 	}
@@ -267,8 +289,9 @@ func (p *played) make(c *etcdv1alpha2.EtcdCluster) {
 func (p *played) run(m *etcdv1alpha2.EtcdMember) {
 	claim := &corev1.PersistentVolumeClaim{}
 	p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: "data-" + m.Name}, claim))
-	if now := claim.Status.Capacity[corev1.ResourceStorage]; now.Cmp(claim.Spec.Resources.Requests[corev1.ResourceStorage]) != 0 {
-		claim.Status.Capacity = claim.Spec.Resources.Requests
+	if now := claim.Status.Capacity[corev1.ResourceStorage]; now.Cmp(claim.Spec.Resources.Requests[corev1.ResourceStorage]) != 0 &&
+		!p.awaitsMount(claim, m.Name) {
+		claim.Status.Capacity, claim.Status.Conditions = claim.Spec.Resources.Requests, nil
 		p.do(p.store.Status().Update(p.Context(), claim))
 	}
 	if p.pod(m.Name) == nil {
@@ -285,13 +308,16 @@ func (p *played) run(m *etcdv1alpha2.EtcdMember) {
 			},
 			Spec: corev1.PodSpec{Affinity: m.Spec.Affinity, Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}}},
 		}
+		p.schedule(pod, claim)
 		if p.admits != nil {
 			p.admits(pod)
 		}
 		p.do(p.store.Create(p.Context(), pod))
 	}
 	ready := metav1.Condition{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionFalse, Reason: "PodNotReady"}
-	if p.answers(m.Name) {
+	ready.LastTransitionTime = metav1.NewTime(p.now)
+	if p.ready(m.Name) {
+		m.Status.MemberID = fmt.Sprintf("%016x", idOf(m.Name))
 		ready.Status, ready.Reason, m.Status.IsVoter = metav1.ConditionTrue, "PodReady", true
 	}
 	if meta.SetStatusCondition(&m.Status.Conditions, ready) {
@@ -329,23 +355,23 @@ func (p *played) await() []opsv1alpha1.EtcdOpsRequest {
 // one is a connection to one member.
 type one struct {
 	*played
-	name string
+	name     string
+	password string
 }
 
 func (o one) Close() error { return nil }
 
 func (p *played) dial(t etcd.Target) one {
 	name, _, _ := strings.Cut(t.Host, ".")
-	return one{p, name}
+	return one{p, name, t.Password}
 }
+
+func (p *played) DialMaintenance(t etcd.Target) (etcd.Maintenance, error) { return p.dial(t), nil }
 
 func (p *played) Dial(t etcd.Target) (etcd.Reader, error)       { return reading{one: p.dial(t)}, nil }
 func (p *played) DialUpkeep(t etcd.Target) (etcd.Upkeep, error) { return p.dial(t), nil }
 func (p *played) DialLeader(t etcd.Target) (etcd.Leader, error) { return p.dial(t), nil }
-func (p *played) DialAlarms(t etcd.Target) (etcd.Alarms, error) { return p.dial(t), nil }
 func (*played) Distrusts(context.Context, etcd.Target) bool     { return false }
-func (o one) DisarmNoSpace(context.Context) error               { return cmp.Or(o.refuses, o.asked()) }
-func (o one) Defragment(context.Context) error                  { return cmp.Or(o.refuses, o.asked()) }
 func (o one) AwaitCompaction(context.Context, int64) error      { return cmp.Or(o.refuses, o.asked()) }
 func (o one) MoveTo(_ context.Context, id uint64) error {
 	if err := cmp.Or(o.refuses, o.asked()); err != nil {
@@ -359,7 +385,7 @@ func (o one) asked() error {
 	if !o.answers(o.name) {
 		return fmt.Errorf("member %s does not answer", o.name)
 	}
-	return nil
+	return o.login()
 }
 
 // reading has what the requests ask for, and nothing else.
@@ -374,6 +400,9 @@ func (r reading) Status(context.Context) (etcd.Status, error) {
 	if err := r.asked(); err != nil {
 		return etcd.Status{}, err
 	}
-	id := func(name string) (n uint64) { _, _ = fmt.Sscanf(name, "etcd-%d", &n); return n }
-	return etcd.Status{ClusterID: 1, MemberID: id(r.name), Leader: id(r.leader), Version: r.pod(r.name).Annotations["version"], Revision: 100}, nil
+	db := r.database(r.name)
+	return etcd.Status{
+		ClusterID: 1, MemberID: idOf(r.name), Leader: idOf(r.leader), Version: r.pod(r.name).Annotations["version"], Revision: 100,
+		DBSize: db.size, DBInUse: db.inUse + db.stale, Errors: slices.Clone(r.alarms),
+	}, nil
 }

@@ -29,6 +29,9 @@ func (p *pass) proposal() string {
 	if p.seen.Harmless {
 		effect = "restarts nobody"
 	}
+	if p.operation.NeedsRestart != nil {
+		effect += ", unless a file system only grows when it is mounted again"
+	}
 	return fmt.Sprintf("would bring %s, which %s. To let it go: kubectl -n %s annotate etcdops %s %s=true",
 		cmp.Or(p.seen.Wish, "what was committed"), effect, p.Request.Namespace, p.Request.Name, opsv1alpha1.AnnotationApproved)
 }

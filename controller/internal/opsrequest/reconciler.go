@@ -4,11 +4,13 @@ package opsrequest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -16,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -71,6 +74,7 @@ func (r *Reconciler) assemble() {
 		},
 		Hooks: engine.Hooks[*opsv1alpha1.EtcdOpsRequest, Seen, *pass, struct{}]{
 			Live: r.Reader, Over: over, Ended: func(s Seen) bool { return s.Ended }, Overcome: giveUp, Show: show, Told: r.tell,
+			Abandon: abandon, UnreadDeadline: unreadDeadline,
 		},
 	}
 }
@@ -91,13 +95,33 @@ func giveUp(s Seen, p *pass, _ Decision, err error) (Decision, bool) {
 	return stuck(s, err.Error()), s.stood() && !s.Ended && s.underWay() == nil && s.Restore == nil && !p.operation.Sleeps
 }
 
+func unreadDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Seen) time.Time {
+	if s.Waiting.IsZero() {
+		return time.Time{}
+	}
+	return s.Waiting.Add(s.Timeout)
+}
+
 // stands tells that a pass has brought the request no further.
 func stands(d Decision) bool {
-	return d.Err != nil || d.Reason == opsv1alpha1.ReasonWaitingForQuorum || d.Row == "AwaitInPlace" || d.Row == "AwaitMembers"
+	return d.Err != nil || d.Reason == opsv1alpha1.ReasonWaitingForQuorum ||
+		slices.Contains([]string{"AwaitInPlace", "AwaitMembers", "AwaitUnblocked", "Blocked"}, d.Row)
 }
 
 // show writes how far the members are, and since when none can go.
 func show(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision, _ status.Conditions) {
+	switch {
+	case !stands(d):
+		o.Status.WaitingSince = nil
+	case o.Status.WaitingSince == nil:
+		o.Status.WaitingSince = &metav1.Time{Time: s.Now}
+	}
+	if !d.Unread { // incomplete facts would erase what the status records
+		showProgress(o, s, p, d)
+	}
+}
+
+func showProgress(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision) {
 	before := o.Status.Members
 	o.Status.Members = nil
 	for i, m := range s.Members {
@@ -106,6 +130,7 @@ func show(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision, _ status.C
 			s.Members[i].Current = m.Current
 		}
 		one := opsv1alpha1.MemberStatus{Name: m.Name, Current: m.Current, Since: &metav1.Time{Time: s.Now}, Message: status.Brief(m.Trouble)}
+		one.DBSizeBefore = p.Members[i].SizeBefore
 		for _, was := range before {
 			if was.Name == m.Name && was.Current == m.Current && was.Since != nil {
 				one.Since = was.Since
@@ -126,12 +151,6 @@ func show(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision, _ status.C
 		o.Status.Retries++
 	}
 	o.Status.Done = fmt.Sprintf("%d/%d", s.current(), s.total())
-	switch {
-	case !stands(d):
-		o.Status.WaitingSince = nil
-	case o.Status.WaitingSince == nil:
-		o.Status.WaitingSince = &metav1.Time{Time: s.Now}
-	}
 }
 
 // tell leaves an event for the beginning of each member's restart, and for the end.
@@ -150,7 +169,8 @@ func (r *Reconciler) tell(_, after *opsv1alpha1.EtcdOpsRequest, _ *pass, d Decis
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	waiting := handler.EnqueueRequestsFromMapFunc(r.underWayIn)
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
-		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
+		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
+			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.Funcs{UpdateFunc: approvalChanged}))).
 		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
 		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
@@ -160,6 +180,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 			})))
 	}
 	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+}
+
+func approvalChanged(e event.UpdateEvent) bool {
+	was, wasRequest := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
+	is, isRequest := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
+	return wasRequest && isRequest && !equality.Semantic.DeepEqual(was.ApprovalWithheld(), is.ApprovalWithheld())
 }
 
 // concurrency of passes. Most of a pass is waiting for members' answers.

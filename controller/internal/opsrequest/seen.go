@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/quorum"
 )
 
@@ -44,6 +45,17 @@ type Seen struct {
 	Wanted    int      // members, by spec.replicas
 	Target    int      // members, by a request for another number; 0 by all others
 	Members   []Member // by name
+	// Replaces reports that the request removes a member.
+	Replaces bool
+	// Alarms lists the active alarms, Full reports that NOSPACE is one of them, and Resolved is one that can be cleared now.
+	Alarms, Resolved string
+	Full             bool
+	// Blocked explains why no member may be taken down now; nil if one may.
+	Blocked *Refusal
+	// Unmet explains why the request would miss its purpose if it ended now.
+	Unmet *Refusal
+	// Withheld explains why the controller does not approve the request automatically; nil if that does not apply.
+	Withheld *Refusal
 	// Waiting is since when nothing goes on; zero while something does.
 	Waiting time.Time
 }
@@ -74,6 +86,12 @@ type Member struct {
 	Going    bool   // the Pod is being deleted
 	Awaits   string // what it is waited for, where nothing can be done to it in place
 	UnderWay *UnderWay
+	// Learner reports that it has no vote, and Ended that its Pod is in a final phase. An ended member also counts as Crashing.
+	Learner, Ended bool
+	// Broken reports that it is down or corrupt, and has not been ready since before the request started.
+	Broken bool
+	// NeedsRestart reports that a change in place takes effect only after a restart.
+	NeedsRestart bool
 }
 
 // UnderWay is what stands on a member that is being restarted.
@@ -85,6 +103,8 @@ type UnderWay struct {
 	Outdated bool
 	// Missed counts the Pods that came up without the new values.
 	Missed int
+	// Irreversible explains why the member cannot be rolled back; empty if it can.
+	Irreversible string
 }
 
 // underWay is the member that is being restarted; nil between two.
@@ -112,7 +132,11 @@ func (s Seen) gaveUp() bool {
 func (s Seen) late() bool { return s.Now.Sub(s.underWay().UnderWay.At) >= s.Timeout }
 
 // arrived tells that a new Pod runs with the new values.
-func (m *Member) arrived() bool { return m.replaced() && m.Current && !m.Crashing }
+// A change in place is completed after the restart.
+func (s Seen) arrived() bool {
+	m := s.underWay()
+	return m.replaced() && (m.Current || s.InPlace) && !m.Crashing
+}
 
 // maxMissed is how many Pods may come up without the new values. The operator's cache explains one; more are the work of a webhook.
 const maxMissed = 3
@@ -123,7 +147,7 @@ func (m *Member) hopeless() bool { return m.replaced() && m.Crashing || m.UnderW
 // evictable tells that the Pod which has to go is there, and that the quorum does not need it.
 func (s Seen) evictable() bool {
 	m := s.underWay()
-	return m.former() && (s.spares(m) || m.UnderWay.Back && !m.Healthy)
+	return m.former() && s.Blocked == nil && (s.spares(m) || m.UnderWay.Back && !m.Healthy)
 }
 
 func (s Seen) nextCrashes() bool { return s.next() != nil && s.next().Crashing }
@@ -134,7 +158,7 @@ func (s Seen) turn() *Member { return cmp.Or(s.underWay(), s.next()) }
 // total counts members that are still to come, too: the operator may be replacing one.
 func (s Seen) total() int { return max(len(s.Members), s.Wanted, s.Target) }
 
-// next is the member to restart: one that crashes is the first, and the leader the last. It is nil where all are current.
+// next is the member to restart: those that crash or are unhealthy come first, and the leader the last. It is nil where all are current.
 func (s Seen) next() *Member {
 	if order := s.order(); len(order) > 0 {
 		return order[0]
@@ -144,30 +168,32 @@ func (s Seen) next() *Member {
 
 // order is that in which members have their turn, without those that are current.
 func (s Seen) order() []*Member {
-	var crashing, followers, leader []*Member
+	var crashing, unhealthy, followers, leader []*Member
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
 		case m.Current:
 		case m.Crashing:
 			crashing = append(crashing, m)
+		case !m.Healthy && !s.Harmless:
+			unhealthy = append(unhealthy, m)
 		case m.Leads:
 			leader = append(leader, m)
 		default:
 			followers = append(followers, m)
 		}
 	}
-	return slices.Concat(crashing, followers, leader)
+	return slices.Concat(crashing, unhealthy, followers, leader)
 }
 
 // queued tells that somebody else goes first, and that there may be something to do then. A cluster that is gone may be one that they make anew.
 func (s Seen) queued() bool { return s.Lock.Ahead != "" && (s.Gone != "" || s.current() < s.total()) }
 
 // incomplete tells that members are still to come, and that the request has nothing to do with that.
-func (s Seen) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" }
+func (s Seen) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" && !s.repairs() }
 
 // away tells that a member is not healthy, and not because it crashes, or so many others do that there is no quorum: that is what a change may mend.
 func (s Seen) away() bool {
-	others := s.count(func(m Member) bool { return !m.Crashing })
+	others := s.count(func(m Member) bool { return !m.Crashing || s.InPlace })
 	return s.healthy() < others && others >= quorum.Of(s.total())
 }
 
@@ -190,7 +216,7 @@ func (s Seen) ready() bool { return s.next() != nil && s.spares(s.next()) }
 // spares tells that the cluster serves without a member: the others that are healthy are a quorum of all. Where that cannot be, since there are too few members, all
 // others have to be healthy, and downtime must be allowed. Nobody misses the Pod of one that crashes again and again; its volume may be missed.
 func (s Seen) spares(m *Member) bool {
-	if m.Crashing && !s.InPlace || s.Harmless {
+	if m.Crashing && !s.InPlace || !s.disrupts(m) {
 		return true
 	}
 	healthy := 0
@@ -198,6 +224,9 @@ func (s Seen) spares(m *Member) bool {
 		if o := &s.Members[i]; o.Name != m.Name && o.Healthy {
 			healthy++
 		}
+	}
+	if s.Replaces && !m.Healthy { // members that are still to come have no vote yet
+		return healthy >= quorum.Of(s.voters())
 	}
 	if s.tooFew() {
 		return s.Downtime && healthy == s.total()-1
@@ -238,7 +267,7 @@ func (s Seen) state() string {
 	if s.Wish != "" {
 		did = "run with " + s.Wish
 	}
-	return fmt.Sprintf("%d of %d members %s", s.current(), len(s.Members), did)
+	return fmt.Sprintf("%d of %s %s", s.current(), plural.Count(len(s.Members), "member"), did)
 }
 
 // trouble names the members that are not healthy, but for one.
@@ -249,5 +278,5 @@ func (s Seen) trouble(but string) string {
 			text += fmt.Sprintf("; member %s: %s", m.Name, m.Trouble)
 		}
 	}
-	return text
+	return text + s.alarms()
 }

@@ -84,7 +84,9 @@ func TestAMemberThatCrashedLongAgoIsNeeded(t *testing.T) {
 	p.crashed(all[0].Name)
 	p.away[all[1].Name] = p.now.Add(24 * time.Hour)
 	p.request("r", opsv1alpha1.Restart, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Apply = opsv1alpha1.ApplyAlways })
-	require.Contains(t, p.ends(opsv1alpha1.Failed), "risk to the quorum")
+	before := p.pod(all[0].Name).UID
+	p.ends(opsv1alpha1.Failed)
+	require.Equal(t, before, p.pod(all[0].Name).UID)
 }
 
 // Without a quorum, the volume of a member that crashes may be the only one with the last writes.
@@ -92,7 +94,7 @@ func TestNoVolumeGoesWithoutAQuorum(t *testing.T) {
 	p := play(t, 3)
 	p.starve(2)
 	p.request("r", opsv1alpha1.ReplaceMember)
-	p.ends(opsv1alpha1.Failed)
+	p.ends(opsv1alpha1.Denied)
 	require.Equal(t, cast[opsv1alpha1.ReplaceMember].spec.Member, p.members()[0].Name)
 }
 

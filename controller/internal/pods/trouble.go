@@ -29,7 +29,7 @@ func Trouble(pod *corev1.Pod, now time.Time) string {
 	begun := false
 	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for i := range statuses {
-			if trouble := ofContainer(&statuses[i]); trouble != "" {
+			if trouble := ofContainer(&statuses[i], now); trouble != "" {
 				return fmt.Sprintf("container %s: %s", statuses[i].Name, trouble)
 			}
 			begun = begun || statuses[i].State.Waiting == nil
@@ -41,7 +41,10 @@ func Trouble(pod *corev1.Pod, now time.Time) string {
 	return ""
 }
 
-func ofContainer(c *corev1.ContainerStatus) string {
+func ofContainer(c *corev1.ContainerStatus, now time.Time) string {
+	if r := c.State.Running; r != nil && !r.StartedAt.IsZero() && now.Sub(r.StartedAt.Time) > SlowStart {
+		return "" // an earlier exit does not explain its current state
+	}
 	for _, t := range []*corev1.ContainerStateTerminated{c.State.Terminated, c.LastTerminationState.Terminated} {
 		if t == nil || t.ExitCode == 0 || c.Ready {
 			continue

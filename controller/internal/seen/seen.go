@@ -86,6 +86,9 @@ type Answer struct {
 	Learner   bool
 	Leads     bool
 	DBSize    int64 // bytes allocated
+	DBInUse   int64 // bytes used
+	// Unauthorized reports that Error is a rejection of our credentials: the member itself is running.
+	Unauthorized bool
 	// Compacted tells that everything is deleted that the prepared copy has marked as compacted.
 	Compacted bool
 	// Keys that were live at the revision that the restored cluster started with.

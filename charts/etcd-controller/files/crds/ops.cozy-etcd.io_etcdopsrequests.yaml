@@ -63,8 +63,9 @@ spec:
             description: EtcdOpsRequestSpec says what is to be done, once.
             properties:
               allowDowntime:
-                description: AllowDowntime lets an etcd of a single member be away
-                  while that restarts.
+                description: |-
+                  AllowDowntime lets an etcd of a single member be away while that restarts.
+                  The annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
                 type: boolean
               apply:
                 default: IfReady
@@ -96,6 +97,10 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: name must be the name of an EtcdCluster in the namespace
+                    of the request, such as etcd, without a namespace or kind
+                  rule: has(self.name) && size(self.name) <= 253 && self.name.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               confirm:
                 description: Confirm is namespace/name of the EtcdCluster. StorageMigration
                   and ReconfigureTLS tell in their message for how long etcd is away,
@@ -442,6 +447,11 @@ spec:
                       description: Current tells that the member has what the request
                         brings.
                       type: boolean
+                    dbSizeBefore:
+                      description: DBSizeBefore is the size of the member's database
+                        file, in bytes, when a Defragment started on it.
+                      format: int64
+                      type: integer
                     message:
                       description: Message says what is not well with the member;
                         empty otherwise.

@@ -77,6 +77,7 @@ func (p Phase) Terminal() bool {
 // +kubebuilder:validation:XValidation:rule="!has(self.revision) || self.type == 'Compact'",message="revision goes with type Compact only"
 type EtcdOpsRequestSpec struct {
 	// ClusterRef names the EtcdCluster, in the namespace of the request.
+	// +kubebuilder:validation:XValidation:rule="has(self.name) && size(self.name) <= 253 && self.name.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",message="name must be the name of an EtcdCluster in the namespace of the request, such as etcd, without a namespace or kind"
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`
 	// Type is what is done to each member. VerticalScaling brings what spec.resources of the EtcdCluster says by now, Reconfigure spec.options, UpdateVersion
 	// spec.version, VolumeExpansion spec.storage.size. Restart brings spec.affinity, topologySpreadConstraints and imagePullSecrets.
@@ -119,6 +120,7 @@ type EtcdOpsRequestSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self) > duration('0s')",messageExpression=`'"' + self + '" is no time to wait: write one such as 90s, 10m or 1h30m'`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 	// AllowDowntime lets an etcd of a single member be away while that restarts.
+	// The annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
 	// +optional
 	AllowDowntime bool `json:"allowDowntime,omitempty"`
 	// Apply tells whether the request begins while a member is not healthy. IfReady waits until all are, or crash: those come first then. Always begins where the
@@ -175,6 +177,9 @@ type MemberStatus struct {
 	// Since is when Current changed last.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
+	// DBSizeBefore is the size of the member's database file, in bytes, when a Defragment started on it.
+	// +optional
+	DBSizeBefore int64 `json:"dbSizeBefore,omitempty"`
 	// Message says what is not well with the member; empty otherwise.
 	// +optional
 	Message string `json:"message,omitempty"`

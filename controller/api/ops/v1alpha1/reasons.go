@@ -1,5 +1,10 @@
 package v1alpha1
 
+import (
+	"slices"
+	"strings"
+)
+
 // Finalizer keeps a request until the member that is under way is back.
 const Finalizer = "cozy-etcd.io/ops-request"
 
@@ -17,7 +22,7 @@ const (
 // LabelEdited is on requests that follow from an edit or a commit, with the name of the EtcdCluster.
 const LabelEdited = "cozy-etcd.io/edited-cluster"
 
-// AnnotationApproved lets such a request go, whatever its value but "false".
+// AnnotationApproved lets such a request go, unless its value is "false", "no", "off" or "0".
 const AnnotationApproved = "cozy-etcd.io/approved"
 
 // AnnotationRotatedBy is on the Secret of spec.auth, with the UID of the request that gave it its password.
@@ -31,8 +36,8 @@ func (r *EtcdOpsRequest) AwaitsWord() bool {
 	case StorageMigration, ReconfigureTLS:
 		return r.Spec.Confirm == "" && r.Status.StartedAt == nil
 	}
-	word := r.Annotations[AnnotationApproved]
-	return r.Labels[LabelEdited] != "" && (word == "" || word == "false") && r.Status.StartedAt == nil
+	word := strings.ToLower(strings.TrimSpace(r.Annotations[AnnotationApproved]))
+	return r.Labels[LabelEdited] != "" && slices.Contains([]string{"", "false", "no", "off", "0"}, word) && r.Status.StartedAt == nil
 }
 
 // Reasons of the Ready condition. An end has its own; they are kept.
@@ -80,4 +85,15 @@ const (
 	ReasonAuthOff            = "AuthOff"
 	ReasonSecretFixed        = "SecretFixed"
 	ReasonPasswordUnknown    = "PasswordUnknown"
+
+	ReasonClearingAlarm   = "ClearingAlarm"
+	ReasonDatabaseFull    = "DatabaseFull"
+	ReasonMemberCorrupt   = "MemberCorrupt"
+	ReasonMemberRemoved   = "MemberRemoved"
+	ReasonNodeUnavailable = "NodeUnavailable"
+	ReasonNotEnoughSpace  = "NotEnoughSpace"
+	ReasonNotDefragmented = "NotDefragmented"
+	ReasonDefragRunning   = "DefragRunning"
+	ReasonPodsEnded       = "PodsEnded"
+	ReasonOperatorStalled = "OperatorStalled"
 )

@@ -9,7 +9,6 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 )
 
@@ -21,7 +20,7 @@ var Operation = operation.Operation{
 		if now := revision(w); w.Request.Spec.Revision > now {
 			return &operation.Refusal{Reason: opsv1alpha1.ReasonRevisionAhead, Message: fmt.Sprintf("spec.revision is %d, and etcd is at %d", w.Request.Spec.Revision, now)}, nil
 		}
-		return nil, nil
+		return w.Corruption(), nil
 	},
 	Begins: func(w *operation.World, s *opsv1alpha1.EtcdOpsRequestStatus) {
 		if s.Revision = w.Request.Spec.Revision; s.Revision == 0 {
@@ -42,9 +41,9 @@ func revision(w *operation.World) int64 {
 }
 
 func one(ctx context.Context, w *operation.World, m *operation.Member) error {
-	config, err := w.Ask.TLS(ctx, w.Whole)
+	target, err := w.Target(ctx, m)
 	if err == nil {
-		err = w.Ask.Maintain(ctx, members.MemberTarget(m.Host(), config), func(ctx context.Context, u etcd.Upkeep) error {
+		err = w.Ask.Maintain(ctx, target, func(ctx context.Context, u etcd.Upkeep) error {
 			return u.AwaitCompaction(ctx, w.Request.Status.Revision)
 		})
 	}

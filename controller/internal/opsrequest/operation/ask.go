@@ -14,7 +14,10 @@ const fresh = 200 * time.Millisecond
 // AskMembers gets each member's answer. One that is silent is waited for, and others may die or be elected meanwhile: so those are asked again.
 func (w *World) AskMembers(ctx context.Context) {
 	for _, m := range w.Members {
-		if m.Crashed() { // the wait for it would hold up every pass
+		switch { // the wait for these would hold up every pass
+		case m.PodEnded():
+			m.Answer = seen.Answer{Asked: true, Error: "its Pod has ended"}
+		case m.Crashed():
 			m.Answer = seen.Answer{Asked: true, Error: "its etcd has crashed, and is not started again yet"}
 		}
 	}

@@ -1,10 +1,10 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -15,6 +15,7 @@ import (
 const maxLag = 5000
 
 // Trouble says why a member does not count as healthy; empty where it does.
+// Any alarm fails the readiness probe of every member, so readiness is ignored while one is active.
 func (w *World) Trouble(m *Member) string {
 	a := m.Answer
 	switch {
@@ -22,21 +23,24 @@ func (w *World) Trouble(m *Member) string {
 		return "it is being deleted"
 	case m.Pod == nil:
 		return "it has no Pod"
+	case m.Stranded != "":
+		return "its Pod is unreachable and cannot terminate: " + m.Stranded
 	case !m.Pod.DeletionTimestamp.IsZero():
 		return "its Pod is ending"
-	case !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) && !m.Full(): // a full member is not ready, and is there all the same
-		if trouble := pods.Trouble(m.Pod, w.Now); trouble != "" {
-			return trouble
-		}
-		return "it is not ready yet"
+	case m.PodEnded():
+		return fmt.Sprintf("its Pod has ended (phase %s)", m.Pod.Status.Phase)
+	case w.IsCorrupt(m):
+		return "etcd has raised the CORRUPT alarm for it"
+	case !a.Responded() && !m.Ready():
+		return cmp.Or(pods.Trouble(m.Pod, w.Now), "it is not ready yet")
 	case a.Error != "":
 		return a.Error
 	case a.Learner || !m.Status.IsVoter:
 		return "it does not vote yet"
 	case !a.HasLeader:
 		return "it sees no leader"
-	case slices.ContainsFunc(a.Alarms, func(alarm string) bool { return strings.Contains(alarm, "CORRUPT") }):
-		return "it reports " + strings.Join(a.Alarms, ", ")
+	case !m.Ready() && len(a.ActiveAlarms()) == 0:
+		return "it is not ready yet"
 	}
 	for _, other := range w.Members {
 		if other.Answer.ClusterID == a.ClusterID && other.Answer.Revision > a.Revision+maxLag {
@@ -49,8 +53,22 @@ func (w *World) Trouble(m *Member) string {
 // Silence says why nothing can be asked of a member now; empty where it answers.
 func Silence(_ *World, m *Member) string { return m.Answer.Error }
 
-// Full tells that a member answers, and complains of a full database alone.
-func (m *Member) Full() bool {
-	a := m.Answer
-	return a.Asked && a.Error == "" && len(a.Alarms) > 0 && !slices.ContainsFunc(a.Alarms, func(alarm string) bool { return !strings.Contains(alarm, "NOSPACE") })
+// Ready reports whether the operator considers the member ready.
+func (m *Member) Ready() bool {
+	return meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+}
+
+// PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
+func (m *Member) PodEnded() bool {
+	return m.Pod != nil && (m.Pod.Status.Phase == corev1.PodSucceeded || m.Pod.Status.Phase == corev1.PodFailed)
+}
+
+// healthyMember returns any healthy member, or nil.
+func (w *World) healthyMember() *Member {
+	for _, m := range w.Members {
+		if w.Trouble(m) == "" {
+			return m
+		}
+	}
+	return nil
 }

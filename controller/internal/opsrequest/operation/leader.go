@@ -10,11 +10,11 @@ import (
 
 // MoveLeader hands the leadership over, so that clients need not wait for an election. Only the leader itself can do that.
 func (w *World) MoveLeader(ctx context.Context, leader, heir *Member) error {
-	config, err := w.Ask.TLS(ctx, w.Whole)
+	target, err := w.Target(ctx, leader)
 	if err != nil {
 		return err
 	}
-	l, err := w.Leaders.DialLeader(members.MemberTarget(leader.Host(), config))
+	l, err := w.Leaders.DialLeader(target)
 	if err != nil {
 		return err
 	}

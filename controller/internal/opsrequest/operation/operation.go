@@ -3,6 +3,7 @@ package operation
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -40,6 +41,16 @@ type Operation struct {
 	InPlace func(context.Context, *World, *Member) error
 	// Harmless tells that members serve meanwhile: neither quorum nor health matter.
 	Harmless bool
+	// NeedsRestart reports that InPlace only takes effect on a member once it is restarted. It may be nil.
+	NeedsRestart func(*World, *Member) bool
+	// Replaces reports that the member is removed. One that is unhealthy already does not have to wait for the others.
+	Replaces bool
+	// RunsWhileFull reports that the request is part of recovering from the NOSPACE alarm. Others that disrupt members are denied then.
+	RunsWhileFull bool
+	// Unmet explains why the request has missed its purpose although all members are current. It may be nil.
+	Unmet func(*World) *Refusal
+	// Irreversible explains why a member cannot be rolled back to its former values. It may be nil.
+	Irreversible func(w *World, former Values) string
 	// HalfDone says what is amiss, and what helps, if it stops halfway. With such a text, a request that is deleted goes on as long as it can.
 	HalfDone string
 	// Sleeps tells that control planes on the etcd are put to sleep for it, and have to wake in the end.
@@ -65,6 +76,11 @@ type Wide struct {
 
 // Refusal is why a request is not carried out.
 type Refusal struct{ Reason, Message string }
+
+// Refuse formats a refusal.
+func Refuse(reason, format string, args ...any) *Refusal {
+	return &Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
 
 // Terminal makes a refusal of an error that never heals by waiting, with a prefix such as the field. Any other stays an error.
 func Terminal(err error, prefix string) (*Refusal, error) {
@@ -95,7 +111,7 @@ type Tools struct {
 	Reader    client.Reader // uncached
 	Ask       *members.Asker
 	Leaders   etcd.LeaderDialer
-	Alarms    etcd.AlarmDialer
+	Alarms    etcd.MaintenanceDialer
 	Trust     etcd.TrustDialer
 	Passwords etcd.PasswordDialer
 	Preflight *preflight.Checks
@@ -117,4 +133,8 @@ type Member struct {
 	Answer seen.Answer
 	// Done tells that this request has done it: what cannot be seen of a member stands in the status. Whoever dies before that does it again.
 	Done bool
+	// SizeBefore is the size of its database when this request started to defragment it; 0 until then. The status keeps it.
+	SizeBefore int64
+	// Stranded explains why the Pod of a member that does not respond would not terminate, such as a node that is down.
+	Stranded string
 }

@@ -1,18 +1,27 @@
 package operation
 
 import (
-	"fmt"
-
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 )
 
 // VersionRefused tells why members cannot go to spec.version, nor live with one that has it; nil where they can.
 func (w *World) VersionRefused() *Refusal {
-	to := w.Cluster.Spec.Version
+	return w.versionRefused("spec.version", w.Cluster.Spec.Version)
+}
+
+// ReplacementVersionRefused also checks status.observed, which the operator creates members from until it adopts the spec.
+func (w *World) ReplacementVersionRefused() *Refusal {
+	if refusal, observed := w.VersionRefused(), w.Cluster.Status.Observed; refusal != nil || observed == nil {
+		return refusal
+	}
+	return w.versionRefused("status.observed.version", w.Cluster.Status.Observed.Version)
+}
+
+func (w *World) versionRefused(field, to string) *Refusal {
 	for _, m := range w.Members {
 		if why := drift.VersionPath(m.Answer.Version, to); m.Answer.Version != "" && why != "" {
-			return &Refusal{Reason: opsv1alpha1.ReasonVersionPath, Message: fmt.Sprintf("member %s runs %s, and spec.version is %s: %s", m.Name, m.Answer.Version, to, why)}
+			return Refuse(opsv1alpha1.ReasonVersionPath, "member %s runs %s, and %s is %s: %s", m.Name, m.Answer.Version, field, to, why)
 		}
 	}
 	return nil

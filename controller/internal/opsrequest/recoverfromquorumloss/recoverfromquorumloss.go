@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
+	corev1 "k8s.io/api/core/v1"
 
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/anew"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/quorum"
 )
 
@@ -40,7 +40,7 @@ func survivor(w *operation.World) (*operation.Member, *operation.Refusal) {
 			voters++
 		}
 		// No member is ready without a quorum. Where it is, and does not answer here, others may well reach it.
-		if m.Answer.HasLeader || meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
+		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
 			return nil, &operation.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
 				"etcd has its quorum, as member %s is ready or sees a leader: replace members that are lost one by one (type ReplaceMember)", m.Name)}
 		}
@@ -53,15 +53,44 @@ func survivor(w *operation.World) (*operation.Member, *operation.Refusal) {
 		}
 	}
 	voters = max(voters, w.Size)
+	ended := count(w, func(m *operation.Member) bool { return m.PodEnded() && hasVolume(m) })
 	switch {
 	case answers >= quorum.Of(voters):
 		return nil, &operation.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
 			"%d of %d members answer, which are enough for a quorum once they reach each other: look at their logs, the network and the peers' certificates", answers, voters)}
+	case ended > 0 && answers+ended >= quorum.Of(voters):
+		return nil, operation.Refuse(opsv1alpha1.ReasonPodsEnded, "no recovery is needed: %s ended, and the volumes are intact. "+
+			"Delete the ended Pods, or create a Restart request: the operator recreates them with their data%s",
+			plural.Count(ended, "member Pod")+plural.Form(ended, " has", " have"), others(w, nil))
 	case most == nil:
-		return nil, &operation.Refusal{Reason: opsv1alpha1.ReasonNobodyAnswers, Message: "no member answers, so there is nothing to copy: restore the last Backup. " +
-			"A member that has restarted without a quorum does not answer either, though its volume has everything" + others(w, nil)}
+		return nil, operation.Refuse(opsv1alpha1.ReasonNobodyAnswers, "no member responds, so there is nothing to copy%s. %s",
+			others(w, nil), advice(w))
 	}
 	return most, nil
+}
+
+// advice recommends a restore only if no volume is left: a restore loses everything since the Backup.
+func advice(w *operation.World) string {
+	volumes := count(w, hasVolume)
+	if volumes == 0 {
+		return "No member has a volume any more: restore the last Backup"
+	}
+	return fmt.Sprintf("The data is still on %s, and a restarted member responds only once a quorum is running. "+
+		"Keep the volumes, and fix what keeps the Pods from running", plural.Count(volumes, "volume"))
+}
+
+func hasVolume(m *operation.Member) bool {
+	return m.Claim != nil && m.Claim.DeletionTimestamp.IsZero() && m.Claim.Status.Phase != corev1.ClaimLost
+}
+
+func count(w *operation.World, is func(*operation.Member) bool) int {
+	n := 0
+	for _, m := range w.Members {
+		if is(m) {
+			n++
+		}
+	}
+	return n
 }
 
 // others says what is wrong with all members but one.
@@ -112,7 +141,7 @@ func due(w *operation.World) string {
 func overruled(w *operation.World) string {
 	most, refusal := survivor(w)
 	switch {
-	case refusal != nil && refusal.Reason == opsv1alpha1.ReasonQuorumThere:
+	case refusal != nil && refusal.Reason != opsv1alpha1.ReasonNobodyAnswers:
 		return "nothing was deleted, as members have come back: " + refusal.Message
 	case refusal == nil && most.Name != w.Request.Spec.Member && w.Named(w.Request.Spec.Member) != nil && w.Named(w.Request.Spec.Member).Answer.Error == "":
 		return fmt.Sprintf("nothing was deleted, as member %s has come back, and has more than %s: name that one, in another request", most.Name, w.Request.Spec.Member)

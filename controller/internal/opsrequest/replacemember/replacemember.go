@@ -5,10 +5,13 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 )
 
@@ -25,22 +28,41 @@ var Operation = operation.Operation{
 		}
 		return "the etcd-operator takes it out of etcd"
 	},
-	InPlace: func(ctx context.Context, w *operation.World, m *operation.Member) error {
-		only := client.Preconditions(metav1.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion})
-		if err := w.Client.Delete(ctx, m.EtcdMember, only); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("delete EtcdMember %s: %w", m.Name, err)
+	InPlace:  remove,
+	Replaces: true,
+}
+
+// remove deletes exactly the version that was read, after exempting it from the operator's policy against deleting members.
+func remove(ctx context.Context, w *operation.World, m *operation.Member) error {
+	if m.Annotations[etcdv1alpha2.AnnotationAllowMemberDeletion] != "true" {
+		before := m.EtcdMember.DeepCopy()
+		metav1.SetMetaDataAnnotation(&m.ObjectMeta, etcdv1alpha2.AnnotationAllowMemberDeletion, "true")
+		if err := w.Client.Patch(ctx, m.EtcdMember, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+			return engine.Refused(err, opsv1alpha1.ReasonMemberNotFound, "annotate EtcdMember "+m.Name)
 		}
-		return nil
-	},
+	}
+	only := client.Preconditions(metav1.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion})
+	if err := w.Client.Delete(ctx, m.EtcdMember, only); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("delete EtcdMember %s: %w", m.Name, err)
+	}
+	return nil
 }
 
 func admit(_ context.Context, w *operation.World) (*operation.Refusal, error) {
-	if _, refusal := w.Chosen(); refusal != nil {
+	m, refusal := w.Chosen()
+	switch {
+	case refusal != nil:
 		return refusal, nil
+	case len(w.Members) == 1:
+		return operation.Refuse(opsv1alpha1.ReasonOnlyMember,
+			"spec.member: %s is the only member that has the data. Scale to 3 members first (chart value replicas)", m.Name), nil
+	case w.Corruption() != nil && (w.Unrepairable() || w.Trouble(m) == ""):
+		return w.Corruption(), nil
 	}
-	if len(w.Members) == 1 {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonOnlyMember, Message: fmt.Sprintf(
-			"spec.member: nobody but %s has the data: set spec.replicas of the EtcdCluster to 3 first", w.Request.Spec.Member)}, nil
+	if c := meta.FindStatusCondition(w.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing); c != nil &&
+		c.Reason == etcdv1alpha2.ReasonDeadlineExceeded {
+		return operation.Refuse(opsv1alpha1.ReasonOperatorStalled, "the etcd-operator has exceeded its progress deadline and would not "+
+			"add a replacement. Change spec.replicas or spec.resources of the EtcdCluster so that it retries, then create another request"), nil
 	}
-	return w.VersionRefused(), nil // the next one comes with spec.version
+	return w.ReplacementVersionRefused(), nil
 }

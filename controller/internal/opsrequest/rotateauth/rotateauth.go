@@ -51,7 +51,8 @@ const (
 // speaker is a member that can change the password.
 func speaker(w *operation.World) *operation.Member {
 	for _, m := range w.Members {
-		if m.Answer.HasLeader && w.Trouble(m) == "" {
+		// Halfway through a rotation, the password in the Secret is not accepted for a status call. A ready member has quorum.
+		if m.Answer.HasLeader && w.Trouble(m) == "" || m.Answer.Unauthorized && m.Ready() {
 			return m
 		}
 	}

@@ -16,7 +16,8 @@ var Operation = operation.Operation{
 	Current: func(w *operation.World, m *operation.Member) bool {
 		return m.HasResources(w.Cluster.Spec.Resources)
 	},
-	Bring: func(to, from *operation.Values) { to.Resources = from.Resources },
+	RunsWhileFull: true, // a larger quota may need more memory first
+	Bring:         func(to, from *operation.Values) { to.Resources = from.Resources },
 	Admit: func(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
 		err := w.Preflight.CheckLimits(ctx, w.Cluster, true, 0)
 		if fault.ClassOf(err) == fault.Terminal {

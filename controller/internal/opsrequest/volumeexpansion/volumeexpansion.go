@@ -4,6 +4,7 @@ package volumeexpansion
 import (
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -22,7 +23,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get
 
-// Operation makes volumes larger. Members go on meanwhile.
+// Operation makes volumes larger. Members keep serving, unless a file system only grows when it is mounted again.
 var Operation = operation.Operation{
 	Wish: func(spec etcdv1alpha2.EtcdClusterSpec) string {
 		return "spec.storage.size " + spec.Storage.Size.String()
@@ -32,8 +33,26 @@ var Operation = operation.Operation{
 	Current: func(w *operation.World, m *operation.Member) bool {
 		return m.HasVolume(w.Cluster.Spec.Storage.Size) && m.Spec.Storage.Size.Cmp(w.Cluster.Spec.Storage.Size) >= 0
 	},
-	Awaits:  awaits,
-	InPlace: expand,
+	Awaits:       awaits,
+	InPlace:      expand,
+	NeedsRestart: needsRestart,
+}
+
+// onlineResize is how long the kubelet gets to grow a mounted file system. It does so at its periodic Pod sync, if the driver allows it.
+const onlineResize = 3 * time.Minute
+
+// needsRestart reports that the volume has grown, but its file system waits for the next mount. One restart is tried.
+func needsRestart(w *operation.World, m *operation.Member) bool {
+	if m.Claim == nil || m.Pod == nil {
+		return false
+	}
+	for _, c := range m.Claim.Status.Conditions {
+		if c.Type == corev1.PersistentVolumeClaimFileSystemResizePending && c.Status == corev1.ConditionTrue {
+			since := c.LastTransitionTime.Time
+			return !m.Pod.CreationTimestamp.After(since) && w.Now.Sub(since) >= min(onlineResize, w.Patience/2)
+		}
+	}
+	return false
 }
 
 func requested(m *operation.Member) resource.Quantity {

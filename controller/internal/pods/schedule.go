@@ -1,0 +1,169 @@
+package pods
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	resourcehelper "k8s.io/component-helpers/resource"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
+)
+
+// Candidate is a Pod that is about to be created. It checks the scheduler's hard constraints as far as they follow from the nodes, the
+// volume and the Pod's peers. It does not know how much of a node other Pods use, so it may accept a Pod that stays Pending.
+type Candidate struct {
+	Pod *corev1.Pod
+	// Volume is the volume that the Pod must mount; nil for a new one.
+	Volume *corev1.PersistentVolume
+	// Peers are the Pods that its anti-affinity and spread constraints count.
+	Peers []*corev1.Pod
+}
+
+// maxNamedNodes limits the length of a message.
+const maxNamedNodes = 3
+
+// Unschedulable explains why none of the nodes can run the Pod. It is empty if one can.
+func (c Candidate) Unschedulable(nodes []corev1.Node) string {
+	var reasons []string
+	local := false
+	for i := range nodes {
+		node := &nodes[i]
+		if !c.reachesVolume(node) {
+			local = true
+			continue
+		}
+		why := c.Rejection(node)
+		if why == "" {
+			why = c.conflict(node, nodes)
+		}
+		if why == "" {
+			return ""
+		}
+		reasons = append(reasons, fmt.Sprintf("node %q %s", node.Name, why))
+	}
+	slices.Sort(reasons)
+	if more := len(reasons) - maxNamedNodes; more > 0 {
+		reasons = append(reasons[:maxNamedNodes], fmt.Sprintf("%d more cannot run it either", more))
+	}
+	if local {
+		reasons = append(reasons, "no other node can access its volume")
+	}
+	return strings.Join(reasons, ", ")
+}
+
+// Rejection explains why a node cannot run the Pod, regardless of its peers. It is empty if the node can.
+func (c Candidate) Rejection(node *corev1.Node) string {
+	notReady := func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
+	}
+	switch taint := c.untolerated(node); {
+	case slices.ContainsFunc(node.Status.Conditions, notReady):
+		return "is not ready"
+	case node.Spec.Unschedulable:
+		return "is cordoned"
+	case taint != "":
+		return "has the taint " + taint
+	case !c.selects(node):
+		return "does not match the node affinity"
+	case !c.reachesVolume(node):
+		return "cannot access the volume"
+	}
+	requests := resourcehelper.PodRequests(c.Pod, resourcehelper.PodResourcesOptions{})
+	for _, name := range slices.Sorted(maps.Keys(requests)) {
+		if has, known := node.Status.Allocatable[name]; known && has.Cmp(requests[name]) < 0 {
+			return fmt.Sprintf("has only %s of allocatable %s", has.String(), name)
+		}
+	}
+	return ""
+}
+
+func (c Candidate) untolerated(node *corev1.Node) string {
+	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+	if taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true); found {
+		return taint.ToString()
+	}
+	return ""
+}
+
+func (c Candidate) selects(node *corev1.Node) bool {
+	ok, _ := nodeaffinity.GetRequiredNodeAffinity(c.Pod).Match(node) // the scheduler also treats an invalid term as no match
+	return ok
+}
+
+func (c Candidate) reachesVolume(node *corev1.Node) bool {
+	if c.Volume == nil || c.Volume.Spec.NodeAffinity == nil || c.Volume.Spec.NodeAffinity.Required == nil {
+		return true
+	}
+	ok, _ := scheduling.MatchNodeSelectorTerms(node, c.Volume.Spec.NodeAffinity.Required)
+	return ok
+}
+
+// conflict explains why the Pod's peers keep it off a node.
+func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
+	if a := c.Pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
+		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+			local := term.NamespaceSelector == nil && (len(term.Namespaces) == 0 || slices.Contains(term.Namespaces, c.Pod.Namespace))
+			domain, labelled := node.Labels[term.TopologyKey]
+			if local && labelled && c.peersByDomain(term.LabelSelector, term.TopologyKey, nodes)[domain] > 0 {
+				return "is excluded by the Pod anti-affinity on " + term.TopologyKey
+			}
+		}
+	}
+	for _, spread := range c.Pod.Spec.TopologySpreadConstraints {
+		if spread.WhenUnsatisfiable == corev1.DoNotSchedule && c.exceedsSkew(spread, node, nodes) {
+			return "is excluded by the topology spread constraint on " + spread.TopologyKey
+		}
+	}
+	return ""
+}
+
+func (c Candidate) exceedsSkew(spread corev1.TopologySpreadConstraint, node *corev1.Node, nodes []corev1.Node) bool {
+	eligible := slices.DeleteFunc(slices.Clone(nodes), func(n corev1.Node) bool {
+		return ptr.Deref(spread.NodeAffinityPolicy, corev1.NodeInclusionPolicyHonor) == corev1.NodeInclusionPolicyHonor && !c.selects(&n) ||
+			ptr.Deref(spread.NodeTaintsPolicy, corev1.NodeInclusionPolicyIgnore) == corev1.NodeInclusionPolicyHonor && c.untolerated(&n) != ""
+	})
+	counts := c.peersByDomain(spread.LabelSelector, spread.TopologyKey, eligible)
+	domain, labelled := node.Labels[spread.TopologyKey]
+	if !labelled || len(counts) == 0 {
+		return true
+	}
+	skew := counts[domain]
+	if matches(spread.LabelSelector, c.Pod) {
+		skew++
+	}
+	if len(counts) >= int(ptr.Deref(spread.MinDomains, 1)) {
+		skew -= slices.Min(slices.Collect(maps.Values(counts)))
+	}
+	return skew > int(spread.MaxSkew)
+}
+
+// peersByDomain counts the matching peers for each value of a topology key, including values without any.
+func (c Candidate) peersByDomain(selector *metav1.LabelSelector, key string, nodes []corev1.Node) map[string]int {
+	counts := map[string]int{}
+	for i := range nodes {
+		domain, labelled := nodes[i].Labels[key]
+		if !labelled {
+			continue
+		}
+		here := 0
+		for _, peer := range c.Peers {
+			if peer.Spec.NodeName == nodes[i].Name && matches(selector, peer) {
+				here++
+			}
+		}
+		counts[domain] += here
+	}
+	return counts
+}
+
+func matches(selector *metav1.LabelSelector, pod *corev1.Pod) bool {
+	s, err := metav1.LabelSelectorAsSelector(selector)
+	return err == nil && s.Matches(labels.Set(pod.Labels))
+}
