@@ -10,7 +10,7 @@
 # @accept backup The backup block of the former chart, so that releases which still carry it keep working; ignored. Backups are BackupJob and Plan objects.
 
 # @section Common
-# etcd version to run, X.Y.Z without a leading v. The operator takes the image from its own repository under this tag.
+# etcd version to run, X.Y.Z. The operator takes the image from its own repository under this tag.
 # @required
 version: "3.6.11"
 
@@ -25,7 +25,6 @@ storageClass: ""
 
 # Number of members: 1, 3, 5 or 7. An even number survives no more failures than the odd one below it. 0 parks a running cluster: members stop, the data of the last one stays.
 # @required
-# @schema {"minimum": 0, "maximum": 7, "anyOf": [{"maximum": 1}, {"minimum": 3, "maximum": 3}, {"minimum": 5, "maximum": 5}, {"minimum": 7}]}
 replicas: 3
 
 # Resources of each member, as limits. Memory is requested in full, CPU divided by the platform's `cpu-allocation-ratio` (10 where the platform names none).
@@ -40,12 +39,15 @@ resources:
 # What becomes of an upgrade that changes version, resources, quota or size. Manual: the controller of this project proposes an EtcdOpsRequest for each, and brings it to the running members once somebody approves it. Automatic: it does so by itself, one member after the other. Off: running members keep what they have. Empty means Automatic for a new etcd; a running one keeps what it has, which is Manual where nothing ever said it. Argo CD cannot look at a running one: there, empty is always Automatic.
 changes: ""
 
+# With `replicas: 1`, allow the controller to restart and defragment the only member, which makes etcd unavailable meanwhile.
+# Without it, changes of version, resources and quota are not rolled out, and scheduled defragmentation is refused.
+allowDowntime: false
+
 # Affinity of the member Pods, set verbatim in place of the default, which prefers to spread members over nodes (`kubernetes.io/hostname`) and zones (`topology.kubernetes.io/zone`) and never leaves one Pending; `{podAntiAffinity: {}}` asks for no spreading. The operator applies it when it makes a Pod; running members stay where they are until an EtcdOpsRequest `Restart`.
 # @type affinity
 affinity: {}
 
-# How long the operator waits for the first member, and later for each change, in seconds. A first member that is not up by then is given up for good, so this leaves time for a cloud to add a node and a volume. Empty (null) means the operator's own 600.
-# @schema {"minimum": 60, "maximum": 86400}
+# How long the operator waits for the first member, and later for each change, in seconds (60 to 86400). A first member that is not up by then is given up for good, so this leaves time for a cloud to add a node and a volume. Empty (null) means the operator's own 600.
 progressDeadlineSeconds: 1800
 
 # Secrets in the release's namespace with the credentials of the registry that the operator takes etcd's image from, as `[{name: …}]`.
@@ -69,8 +71,7 @@ defragment:
   # How much must be free in a member's file.
   # @type quantity
   free: 200Mi
-  # Where the file has grown to this percentage of the quota, a twentieth of it will do.
-  # @schema {"minimum": 1, "maximum": 100}
+  # Where the file has grown to this percentage (1 to 100) of the quota, a twentieth of it will do.
   full: 80
 
 # @section Certificates
@@ -107,7 +108,6 @@ certificates:
     algorithm: RSA
     # Bits: 2048, 3072 or 4096 with RSA; 256, 384 or 521 with ECDSA.
     # @required
-    # @schema {"minimum": 256, "maximum": 4096}
     size: 4096
 
 # @section Kamaji

@@ -11,7 +11,7 @@
 //	@required           the key can neither be removed with null nor left out
 //	@optional           the empty string stands for "not given" besides what the type allows
 //	@accept KEY TEXT    at the head of the file: a key that is allowed without being a parameter; with a * at its end, all that begin so
-//	@checked            at the head of the file: a template of the chart checks every type, every form and every name at the top, and says what stands there
+//	@checked            at the head of the file: a template of the chart checks every type, form, range and name, and says what stands there
 //	                    and what may be meant, which a schema cannot; so the schema names the type that is meant first, lets the others through, and has no patterns
 package main
 

@@ -92,6 +92,10 @@ func (p *param) property(checked bool) (map[string]any, error) {
 	}
 	if checked {
 		property["type"] = withAll(property["type"].([]string))
+		delete(property, "exclusiveMinimum")
+		if p.typeName == "object" {
+			property["additionalProperties"] = true
+		}
 	}
 	if names := property["type"].([]string); len(names) == 1 {
 		property["type"] = names[0]

@@ -14,49 +14,43 @@ import (
 // Typos and nonsense are refused with the field and what stands there.
 func TestSchemaRefuses(t *testing.T) {
 	for values, want := range map[string][]string{
-		"replica: 3":                                         {"replica"},
-		"resources: {cpus: 1}":                               {"resources", "cpus"},
-		"dataStore: {enable: true}":                          {"dataStore", "enable"},
-		"certificates: {leaves: {}}":                         {"certificates", "leaves"},
-		"version: v3.6.11":                                   {`version: "v3.6.11" is no version X.Y.Z; write for example version: "3.6.11"`},
-		"version: 3.6":                                       {"version: 3.6 is no string"},
-		"version: \"3.6\"":                                   {`version: "3.6" is no version X.Y.Z`},
-		"version: 3.6.0-rc.1":                                {`version: "3.6.0-rc.1" is no version`},
-		"version: 3.6.11.1":                                  {`version: "3.6.11.1" is no version`},
-		"version: \"3.6.11\\n\"":                             {"version"},
-		"version: 03.6.11":                                   {`version: "03.6.11" is no version`},
-		"version: 3.4.27":                                    {"version: 3.4.27 is neither 3.5 nor a later etcd 3"},
-		"version: 4.0.0":                                     {"version: 4.0.0 is neither"},
-		"version: 3.99999999999999999999.0":                  {"version: 3.99999999999999999999.0 is neither"},
-		"version: null":                                      {"version"},
-		"replicas: \"3\"":                                    {`replicas: "3" is no whole number; write for example replicas: 3`},
-		"replicas: null":                                     {"replicas"},
-		"replicas: 1.5":                                      {"/replicas", "1.5"},
-		"storageClass: Fast":                                 {`storageClass: "Fast" is no name of a StorageClass`, `write for example storageClass: "fast"`},
-		"storageClass: [fast]":                               {`storageClass: ["fast"] is no string; write for example storageClass: "fast"`},
-		"storageClass: {name: fast}":                         {`storageClass: {"name":"fast"} is no string`},
-		"replicas: [3]":                                      {"replicas: [3] is no whole number"},
-		"resources: [1]":                                     {"resources: [1] is no map"},
-		"resources: {cpu: {limit: 1}}":                       {`resources.cpu: {"limit":1} is no quantity; write for example cpu: 1000m`},
-		"dataStore: []":                                      {"dataStore: [] is no map"},
-		"affinity: none":                                     {`affinity: "none" is no map`},
-		"affinity: {podAntiAfinity: {}}":                     {"/affinity", "podAntiAfinity"},
-		"affinity: {podAffinity: soft}":                      {"/affinity/podAffinity", "string"},
-		"affinity: {nodeAffinity: {required: 1}}":            {"/affinity/nodeAffinity", "required"},
-		"storageClass: a..b":                                 {`storageClass: "a..b" is no name`},
-		"clusterDomain: cluster.local.":                      {`clusterDomain: "cluster.local." is not a DNS domain`},
-		"clusterDomain: .local":                              {`clusterDomain: ".local" is not`},
-		"dataStore: {name: Tenant_A}":                        {`dataStore.name: "Tenant_A" is no name`, `write for example name: "tenant-a"`},
+		"replica: 3":                              {"replica"},
+		"resources: {cpus: 1}":                    {"resources", "cpus"},
+		"dataStore: {enable: true}":               {"dataStore", "enable"},
+		"certificates: {leaves: {}}":              {"certificates", "leaves"},
+		"version: 3.6":                            {"version: 3.6 is no string"},
+		"version: \"3.6\"":                        {`version: "3.6" is no version X.Y.Z`},
+		"version: 3.6.0-rc.1":                     {`version: "3.6.0-rc.1" is no version`},
+		"version: 3.6.11.1":                       {`version: "3.6.11.1" is no version`},
+		"version: 03.6.11":                        {`version: "03.6.11" is no version`},
+		"version: 3.4.27":                         {"version: 3.4.27 is neither 3.5 nor a later etcd 3"},
+		"version: 4.0.0":                          {"version: 4.0.0 is neither"},
+		"version: 3.99999999999999999999.0":       {"version: 3.99999999999999999999.0 is neither"},
+		"version: null":                           {"version"},
+		"replicas: null":                          {"replicas"},
+		"replicas: 1.5":                           {"replicas: 1.5 is no whole number"},
+		"storageClass: Fast":                      {`storageClass: "Fast" is no name of a StorageClass`, `write for example storageClass: "fast"`},
+		"storageClass: [fast]":                    {`storageClass: ["fast"] is no string; write for example storageClass: "fast"`},
+		"storageClass: {name: fast}":              {`storageClass: {"name":"fast"} is no string`},
+		"replicas: [3]":                           {"replicas: [3] is no whole number"},
+		"resources: [1]":                          {"resources: [1] is no map"},
+		"resources: {cpu: {limit: 1}}":            {`resources.cpu: {"limit":1} is no quantity; write for example cpu: 1000m`},
+		"dataStore: []":                           {"dataStore: [] is no map"},
+		"affinity: none":                          {`affinity: "none" is no map`},
+		"affinity: {podAntiAfinity: {}}":          {"/affinity", "podAntiAfinity"},
+		"affinity: {podAffinity: soft}":           {"/affinity/podAffinity", "string"},
+		"affinity: {nodeAffinity: {required: 1}}": {"/affinity/nodeAffinity", "required"},
+		"storageClass: a..b":                      {`storageClass: "a..b" is no name`},
+		"clusterDomain: .local":                   {`clusterDomain: ".local" is not`},
+		"dataStore: {name: Tenant_A}":             {`dataStore.name: "Tenant_A" is no name`, `write for example name: "tenant-a"`},
 		"dataStore: {name: " + strings.Repeat("a", 64) + "}": {"/dataStore/name", "got 64, want 63"},
-		"dataStore: {enabled: \"yes\"}":                      {`dataStore.enabled: "yes" is no boolean`},
+		"dataStore: {enabled: \"maybe\"}":                    {`dataStore.enabled: "maybe" is no boolean`},
 		"certificates: {ca: {duration: 10y}}":                {"certificates.ca.duration", "10y"},
-		"certificates: {privateKey: {size: 1}}":              {"/certificates/privateKey/size", "1"},
+		"certificates: {privateKey: {size: 1}}":              {"certificates.privateKey.size: 1 does not go with RSA"},
 		"size: -1Gi":                                         {`size: "-1Gi" is not a positive Kubernetes quantity; write for example 4Gi`},
 		"size: 10gb":                                         {`size: "10gb" is not a positive Kubernetes quantity; write for example 10G`},
-		"size: -5":                                           {"/size", "-5"},
-		"size: 4 gib":                                        {`size: "4 gib" is not a positive Kubernetes quantity; write for example 4Gi`},
+		"size: -5":                                           {`size: "-5" is not a positive`},
 		"resources: {memory: 512MB}":                         {`resources.memory: "512MB" is not a positive Kubernetes quantity; write for example 512M`},
-		"changes: automatic":                                 {`changes: "automatic" is no word for it (Manual, Automatic, Off); write for example changes: "Automatic"`},
 		"gitops: {deletionPolicy: Retain}":                   {`gitops.deletionPolicy: "Retain" is no word for it (Keep, Delete); write for example deletionPolicy: Keep`},
 	} {
 		_, err := Render(Request{Values: values})
@@ -110,10 +104,11 @@ func TestWrongTypesAreNamed(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &schema))
 	paths := schema.paths("")
 	require.Greater(t, len(paths), 20)
+	booleans := []string{"allowDowntime", "dataStore.enabled", "dataStore.precreateSecrets", "gitops.enabled", "gitops.handOver"}
 	for _, path := range paths {
 		wrong := "true"
-		if path == "dataStore.enabled" || path == "dataStore.precreateSecrets" || path == "gitops.enabled" || path == "gitops.handOver" || strings.HasPrefix(path, "platform.") {
-			wrong = `"true"`
+		if slices.Contains(booleans, path) || strings.HasPrefix(path, "platform.") {
+			wrong = `"maybe"`
 		}
 		values := wrong
 		for _, name := range slices.Backward(strings.Split(path, ".")) {
@@ -191,8 +186,7 @@ func TestMissingKindsAreNamed(t *testing.T) {
 func TestC51Replicas(t *testing.T) {
 	for _, replicas := range []string{"2", "4", "6", "8", "9", "-1"} {
 		_, err := Render(Request{Values: "replicas: " + replicas})
-		require.ErrorContains(t, err, "/replicas", replicas)
-		require.ErrorContains(t, err, "got "+replicas, replicas)
+		require.ErrorContains(t, err, "replicas: "+replicas+" ", replicas)
 	}
 	for _, replicas := range []string{"0", "1", "3", "5", "7", "3.0"} {
 		_, err := Render(Request{Values: "replicas: " + replicas})

@@ -81,13 +81,12 @@ func TestUmbrellaRendersTheTenantChart(t *testing.T) {
 	require.Len(t, without, len(alone))
 
 	for values, want := range map[string]string{
-		"replicas: 5":              "replicas",
-		"etcd: {replica: 5}":       "replica",
-		"install: {tenant: true}":  "tenant",
-		"etcd: {replicas: 4}":      "/replicas': maximum: got 4",
-		"etcd: {size: 0}":          "size",
-		"install: {etcd: null}":    "etcd",
-		"etcd: {version: v3.6.11}": "v3.6.11",
+		"replicas: 5":             "replicas",
+		"etcd: {replica: 5}":      "replica",
+		"install: {tenant: true}": "tenant",
+		"etcd: {replicas: 4}":     "write 3 or 5",
+		"etcd: {size: 0}":         "size",
+		"install: {etcd: null}":   "etcd",
 	} {
 		_, err := Render(Request{Chart: ".", Values: values})
 		require.ErrorContains(t, err, want, values)

@@ -2,7 +2,7 @@
 What the schema cannot say. Each check renders nothing or fails with the value's name, what it is and what to do.
 */}}
 {{- define "etcd.checks" -}}
-{{- include "etcd.check.names" . -}}
+{{- include "etcd.check.names" (dict "values" .Values "prefix" "") -}}
 {{- include "etcd.check.release" . -}}
 {{- include "etcd.check.version" . -}}
 {{- include "etcd.check.domain" . -}}

@@ -47,7 +47,7 @@ has: a newer chart alone must not restart members for edits from long ago.
 {{- else if not .Values.changes -}}
   {{- include "etcd.live.served" . -}}
   {{- with lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
-    {{- dig "metadata" "annotations" "cozy-etcd.io/changes" "" . -}}
+    {{- dig "metadata" "annotations" "cozy-etcd.io/changes" "" . | trim | lower | replace "false" "off" | title -}}
   {{- else -}}
     Automatic
   {{- end -}}

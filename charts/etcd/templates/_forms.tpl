@@ -33,3 +33,21 @@ version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "version X.Y.
 {{- end -}}
 {{- $meant -}}
 {{- end }}
+
+{{/* etcd.check.range: {path, value}. A schema would not apply its bounds to a quoted number, and could not say what to write. */}}
+{{- define "etcd.check.range" -}}
+{{- $bounds := get (dict "replicas" (list 0 7) "defragment.full" (list 1 100) "progressDeadlineSeconds" (list 60 86400)) .path -}}
+{{- if and $bounds (not (kindIs "invalid" .value)) -}}
+  {{- $text := include "etcd.quantity.text" .value -}}
+  {{- $number := float64 $text -}}
+  {{- $outside := or (lt $number (float64 (first $bounds))) (gt $number (float64 (last $bounds))) -}}
+  {{- if and (eq .path "replicas") $outside -}}
+    {{- fail (printf "replicas: %s is not supported; write 1, 3, 5 or 7, or 0 to stop a running cluster" $text) -}}
+  {{- else if $outside -}}
+    {{- fail (printf "%s: %s is out of range; write a whole number from %d to %d" .path $text (first $bounds) (last $bounds)) -}}
+  {{- else if and (eq .path "replicas") (has (int $number) (list 2 4 6)) -}}
+    {{- $fewer := sub (int $number) 1 -}}
+    {{- fail (printf "replicas: %s members tolerate no more failures than %d; write %d or %d" $text $fewer $fewer (add $fewer 2)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

@@ -23,6 +23,8 @@ leaves running ones as they are; and of them the lowest, because etcd's own idea
     {{- fail (printf "%s, and etcd moves by one minor at a time; take %d.%d first, until every member runs it" $told $from.Major (add1 $from.Minor)) -}}
   {{- else if and (ge $to.Minor 6) (semverCompare "< 3.5.26" $lowest) -}}
     {{- fail (printf "%s, and from 3.5 before 3.5.26 members may turn into learners or removed ones come back; take 3.5.26 or a later 3.5 first, until every member runs it" $told) -}}
+  {{- else if and (ge $to.Minor 7) (semverCompare "< 3.6.11" $lowest) -}}
+    {{- fail (printf "%s, and etcd 3.7 requires 3.6.11 or later on every member; upgrade to 3.6.11 or a later 3.6 first" $told) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

@@ -1,24 +1,68 @@
 {{/*
-etcd.check.names: a key at the top that this chart does not know is a slip, for which a schema has no hint. Below the top the schema refuses it.
+etcd.check.names: {values, prefix}. Refuses a key that this chart does not know, with a hint that a schema could not give.
 */}}
 {{- define "etcd.check.names" -}}
-{{- $known := list "_cluster" "_namespace" "global" "enabled" "schedulingClass" "backup" -}}
-{{- $paths := include "etcd.types" . | fromYaml | keys | sortAlpha -}}
-{{- range $name, $_ := .Values -}}
-  {{- if not (or (has $name $known) (has $name $paths) (hasPrefix "x-" $name)) -}}
-    {{- $meant := list -}}
-    {{- range $paths -}}
-      {{- if hasPrefix (include "etcd.slips.plain" $name) (include "etcd.slips.plain" (splitList "." . | last)) -}}
-        {{- $meant = append $meant . -}}
-      {{- end -}}
-    {{- end -}}
-    {{- $hint := "Its README lists all." -}}
-    {{- if and $meant (ge (len $name) 3) -}}
-      {{- $hint = printf "Did you mean %s?" (join " or " $meant) -}}
-    {{- end -}}
-    {{- fail (printf "%s: this chart has no such value. %s (A key that only holds a YAML anchor begins with x-)" $name $hint) -}}
+{{- $ignored := list "_cluster" "_namespace" "global" "enabled" "schedulingClass" "backup" -}}
+{{- $types := include "etcd.types" . | fromYaml -}}
+{{- range $name, $value := .values -}}
+  {{- $path := print $.prefix $name -}}
+  {{- if or (has $path $ignored) (hasPrefix "x-" $path) (eq $path "affinity") -}}
+  {{- else if or (not (hasKey $types $path)) (contains "." $name) -}}
+    {{- $advice := include "etcd.slips.advice" (dict "path" $path "value" $value) -}}
+    {{- $similar := include "etcd.slips.similar" (dict "name" $name "prefix" $.prefix "paths" (keys $types | sortAlpha)) -}}
+    {{- fail (printf "%s: %s" $path ($advice | default $similar)) -}}
+  {{- else if kindIs "map" $value -}}
+    {{- include "etcd.check.names" (dict "values" $value "prefix" (print $path ".")) -}}
   {{- end -}}
 {{- end -}}
+{{- end }}
+
+{{/* etcd.slips.advice: {path, value}. What to do instead of a value that other charts have; nothing for any other name. */}}
+{{- define "etcd.slips.advice" -}}
+{{- $mutate := "set it with a mutating admission policy on Pods labeled app.kubernetes.io/managed-by=etcd-operator" -}}
+{{- $given := ternary .value dict (kindIs "map" .value) -}}
+{{- if has .path (list "resources.limits" "resources.requests") -}}
+  this chart takes only limits, directly under resources, and derives the requests from them; write resources:
+  {{- printf " {cpu: %s, memory: %s}" (include "etcd.quantity.text" $given.cpu | default "1000m") (include "etcd.quantity.text" $given.memory | default "512Mi") -}}
+{{- else if eq .path "nodeSelector" -}}
+  {{- $terms := list -}}
+  {{- range $key, $value := $given | default (dict "LABEL" "VALUE") -}}
+    {{- $terms = append $terms (printf "{key: %s, operator: In, values: [%q]}" $key (toString $value)) -}}
+  {{- end -}}
+  the etcd-operator has no such field; write affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
+  {{- printf " {nodeSelectorTerms: [{matchExpressions: [%s]}]}}}" (join ", " $terms) }}, which replaces the default anti-affinity
+{{- else if eq .path "tolerations" -}}
+  the etcd-operator has no such field; choose untainted nodes with affinity.nodeAffinity, or {{ $mutate }}
+{{- else if has .path (list "priorityClassName" "runtimeClassName" "schedulerName" "securityContext" "podSecurityContext") -}}
+  the etcd-operator has no such field; {{ $mutate }}
+{{- else if eq .path "image" -}}
+  the etcd-operator chooses the repository; set the tag with version, and registry credentials with imagePullSecrets
+{{- else if has .path (list "persistence" "storage" "storageClassName") -}}
+  this chart has no such value; set the volumes with size and storageClass
+{{- else if eq .path "replicaCount" -}}
+  this chart has no such value; write replicas: {{ include "etcd.quantity.text" .value | default "3" }}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.slips.similar: {name, prefix, paths}. Names the values that may have been meant, or else those that exist at that level. */}}
+{{- define "etcd.slips.similar" -}}
+{{- $plain := include "etcd.slips.plain" (splitList "." .name | last) -}}
+{{- $meant := list -}}
+{{- $siblings := list -}}
+{{- range .paths -}}
+  {{- if and (ge (len $plain) 3) (hasPrefix $plain (include "etcd.slips.plain" (splitList "." . | last))) -}}
+    {{- $meant = append $meant . -}}
+  {{- end -}}
+  {{- if and (hasPrefix $.prefix .) (not (contains "." (trimPrefix $.prefix .))) -}}
+    {{- $siblings = append $siblings . -}}
+  {{- end -}}
+{{- end -}}
+this chart has no such value.
+{{- if $meant }} Did you mean {{ join " or " $meant }}?
+{{- else if .prefix }} It has {{ join ", " $siblings }}.
+{{- else }} Its README lists all.
+{{- end }}
+{{- if not .prefix }} (A key that only holds a YAML anchor begins with x-){{ end -}}
 {{- end }}
 
 {{/* etcd.slips.plain: a name without what people mix up: capitals, dashes, the plural. */}}

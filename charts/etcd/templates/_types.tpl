@@ -5,6 +5,7 @@ one is its type; a test compares the two.
 {{- define "etcd.types" -}}
 _cluster: [map, null, "{cluster-domain: cozy.local}"]
 affinity: [map, null, "{}"]
+allowDowntime: [boolean, null, true or false]
 certificates: [map, needed, "{leaf: {duration: 2160h}}"]
 certificates.ca: [map, needed, "{duration: 87600h}"]
 certificates.ca.duration: [duration, needed, 87600h]
@@ -48,16 +49,27 @@ storageClass: [string, null, '"fast"']
 version: [string, needed, '"3.6.11"']
 {{- end }}
 
-{{/* etcd.checks.types: every template that reads values begins with it, since nobody says which one Helm renders first. */}}
+{{/* etcd.checks.types: normalizes and checks the values. Every template that reads them calls it first, as any may be rendered first. */}}
 {{- define "etcd.checks.types" -}}
+{{- if not (hasKey . "valuesChecked") -}}{{/* all templates of a render share this context */}}
+  {{- include "etcd.check.values" . -}}
+  {{- $_ := set . "valuesChecked" true -}}
+{{- end -}}
+{{- end }}
+
+{{- define "etcd.check.values" -}}
 {{- $forms := include "etcd.forms" . | fromYaml -}}
 {{- range $path, $type := include "etcd.types" . | fromYaml -}}
-  {{- $value := $.Values -}}
-  {{- range splitList "." $path -}}
-    {{- if kindIs "map" $value -}}{{- $value = index $value . -}}{{- else -}}{{- $value = index (dict) . -}}{{- end -}}
+  {{- $parent := $.Values -}}
+  {{- range splitList "." $path | initial -}}
+    {{- $parent = index $parent . | default dict -}}{{/* a map, as parents are checked first */}}
   {{- end -}}
+  {{- $key := splitList "." $path | last -}}
+  {{- include "etcd.normalize" (dict "parent" $parent "key" $key "path" $path "want" (index $type 0) "form" (get $forms $path)) -}}
+  {{- $value := index $parent $key -}}
   {{- include "etcd.check.type" (dict "path" $path "value" $value "want" (index $type 0) "optional" (kindIs "invalid" (index $type 1)) "example" (index $type 2)) -}}
   {{- include "etcd.check.form" (dict "path" $path "value" $value "form" (get $forms $path) "example" (index $type 2)) -}}
+  {{- include "etcd.check.range" (dict "path" $path "value" $value) -}}
 {{- end -}}
 {{- end }}
 

@@ -4,6 +4,9 @@
 {{- with include "etcd.changes" . }}
 {{- $_ := set $annotations "cozy-etcd.io/changes" . }}
 {{- end }}
+{{- if .Values.allowDowntime }}
+{{- $_ := set $annotations "cozy-etcd.io/allow-downtime" "true" }}
+{{- end }}
 {{- /* Argo CD must not prune it when gitops.enabled takes it out of the render. It still goes with its Application. */}}
 {{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
 {{- if (.Values.gitops | default dict).enabled }}

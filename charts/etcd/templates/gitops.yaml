@@ -18,6 +18,9 @@ metadata:
     {{- with include "etcd.changes" . }}
     cozy-etcd.io/changes: {{ . | quote }}
     {{- end }}
+    {{- if .Values.allowDowntime }}
+    cozy-etcd.io/allow-downtime: "true"
+    {{- end }}
     {{- with include "etcd.defragment" . }}
     {{- . | nindent 4 }}
     {{- end }}

@@ -12,11 +12,11 @@ tests:
   - it: "C51: even numbers"
     set: {replicas: 4}
     asserts:
-      - failedTemplate: {errorPattern: "at '/replicas'.*got 4"}
+      - failedTemplate: {errorPattern: "replicas: 4 members tolerate no more failures than 3; write 3 or 5"}
   - it: "C52: a version with a leading v"
     set: {version: v3.6.11}
     asserts:
-      - failedTemplate: {errorPattern: 'version: "v3.6.11" is no version X.Y.Z; write for example version: "3.6.11"'}
+      - notFailedTemplate: {}
   - it: a typo
     set: {storageclass: fast}
     asserts:
@@ -30,9 +30,9 @@ tests:
     asserts:
       - failedTemplate: {errorPattern: "memory: this chart has no such value[.] Did you mean resources.memory[?]"}
   - it: "C80: a word of another chart"
-    set: {nodeSelector: {a: b}}
+    set: {ingress: {a: b}}
     asserts:
-      - failedTemplate: {errorPattern: "nodeSelector: this chart has no such value[.] Its README lists all[.] .A key that only holds a YAML anchor begins with x-"}
+      - failedTemplate: {errorPattern: "ingress: this chart has no such value[.] Its README lists all[.] .A key that only holds a YAML anchor begins with x-"}
   - it: "C80: a key that holds an anchor"
     set: {x-small: &small {cpu: 500m, memory: 1Gi}, resources: *small}
     asserts:

@@ -22,10 +22,10 @@ tests:
     set: {version: 3.6.9}
     asserts:
       - notFailedTemplate: {}
-  - it: "C52: the next minor"
+  - it: 3.7 while a member runs a patch before 3.6.11
     set: {version: 3.7.0}
     asserts:
-      - notFailedTemplate: {}
+      - failedTemplate: {errorPattern: 'members run 3.6.10, these values give 3.7.0, and etcd 3.7 requires 3.6.11 or later on every member'}
   - it: "C52: the minor after the next"
     set: {version: 3.8.0}
     asserts:

@@ -42,6 +42,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"certificates":          issuesUsableCertificates,
 		"immutable fields":      refusesImmutableChanges,
+		"running versions":      judgesByRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
 		"foreign DataStore":     refusesTheDataStoreOfAnother,
 		"own namespace only":    needsNoRightsOutsideItsNamespace,
