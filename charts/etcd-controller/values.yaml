@@ -19,7 +19,7 @@ image:
   # @schema {"pattern": "^(sha256:[a-f0-9]{64})?$"}
   digest: ""
   # When the node pulls it.
-  # @schema {"enum": ["Always", "IfNotPresent", "Never"]}
+  # @schema {"enum": ["Always", "IfNotPresent", "Never", "always", "ifNotPresent", "ifnotpresent", "never", "ALWAYS", "IFNOTPRESENT", "NEVER"]}
   # @required
   pullPolicy: IfNotPresent
 # Secrets with the registry's credentials, as `[{name: …}]`.
@@ -29,12 +29,12 @@ imagePullSecrets: []
 # @section Pod
 # Two replicas: one works, one waits for the Lease.
 # @required
-# @schema {"minimum": 0, "maximum": 5}
+# @schema {"type": ["integer", "string"], "minimum": 0, "maximum": 5, "pattern": "^[0-5]$"}
 replicas: 2
 
 # Requests and limits of the container.
 # @type map
-# @schema {"properties": {"requests": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "limits": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "claims": {"type": ["array", "null"]}}, "additionalProperties": false}
+# @schema {"properties": {"requests": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "limits": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "claims": {"type": ["array", "null"]}}, "additionalProperties": false}
 resources:
   requests:
     cpu: 50m
@@ -47,6 +47,7 @@ resources:
 scratch:
   # The most that it may hold, about twice the largest snapshot and 160Mi. A snapshot that does not fit is refused before anything is touched.
   # @type quantity
+  # @schema {"pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}
   # @required
   sizeLimit: 8Gi
   # A volume source in place of an emptyDir on the node's disk, verbatim, such as an `ephemeral` volume; it must hold `scratch.sizeLimit`. Each Pod needs its own: with one `persistentVolumeClaim` for all, the second replica and every upgrade wait for the first Pod to go.
@@ -66,6 +67,7 @@ affinity: {}
 # A budget by which a drain takes one of several replicas at a time. One replica is let go.
 podDisruptionBudget:
   # Make it.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: false
 # PriorityClass of the Pod.
 # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
@@ -78,11 +80,21 @@ podLabels: {}
 # @type map
 # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"]}}
 podAnnotations: {}
+# Environment variables of the controller's container, such as [`HTTPS_PROXY`](../../docs/install.md#s3-behind-an-http-proxy).
+# @schema {"items": {"type": "object", "required": ["name"], "properties": {"name": {"type": "string", "minLength": 1}, "value": {"type": ["string", "number", "boolean"]}, "valueFrom": {"type": "object"}}, "additionalProperties": false}}
+extraEnv: []
+# Additional volumes of the Pod.
+# @schema {"items": {"type": "object", "required": ["name"], "properties": {"name": {"type": "string"}}}}
+extraVolumes: []
+# Mounts of `extraVolumes` in the controller's container.
+# @schema {"items": {"type": "object", "required": ["name", "mountPath"], "properties": {"name": {"type": "string"}, "mountPath": {"type": "string"}}}}
+extraVolumeMounts: []
 
 # @section Metrics
 # A ServiceMonitor for the Service of the metrics. The cluster must serve monitoring.coreos.com/v1.
 serviceMonitor:
   # Make it.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: false
   # Labels by which your Prometheus chooses its monitors, such as `release: prometheus`.
   # @type map
@@ -92,6 +104,7 @@ serviceMonitor:
 # A PrometheusRule with the alerts of backups and restores. The cluster must serve monitoring.coreos.com/v1.
 prometheusRule:
   # Make it.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: false
   # Labels by which your Prometheus chooses its rules, such as `release: prometheus`.
   # @type map
@@ -104,14 +117,17 @@ prometheusRule:
 crds:
   # Install them. Turn this off on Cozystack, which brings its own and owns them.
   # @required
+  # @schema {"type": ["boolean", "string"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   install: true
   # Install those of ops.cozy-etcd.io and gitops.cozy-etcd.io too, which nobody else brings. Without them there are no EtcdOpsRequests, and no Etcds for Git.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   ops: true
 
 # @section Beside Cozystack's own driver
 # Admission policies that leave tenants' etcds to this controller and everything else to Cozystack's own backupstrategy-controller. A job that either has begun it also ends.
 takeover:
   # Make them. They refuse nobody but that driver, so they do no harm where there is none.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: true
 
 # @section Controller
@@ -120,26 +136,28 @@ takeover:
 controller:
   # Create BackupJobs for Plans. Turn this off where Cozystack's backup-controller does it.
   # @required
+  # @schema {"type": ["boolean", "string"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   plans: true
-  # A BackupJob fails this long after its start, whatever it waits for; a minute or more, such as 45m or 1h30m.
+  # A BackupJob fails this long after its start, whatever it waits for; a minute or more, such as 45m, 1h30m or 1d.
   # @type duration
   # @required
   backupDeadline: 45m
   # The etcd minors that the running etcd-operator can restore, as strings. Operators up to v0.5.4 restore 3.6 only.
   # @required
-  # @schema {"minItems": 1, "items": {"type": "string", "pattern": "^[0-9]+[.][0-9]+$"}}
+  # @schema {"minItems": 1, "items": {"type": ["string", "number"], "pattern": "^[0-9]+[.][0-9]+$", "minimum": 3.4, "maximum": 3.9}}
   operatorRestoreMinors: ["3.6"]
   # NAMESPACE/NAME of the etcd-operator's Deployment. Where its image has a version as tag, it shows what it can restore, and the list above counts only if the kind EtcdDefrag is missing beside an operator later than v0.5.4. While it has no available replica, no restore deletes a cluster. Nobody looks when empty.
   # @schema {"pattern": "^([a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9.]*)?$"}
   operatorDeployment: ""
-  # NAMESPACE/NAME of a Secret with the platform's S3 credentials, keys `accessKey` and `secretKey`. Jobs whose strategy reads them from `cozy-backups-creds`, as that of Cozystack's class `cozy-default` does, get a copy of that name in their namespace. Leave it empty where Cozystack's backupstrategy-controller runs, which makes the same copies.
+  # NAMESPACE/NAME of a Secret with the platform's S3 credentials, keys `accessKey` and `secretKey`. Jobs whose strategy reads them from `cozy-backups-creds`, as that of Cozystack's class `cozy-default` does, get a copy of that name in their namespace. **Anyone who can read Secrets or create Pods in such a namespace gets these credentials, and with them the backups of all tenants** ([details](../../docs/install.md#shared-s3-credentials)). Leave it empty where Cozystack's backupstrategy-controller runs, which makes the same copies.
   # @schema {"pattern": "^([a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9.]*)?$"}
   credentialsSource: ""
   # Cozystack's tenant chart leaves a name out of the Certificate `etcd-server` that each backup needs. Add it before a backup, and wait until the members serve it. Turned off, the job fails and says so.
   # @required
+  # @schema {"type": ["boolean", "string"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   mendCertificates: true
-  # How many etcds are changed by themselves at once, over all namespaces, where their `changes` is Automatic. The newest edit goes first. With 0, none is changed by itself: a way to look first what would happen.
-  # @schema {"minimum": 0, "maximum": 1000}
+  # How many etcds the controller changes automatically at the same time, at most one per namespace. Includes scaling and password rotation in GitOps mode. The newest edit goes first. With 0, every request waits for manual approval.
+  # @schema {"type": ["integer", "string", "null"], "minimum": 0, "maximum": 1000, "pattern": "^(0|[1-9][0-9]{0,2}|1000)$"}
   maxChangingClusters: 5
   # The namespace of Cozystack's own backupstrategy-controller. Without `takeover.enabled`, this one begins nothing while that one holds its Lease there.
   # @required

@@ -191,7 +191,12 @@ func selectorOf(t *testing.T, object *unstructured.Unstructured) map[string]stri
 // Typos and slips, with the field and what stands there.
 func TestControllerRefuses(t *testing.T) {
 	for values, want := range map[string]string{
-		"replica: 3":                                      "replica",
+		"replica: 3": "replica",
+		"extraEnv: [{name: GOMEMLIMIT, value: 1GiB}]":     "set resources.limits.memory",
+		"extraEnv: {HTTPS_PROXY: x}":                      "/extraEnv",
+		"extraVolumes: [{name: scratch}]":                 "set scratch.volume",
+		"extraVolumeMounts: [{name: ca, mountPath: /ca}]": `there is no volume "ca"`,
+		"replicas: \"6\"":                                 "/replicas",
 		"replicas: -1":                                    "/replicas",
 		"image: {tag: 1.10}":                              "/image/tag",
 		"image: {tag: \"sha256:abc\"}":                    "sha256:abc",
@@ -217,7 +222,7 @@ func TestControllerRefuses(t *testing.T) {
 		"tolerations: [null]":                             "/tolerations/0",
 		"tolerations: [{Key: a}]":                         "'Key'",
 		"priorityClassName: Bad_Name":                     "'Bad_Name'",
-		"serviceMonitor: {enabled: \"true\"}":             "/serviceMonitor/enabled",
+		"serviceMonitor: {enabled: maybe}":                "/serviceMonitor/enabled",
 		"affinity: {nodeAffinity: {required: {}}}":        "'required'",
 		"scratch: {sizeLimit: 8gb}":                       "'8gb'",
 		"scratch: {sizeLimit: null}":                      "sizeLimit",
@@ -229,10 +234,6 @@ func TestControllerRefuses(t *testing.T) {
 		"controller: {plans: null}":                       "plans",
 		"controller: {backupDeadline: 45}":                "/controller/backupDeadline",
 		"controller: {backupDeadline: 30s}":               `controller.backupDeadline: "30s" is no duration of a minute or more`,
-		"controller: {backupDeadline: 1d}":                `controller.backupDeadline: "1d" is no duration of a minute or more, in hours, minutes and seconds; write for example 24h`,
-		"controller: {backupDeadline: 2 hours}":           "write for example 2h",
-		"controller: {backupDeadline: 0.5h}":              "write for example 30m",
-		"controller: {extraArgs: [--queue-limit=2d12h]}":  "controller.extraArgs: --queue-limit=2d12h: the controller reads hours, minutes and seconds only; write --queue-limit=60h",
 		"controller: {operatorRestoreMinors: [3.10]}":     "/controller/operatorRestoreMinors/0",
 		"controller: {operatorRestoreMinors: [3.6.11]}":   "'3.6.11'",
 		"controller: {operatorRestoreMinors: []}":         "operatorRestoreMinors",
@@ -244,7 +245,7 @@ func TestControllerRefuses(t *testing.T) {
 		"controller: {extraArgs: [debug]}":                "'debug'",
 		"podLabels: {app.kubernetes.io/name: other}":      "podLabels: app.kubernetes.io/name is the chart's own",
 		"imagePullSecrets: [pull]":                        "/imagePullSecrets/0",
-		"crds: {install: \"false\"}":                      "/crds/install",
+		"crds: {install: maybe}":                          "/crds/install",
 	} {
 		_, err := controller(Request{Values: values})
 		if strings.HasPrefix(values, "crds") {

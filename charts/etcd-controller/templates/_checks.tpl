@@ -6,6 +6,7 @@
 {{- include "etcd-controller.check.image" . -}}
 {{- include "etcd-controller.check.memory" . -}}
 {{- include "etcd-controller.check.volume" . -}}
+{{- include "etcd-controller.check.extras" . -}}
 {{- include "etcd-controller.check.alone" . -}}
 {{- end }}
 
@@ -57,6 +58,22 @@
 {{- end -}}
 {{- if hasKey (.Values.scratch.volume | default dict) "name" -}}
   {{- fail (printf "scratch.volume: %s has the name, which is the chart's own (scratch); leave only the source, such as ephemeral" (toJson .Values.scratch.volume)) -}}
+{{- end -}}
+{{- end }}
+
+{{- define "etcd-controller.check.extras" -}}
+{{- range .Values.extraEnv -}}
+  {{- with get (dict "POD_NAMESPACE" "it is the release's namespace" "GOMEMLIMIT" "set resources.limits.memory") .name -}}
+    {{- fail (printf "extraEnv: POD_NAMESPACE and GOMEMLIMIT are set by the chart; remove the entry (%s)" .) -}}
+  {{- end -}}
+{{- end -}}
+{{- $volumes := list -}}
+{{- range .Values.extraVolumes -}}
+  {{- if eq .name "scratch" }}{{ fail "extraVolumes: the name scratch is used by the chart; choose another, or set scratch.volume" }}{{ end -}}
+  {{- $volumes = append $volumes .name -}}
+{{- end -}}
+{{- range .Values.extraVolumeMounts -}}
+  {{- if not (has .name $volumes) }}{{ fail (printf "extraVolumeMounts: there is no volume %q; add it to extraVolumes" .name) }}{{ end -}}
 {{- end -}}
 {{- end }}
 

@@ -1,15 +1,8 @@
-{{- /* Go's parser of flags knows no days: the Pod would not start. */}}
+{{- /* The Pod would not start with a deadline that is no duration. */}}
 {{- define "etcd-controller.check.durations" -}}
 {{- $deadline := .Values.controller.backupDeadline -}}
 {{- if not (regexMatch "^([1-9][0-9]{0,4}h([0-9]{1,4}m)?([0-9]{1,4}s)?|[1-9][0-9]{0,5}m([0-9]{1,4}s)?)$" $deadline) -}}
-  {{- fail (printf "controller.backupDeadline: %q is no duration of a minute or more, in hours, minutes and seconds; write for example %s" $deadline (include "etcd-controller.duration" $deadline | default "45m")) -}}
-{{- end -}}
-{{- range $flag := .Values.controller.extraArgs -}}
-  {{- $value := regexFind "=.*" $flag | trimPrefix "=" -}}
-  {{- $meant := include "etcd-controller.duration" $value -}}
-  {{- if and $meant (not (regexMatch "^([0-9.]+[hms])+$" $value)) -}}
-    {{- fail (printf "controller.extraArgs: %s: the controller reads hours, minutes and seconds only; write %s%s" $flag (trimSuffix $value $flag) $meant) -}}
-  {{- end -}}
+  {{- fail (printf "controller.backupDeadline: %q is no duration of a minute or more; write for example 45m" $deadline) -}}
 {{- end -}}
 {{- end }}
 

@@ -1,3 +1,4 @@
+{{- include "etcd-controller.normalize" . -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,3 +1,4 @@
+{{- include "etcd-controller.normalize" . -}}
 {{- /*
 The CRDs are templates rather than files of crds/, so that an upgrade updates them; the policy keeps them, and with them
 every backup's record, when the release is uninstalled or makes them no more. Argo CD heeds it only in the first case, so it is told of the second. Those of

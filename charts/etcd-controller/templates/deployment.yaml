@@ -1,3 +1,4 @@
+{{- include "etcd-controller.normalize" . -}}
 {{- include "etcd-controller.checks" . -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -62,6 +63,13 @@ spec:
               valueFrom:
                 resourceFieldRef: {resource: limits.memory}
             {{- end }}
+            {{- range .Values.extraEnv }}
+            {{- $variable := deepCopy . }}
+            {{- if hasKey . "value" }}
+            {{- $_ := set $variable "value" (include "etcd-controller.strings" (dict "value" .value) | fromYaml).value }}
+            {{- end }}
+            {{- toYaml (list $variable) | nindent 12 }}
+            {{- end }}
           ports:
             - {name: metrics, containerPort: 8080}
             - {name: health, containerPort: 8081}
@@ -80,6 +88,9 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: scratch, mountPath: /scratch}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         # Restores unpack one snapshot at a time here. Its limit is the flag's: a snapshot that does not fit is refused before anything is touched.
         - name: scratch
@@ -89,6 +100,9 @@ spec:
           emptyDir:
             sizeLimit: {{ include "etcd-controller.scratchLimit" . | quote }}
           {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- with .Values.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}

@@ -1,3 +1,4 @@
+{{- include "etcd-controller.normalize" . -}}
 {{- /*
 Before the chart goes, or leaves etcds to Cozystack's driver again, this waits until no job that the controller has begun is under way: a restore that has deleted its cluster
 brings it back first, and so does a member that an EtcdOpsRequest has restarted. While the Job is there, the controller begins nothing new; so it stays for a minute after its end, in which the release is deleted. It has an account of

@@ -1,3 +1,4 @@
+{{- include "etcd-controller.normalize" . -}}
 {{- /* An upgrade with --reuse-values from a release without this value has no map here. */}}
 {{- if dig "enabled" false (.Values.podDisruptionBudget | default dict) }}
 apiVersion: policy/v1

@@ -2,7 +2,7 @@
 Keeps Cozystack's own driver, which cannot leave one kind alone, from etcds: what it has begun it ends, what nobody has begun is ours, and what we have begun stays so.
 It refuses nobody else, and so nobody where that driver does not run. The controller begins nothing before these rules refuse itself the same, in a dry run.
 */ -}}
-{{- if dig "enabled" true (.Values.takeover | default dict) }}
+{{- include "etcd-controller.normalize" . }}{{ if dig "enabled" true (.Values.takeover | default dict) }}
 {{- $driver := printf "system:serviceaccount:%s:backupstrategy-controller" .Values.controller.stockDriverNamespace }}
 {{- $ours := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "etcd-controller.name" .) }}
 {{- $who := printf "request.userInfo.username == '%s' || (request.?dryRun.orValue(false) && request.userInfo.username == '%s')" $driver $ours }}
