@@ -11,6 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 )
 
 const (
@@ -18,10 +19,6 @@ const (
 	// patience is how long etcd may take to start, and perGiB what it gets for reading its data into its index.
 	patience = time.Minute
 	perGiB   = time.Minute
-	// perKey is what a key takes in etcd's index, its own bytes included, and perRevision what each of its revisions adds; base is what an empty etcd takes.
-	perKey      = 320
-	perRevision = 32
-	base        = 48 << 20
 )
 
 // Drill starts snapshots.
@@ -42,9 +39,8 @@ type Result struct {
 
 // Run starts a snapshot that is proven, and holds what etcd says against the facts of the file. A terminal fault of reason DataMismatch or BootstrapFailed is the snapshot's own.
 func (d Drill) Run(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) (Result, error) {
-	if need := base + perKey*facts.Keys.Keys + perRevision*facts.Revisions; d.Memory > 0 && need > d.Memory {
-		return Result{}, fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall,
-			"an etcd with its %d keys needs about %d MiB of memory, and %d MiB are there for it: raise resources.limits.memory of the controller's chart", facts.Keys.Keys, need>>20, d.Memory>>20)
+	if err := d.checkMemory(ctx, file); err != nil {
+		return Result{}, err
 	}
 	if err := w.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
 		return Result{}, err
@@ -60,18 +56,23 @@ func (d Drill) Run(ctx context.Context, w *artifact.Workspace, file artifact.Fil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Duration(file.Sums.Size>>30)*perGiB)
 	defer cancel()
-	s, err := start(ctx, binary, w.Dir)
+	ctx, exceeded := context.WithCancelCause(ctx)
+	defer exceeded(nil)
+	s, err := start(ctx, binary, w.Dir, memoryLimit{bytes: d.Memory, exceeded: exceeded})
 	if err != nil {
 		return Result{}, err
 	}
 	defer s.stop()
 	got, err := d.read(ctx, s)
+	if cause := context.Cause(ctx); fault.ReasonOf(cause, "") == backupsv1alpha1.ReasonMemoryTooSmall {
+		return got, cause
+	}
 	if err != nil {
 		return got, err
 	}
 	if got.Keys != facts.Keys.Keys || got.Revision != facts.Revision {
-		return got, fault.Terminalf(backupsv1alpha1.ReasonDataMismatch, "etcd %s started from the snapshot has %d keys at revision %d, and the file holds %d at %d",
-			got.Version, got.Keys, got.Revision, facts.Keys.Keys, facts.Revision)
+		return got, fault.Terminalf(backupsv1alpha1.ReasonDataMismatch, "etcd %s started from the snapshot has %s at revision %d, and the file holds %d at %d",
+			got.Version, plural.Count(got.Keys, "key"), got.Revision, facts.Keys.Keys, facts.Revision)
 	}
 	return got, nil
 }

@@ -29,7 +29,7 @@ type server struct {
 }
 
 // start runs an etcd on the data in a folder. Only who has the certificate that is made for it gets in, and that one counts as root where the snapshot has users.
-func start(ctx context.Context, binary, dir string) (*server, error) {
+func start(ctx context.Context, binary, dir string, limit memoryLimit) (*server, error) {
 	client, err := freePort(ctx)
 	if err != nil {
 		return nil, err
@@ -53,12 +53,18 @@ func start(ctx context.Context, binary, dir string) (*server, error) {
 	)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, s.output, s.output
 	cmd.Env = []string{"HOME=" + dir, "PATH=", "GOGC=50"}
+	if limit.bytes > 0 {
+		cmd.Env = append(cmd.Env, fmt.Sprintf("GOMEMLIMIT=%d", limit.bytes/4*3)) // collect garbage before the limit is reached
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	go func() {
 		defer close(s.ended)
 		runtime.LockOSThread() // the kernel ties Pdeathsig to the thread that forked
 		defer runtime.UnlockOSThread()
-		s.err = cmd.Run()
+		if s.err = cmd.Start(); s.err == nil {
+			go limit.enforce(ctx, cmd.Process.Pid)
+			s.err = cmd.Wait()
+		}
 	}()
 	return s, nil
 }
