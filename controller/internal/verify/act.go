@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
@@ -24,6 +25,10 @@ type pass struct {
 	newest bool
 	// drilled is until when another Backup of the application counts as started lately.
 	drilled time.Time
+	// interrupted counts the earlier attempts during which the controller was killed.
+	interrupted int
+	// abandoned resets that count together with the result.
+	abandoned bool
 
 	stage string // the condition that is worked on
 	found []finding
@@ -73,25 +78,49 @@ func (p *pass) enough(context.Context) error {
 // manifestPatience is how long a store may refuse manifests before a Backup does without.
 const manifestPatience = longest
 
-// store looks whether the object is there, and puts beside it what belongs there.
+// store checks that the object of a new Backup exists, and stores what belongs with it.
 func (p *pass) store(ctx context.Context) error {
-	wanted := record.Prepared{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
-	if err := p.Objects.Confirm(ctx, p.backup.Namespace, p.source, wanted); err != nil {
+	if err := p.confirm(ctx); err != nil {
 		return err
-	}
-	if err := p.describe(ctx); err != nil {
-		if p.Now().Sub(p.backup.CreationTimestamp.Time) < manifestPatience {
-			return &undescribed{err}
-		}
-		p.note(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonManifestMissing, "the object is there, and not all that belongs beside it: "+err.Error())
-	} else {
-		p.note(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, "the object is there with the recorded size, and its manifest beside it")
 	}
 	p.proof = backupsv1alpha1.ProofStored
 	if p.policy.Wants(backupsv1alpha1.ProofVerified) {
 		p.plan(p.Now())
 	}
 	return nil
+}
+
+// confirm sets the Stored and KeysSealed conditions. Nothing is written for an imported Backup: the bucket may be another cluster's.
+func (p *pass) confirm(ctx context.Context) error {
+	wanted := record.Prepared{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
+	err := p.Objects.Confirm(ctx, p.backup.Namespace, p.source, wanted)
+	if err != nil {
+		return err
+	}
+	reason, message := backupsv1alpha1.ReasonSnapshotStored, "the object is there with the recorded size"
+	if p.imported() {
+		err = p.findSealedKeys(ctx, backupsv1alpha1.ReasonKeysMissing, "the imported snapshot has no encrypted keys of control planes")
+	} else if err = p.describe(ctx); err == nil {
+		message += ", and its manifest beside it"
+	}
+	if err != nil {
+		p.note(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonSealingFailed, err.Error())
+		if p.Now().Sub(p.backup.CreationTimestamp.Time) < manifestPatience {
+			return &undescribed{err}
+		}
+		reason, message = backupsv1alpha1.ReasonManifestMissing, "the object is there, and not all that belongs beside it: "+err.Error()
+	}
+	p.note(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, reason, message)
+	return nil
+}
+
+func (p *pass) imported() bool {
+	return metav1.HasLabel(p.backup.ObjectMeta, backupsv1alpha1.LabelImported)
+}
+
+// failed reports whether the Backup had failed verification before this pass.
+func (p *pass) failed() bool {
+	return p.backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
 }
 
 // undescribed is an error about the manifest alone.
@@ -105,14 +134,19 @@ func (p *pass) describe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	text, err := backupstrategy.NewManifest(p.backup, p.source.Key, described(planes)).Encode()
+	// A control plane that is newer than the snapshot is not in it.
+	planes = slices.DeleteFunc(planes, func(c kamajiv1alpha1.TenantControlPlane) bool {
+		return p.backup.Spec.TakenAt.Before(&c.CreationTimestamp)
+	})
+	manifest := backupstrategy.NewManifest(p.backup, p.source.Key, described(planes))
+	text, err := manifest.Encode()
 	if err != nil {
 		return err
 	}
 	if err := p.Objects.Describe(ctx, p.backup.Namespace, p.source, backupstrategy.ManifestSuffix, text); err != nil {
 		return err
 	}
-	return p.seal(ctx, planes)
+	return p.seal(ctx, manifest.ControlPlanes)
 }
 
 // damage are the reasons that lie in the backup itself. All others are about the way to it, and say nothing of it.

@@ -35,6 +35,8 @@ func TestDecide(t *testing.T) {
 		"new":                 {"Store", "Store", fresh(), func(*Seen) {}},
 		"known":               {"Known", "", fresh(), func(s *Seen) { s.Proof = backupsv1alpha1.ProofStored }},
 		"the newest":          {"Drill", "Drill", due(), func(*Seen) {}},
+		"interrupted once":    {"Drill", "Drill", due(), func(s *Seen) { s.Interrupted = 1 }},
+		"interrupted twice":   {"Abandon", "Abandon", due(), func(s *Seen) { s.Interrupted = 2 }},
 		"started lately":      {"Verify", "Verify", due(), func(s *Seen) { s.DrillDue = false }},
 		"not the newest":      {"Verify", "Verify", due(), func(s *Seen) { s.Newest = false }},
 		"no drills":           {"Verify", "Verify", due(), func(s *Seen) { s.Drills = false }},

@@ -1,10 +1,12 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -12,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drill"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
 )
 
@@ -22,16 +25,23 @@ func (p *pass) drill(ctx context.Context) error { return p.prove(ctx, true) }
 // prove reads the whole object, and starts it where that is wanted. Damage is believed only when it is met twice: bytes may change on their way, and a good Backup must not be given up for that.
 func (p *pass) prove(ctx context.Context, start bool) error {
 	began := p.Now()
+	if err := p.catchUp(ctx); err != nil {
+		return err
+	}
+	if err := p.recordAttempt(ctx); err != nil {
+		return err
+	}
 	facts, result, refused, err := p.read(ctx, start)
 	if damaged(err) || damaged(refused) {
 		facts, result, refused, err = p.read(ctx, start)
 	}
-	if err != nil {
+	if err := cmp.Or(p.clearAttempts(ctx), err); err != nil {
 		return err
 	}
 	p.note(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, "the object is there with the recorded size")
 	p.note(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
-		"read whole at %s: sha256, etcd's own hash and every page are right; etcd %s, revision %d, %d keys", stamp(began), facts.Minor(), facts.Revision, facts.Keys.Keys))
+		"read whole at %s: sha256, etcd's own hash and every page are right; etcd %s, revision %d, %s",
+		stamp(began), facts.Minor(), facts.Revision, plural.Count(facts.Keys.Keys, "key")))
 	metrics.BackupProofs.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
 	p.proof = backupsv1alpha1.ProofVerified
 	p.stage = backupsv1alpha1.ConditionRestorable
@@ -44,12 +54,24 @@ func (p *pass) prove(ctx context.Context, start bool) error {
 		metrics.BackupProofs.WithLabelValues(metrics.Hindered).Inc()
 	default:
 		p.note(p.stage, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
-			"etcd %s was started from it at %s, and has all %d keys at revision %d, hash %d", result.Version, stamp(began), result.Keys, result.Revision, result.Hash))
+			"etcd %s was started from it at %s, and has %s at revision %d, hash %d",
+			result.Version, stamp(began), plural.Count(result.Keys, "key"), result.Revision, result.Hash))
 		metrics.BackupProofs.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
 		p.proof = backupsv1alpha1.ProofRestorable
 	}
 	p.plan(p.after(began, start))
 	return nil
+}
+
+// catchUp repeats the first step for a Backup whose object was missing then, so that it gets its manifest and sealed keys.
+func (p *pass) catchUp(ctx context.Context) error {
+	conditions := p.backup.Status.Conditions
+	keys := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionKeysSealed)
+	described := keys != nil && keys.Reason != backupsv1alpha1.ReasonSealingFailed
+	if described || !meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionStored) {
+		return nil
+	}
+	return p.confirm(ctx)
 }
 
 func stamp(at time.Time) string { return at.UTC().Format(time.RFC3339) }
@@ -59,7 +81,9 @@ func (p *pass) read(ctx context.Context, start bool) (facts artifact.Facts, resu
 	var boot proof.Boot
 	if start {
 		boot = func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error {
-			result, refused = p.Drill.Run(ctx, w, file, facts)
+			test := p.Drill
+			test.Memory >>= p.interrupted // the previous attempt may have run the container out of memory
+			result, refused = test.Run(ctx, w, file, facts)
 			return ctx.Err() // a restore wants the room: then nothing is known
 		}
 	}

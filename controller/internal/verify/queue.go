@@ -19,6 +19,7 @@ type kept struct {
 	application client.ObjectKey
 	created     time.Time
 	proof       string
+	imported    bool
 	// wanted tells that it is to be proven, and next when; asked that a person wrote something that is no time, such as "now".
 	wanted, asked bool
 	next          time.Time
@@ -28,10 +29,12 @@ func keptOf(o *metav1.PartialObjectMetadata) (kept, bool) {
 	k := kept{
 		uid: o.UID, key: client.ObjectKeyFromObject(o), application: client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]},
 		created: o.CreationTimestamp.Time, proof: o.Labels[backupsv1alpha1.LabelProof],
+		imported: metav1.HasLabel(o.ObjectMeta, backupsv1alpha1.LabelImported),
 	}
 	text, wanted := o.Annotations[backupsv1alpha1.AnnotationNextProof]
 	next, err := time.Parse(time.RFC3339, text)
-	k.wanted, k.next, k.asked = wanted, next, wanted && err != nil
+	// Earlier releases planned no further check of a failed Backup.
+	k.wanted, k.next, k.asked = wanted || k.proof == backupsv1alpha1.ProofFailed, next, wanted && err != nil
 	return k, (k.proof != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o)
 }
 
@@ -101,7 +104,7 @@ func among(all []kept, self types.UID) (newest bool, drilled time.Time) {
 	newest = true
 	for i := range all {
 		k := &all[i]
-		if k.uid == self || k.application != me.application {
+		if k.uid == self || k.application != me.application || k.imported && !me.imported { // an import creates Backups of old snapshots
 			continue
 		}
 		good := k.proof == backupsv1alpha1.ProofStored || k.proof == backupsv1alpha1.ProofVerified || k.proof == backupsv1alpha1.ProofRestorable

@@ -34,6 +34,7 @@ type world struct {
 	namespace                string
 	confirm, describe, prove error
 	reads                    int
+	reading                  func()            // called while the snapshot is read
 	beside                   map[string][]byte // what was put beside the object, by suffix
 	now                      time.Time
 	writes                   atomic.Int32
@@ -52,12 +53,21 @@ func (w *world) Describe(_ context.Context, _ string, _ record.Source, suffix st
 	if w.beside == nil {
 		w.beside = map[string][]byte{}
 	}
-	w.beside[suffix] = text
+	if w.describe == nil && w.beside[suffix] == nil {
+		w.beside[suffix] = text
+	}
 	return w.describe
+}
+
+func (w *world) Exists(_ context.Context, _ string, _ record.Source, suffix string) (bool, error) {
+	return w.beside[suffix] != nil, nil
 }
 
 func (w *world) Verify(context.Context, string, record.Source, proof.Boot) (artifact.Facts, error) {
 	w.reads++
+	if w.reading != nil {
+		w.reading()
+	}
 	return artifact.Facts{Revision: 7}, w.prove
 }
 
@@ -67,6 +77,10 @@ func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{t: t, namespace: controlPlane.Namespace(t), now: time.Now()}
 	e := controlPlane.Env(t)
+	// The queue spans all namespaces, so the Backups of one test must not get the turns of the next.
+	t.Cleanup(func() {
+		require.NoError(t, e.Client.DeleteAllOf(context.Background(), &backupsv1alpha1.Backup{}, client.InNamespace(w.namespace)))
+	})
 	c := interceptor.NewClient(e.Client, interceptor.Funcs{
 		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, options ...client.PatchOption) error {
 			w.writes.Add(1)
@@ -119,7 +133,9 @@ func (w *world) requireState(b *backupsv1alpha1.Backup, label string, phase back
 	require.Equal(w.t, phase, b.Status.Phase)
 	got := map[string]string{}
 	for _, c := range b.Status.Conditions {
-		got[c.Type] = string(c.Status) + " " + c.Reason
+		if c.Type != "KeysSealed" { // see seal_test.go
+			got[c.Type] = string(c.Status) + " " + c.Reason
+		}
 	}
 	require.Equal(w.t, conditions, got)
 }
@@ -186,7 +202,7 @@ func TestADamagedBackupIsTakenAgainOnce(t *testing.T) {
 	w.requireState(again, "Failed", "Failed", map[string]string{"Ready": "False ObjectNotFound", "Stalled": "True ObjectNotFound", "Stored": "False ObjectNotFound"})
 	require.Error(t, w.r.Get(t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "b-again-again"}, job))
 
-	// Somebody has mended the first, and says so.
+	// A user has repaired the first one, and requests a verification.
 	w.prove, w.now = nil, w.now.Add(time.Minute)
 	asked := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationNextProof+`":"now"}}}`))
 	require.NoError(t, w.r.Patch(t.Context(), b, asked))

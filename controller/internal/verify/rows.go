@@ -11,6 +11,10 @@ const (
 	// shortest and longest are the pauses between two looks at an object that could not be looked at.
 	shortest = 10 * time.Second
 	longest  = time.Hour
+	// longestRecheck is the longest pause between two checks of a Backup that failed verification.
+	longestRecheck = 7 * 24 * time.Hour
+	// maxInterruptions is above 1 because a single kill may have another cause, such as a lost node.
+	maxInterruptions = 2
 )
 
 type (
@@ -33,6 +37,7 @@ var Table = engine.Table[Seen, *pass, struct{}]{
 		engine.On("Store", Seen.pending, do("Store", (*pass).store)),
 	}},
 	{Name: "its turn", When: func(s Seen) bool { return s.Turn }, Rows: []Row{
+		engine.On("Abandon", func(s Seen) bool { return s.Interrupted >= maxInterruptions }, abandon),
 		engine.On("Drill", Seen.toDrill, do("Drill", (*pass).drill)),
 		engine.On("Verify", Seen.toVerify, do("Verify", (*pass).verify)),
 		engine.On("Enough", func(s Seen) bool { return s.Turn }, do("Enough", (*pass).enough)),
@@ -49,6 +54,16 @@ func do(name string, f deedOf) func(Seen) Decision {
 	return func(Seen) Decision {
 		return Decision{Verb: engine.Succeed, Reason: backupsv1alpha1.ReasonSnapshotStored, Deed: deed{Name: name, Do: f}}
 	}
+}
+
+// abandon leaves the Backup in its phase.
+func abandon(s Seen) Decision {
+	d := do("Abandon", (*pass).abandon)(s)
+	if s.Proof == backupsv1alpha1.ProofFailed {
+		d.Verb, d.Reason = engine.Fail, backupsv1alpha1.ReasonVerificationInterrupted
+		d.Message = "the Backup failed verification, and the controller was killed while it checked it again"
+	}
+	return d
 }
 
 // misplaced says why nobody looks at the object. Of one that was found damaged that is no news.

@@ -26,6 +26,8 @@ type Seen struct {
 	VerifyEvery time.Duration
 	// Newest tells that no later Backup of the application is good, and DrillDue that none of them was started lately.
 	Newest, DrillDue bool
+	// Interrupted counts the attempts in a row during which the controller was killed.
+	Interrupted int
 }
 
 // Problem is a reason with its message.

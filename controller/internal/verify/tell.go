@@ -16,13 +16,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
 )
 
-// overcome tells damage from what only stands in the way. The one ends the Backup as a source of restores, the other leaves it as it was, to be looked at again.
+// overcome tells damage from what only stands in the way. Damage fails the Backup, anything else leaves it as it was. Both are checked again.
 func overcome(s Seen, p *pass, d Decision, err error) (Decision, bool) {
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonRetrying)
 	if damaged(err) && !errors.As(err, new(*undescribed)) {
 		p.proof = backupsv1alpha1.ProofFailed
 		p.refute(reason, err)
-		p.plan(time.Time{})
+		p.plan(s.Now.Add(p.recheckAfter(s.Now, reason)))
 		return Decision{Row: d.Row, Verb: engine.Fail, Reason: reason, Message: err.Error(), Deed: deed{Name: "TakeAgain", Do: (*pass).takeAgain}}, true
 	}
 	if p.turns.gaveWay(err) {
@@ -34,6 +34,19 @@ func overcome(s Seen, p *pass, d Decision, err error) (Decision, bool) {
 	}
 	p.note(p.stage, metav1.ConditionUnknown, reason, err.Error())
 	return Decision{Row: d.Row, Verb: engine.Succeed, Reason: backupsv1alpha1.ReasonSnapshotStored, Recheck: s.again()}, true
+}
+
+// recheckAfter returns the pause before a failed Backup is checked again. It grows with the time since the failure. Looking for a
+// missing object costs one request, while any other check downloads the snapshot, so those pauses are longer.
+func (p *pass) recheckAfter(now time.Time, reason string) time.Duration {
+	var failedFor time.Duration
+	if ready := meta.FindStatusCondition(p.backup.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil && p.failed() {
+		failedFor = min(now.Sub(ready.LastTransitionTime.Time), longestRecheck)
+	}
+	if reason == backupsv1alpha1.ReasonObjectNotFound {
+		return min(max(failedFor, shortest), 24*time.Hour)
+	}
+	return min(max(4*failedFor, 5*time.Minute), longestRecheck)
 }
 
 // refute says of each condition that damage ends, that it does not hold. What rests on another does not outlast it.
@@ -55,13 +68,16 @@ func text(_ Seen, p *pass, d Decision) string {
 	return d.Message
 }
 
-// show writes the conditions, the label and the time of the next proof, and takes a damaged Backup away from restores.
+// show writes the conditions, the label and the time of the next proof, and the phase.
 func show(b *backupsv1alpha1.Backup, _ Seen, p *pass, d Decision, c status.Conditions) {
 	for _, f := range p.found {
 		c.Set(f.condition, f.status, f.reason, "%s", f.message)
 	}
 	if p.proof != "" {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, p.proof)
+	}
+	if p.abandoned {
+		delete(b.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
 	}
 	switch {
 	case !p.planned:
@@ -77,9 +93,9 @@ func show(b *backupsv1alpha1.Backup, _ Seen, p *pass, d Decision, c status.Condi
 }
 
 // tell makes the event of a Backup that is damaged.
-func (r *Reconciler) tell(_, after *backupsv1alpha1.Backup, _ *pass, d Decision, news bool) {
-	if news && d.Verb == engine.Fail {
+func (r *Reconciler) tell(_, after *backupsv1alpha1.Backup, p *pass, d Decision, news bool) {
+	if news && d.Verb == engine.Fail && !p.failed() {
 		metrics.BackupProofs.WithLabelValues(metrics.Failed).Inc()
-		r.Events.Eventf(after, nil, corev1.EventTypeWarning, d.Reason, "Verify", "This Backup cannot be restored: %s", engine.Note(d.Message))
+		r.Events.Eventf(after, nil, corev1.EventTypeWarning, d.Reason, "Verify", "%s", engine.Note("Verification failed and will be repeated: "+d.Message))
 	}
 }

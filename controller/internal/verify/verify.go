@@ -39,6 +39,8 @@ type Objects interface {
 	Confirm(ctx context.Context, namespace string, source record.Source, wanted record.Prepared) error
 	// Describe puts a text beside the source's object, unless there is one.
 	Describe(ctx context.Context, namespace string, source record.Source, suffix string, text []byte) error
+	// Exists reports whether the store has an object whose key is that of the source plus the suffix.
+	Exists(ctx context.Context, namespace string, source record.Source, suffix string) (bool, error)
 }
 
 // Proofs reads whole objects, and hands them to boot unless that is nil. It gives way to restores.
@@ -152,11 +154,13 @@ func (r *Reconciler) lookLong(ctx context.Context, b *backupsv1alpha1.Backup) (S
 	}
 	p.stage = backupsv1alpha1.ConditionVerified
 	p.newest, p.drilled = among(all, b.UID)
+	p.interrupted = interruptions(b)
+	s.Interrupted = p.interrupted
 	sum := fnv.New32a()
 	_, _ = sum.Write([]byte(b.UID))
 	text, wanted := b.Annotations[backupsv1alpha1.AnnotationNextProof]
 	at, isTime := timeOf(text)
-	s.Turn = wanted && !at.After(s.Now) // else a cache is behind
+	s.Turn = (wanted || p.failed()) && !at.After(s.Now) // else a cache is behind
 	s.Asked, s.Sampled = !isTime || s.Proof == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
 	s.Newest, s.DrillDue = p.newest, !p.drilled.After(s.Now)
 	return s, p, nil
