@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -18,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/retry"
@@ -62,6 +64,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		warnings := backupstrategy.Warn(strategy, classes.Items)
 		conditions.Done(backupsv1alpha1.ReasonValid, "%s", strings.Join(append([]string{"the templates render for every BackupClass row that points here"}, warnings...), "; "))
 	}
+	showSealing(strategy, conditions)
 	wrote, err := status.Patch(ctx, r.Client, strategy, after)
 	if apierrors.IsConflict(err) {
 		return ctrl.Result{RequeueAfter: afterConflict}, nil
@@ -70,6 +73,22 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.written.Note(after)
 	}
 	return ctrl.Result{}, client.IgnoreNotFound(err)
+}
+
+// showSealing reports whether new Backups get the CA and service-account keys of their control planes.
+func showSealing(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
+	const condition = backupsv1alpha1.ConditionKeysSealed
+	switch recipients, err := sealing.Recipients(strategy.Annotations); {
+	case err != nil:
+		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonRecipientsInvalid, "%s", err)
+	case len(recipients) == 0:
+		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonNoRecipients,
+			"the CA and service-account keys of control planes are not backed up: set annotation %s to an age public key",
+			sealing.AnnotationRecipients)
+	default:
+		conditions.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
+			"the CA and service-account keys of control planes are encrypted and stored with each new snapshot (recipients: %d)", len(recipients))
+	}
 }
 
 // SetupWithManager watches strategies and classes.
@@ -93,6 +112,6 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
-		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
+		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
 	return retry.Complete(b, controller.Options{}, outer)
 }

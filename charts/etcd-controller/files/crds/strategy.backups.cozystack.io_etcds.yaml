@@ -30,6 +30,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - jsonPath: .status.conditions[?(@.type=="KeysSealed")].status
+      name: Keys sealed
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date

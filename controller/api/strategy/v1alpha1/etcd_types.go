@@ -15,6 +15,7 @@ const EtcdKind = "Etcd"
 // +kubebuilder:printcolumn:name="Endpoint",type=string,JSONPath=`.spec.template.destination.s3.endpoint`
 // +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.spec.template.destination.s3.key`,priority=1
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Keys sealed",type=string,JSONPath=`.status.conditions[?(@.type=="KeysSealed")].status`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type Etcd struct {
 	metav1.TypeMeta   `json:",inline"`
