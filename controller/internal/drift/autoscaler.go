@@ -14,10 +14,13 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
+// AutoscalerKind is the kind of VerticalPodAutoscalers.
+var AutoscalerKind = schema.GroupVersionKind{Group: "autoscaling.k8s.io", Version: "v1", Kind: "VerticalPodAutoscaler"}
+
 // Autoscaler names the VerticalPodAutoscaler that owns the resources; empty where none does. What it gives would look like an edit for ever.
 func Autoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
 	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(schema.GroupVersionKind{Group: "autoscaling.k8s.io", Version: "v1", Kind: "VerticalPodAutoscalerList"})
+	list.SetGroupVersionKind(AutoscalerKind.GroupVersion().WithKind(AutoscalerKind.Kind + "List"))
 	err := reader.List(ctx, list, client.InNamespace(cluster.Namespace))
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return "", nil
