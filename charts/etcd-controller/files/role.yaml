@@ -108,6 +108,7 @@ rules:
   - verticalpodautoscalers
   verbs:
   - list
+  - watch
 - apiGroups:
   - backups.cozystack.io
   resources:

@@ -3,15 +3,18 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/changes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/operator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/preflight"
@@ -39,11 +42,38 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Pro
 	if err := r.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up EtcdOpsRequests: %w", err)
 	}
-	if err := (&changes.Reconciler{Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging}).SetupWithManager(mgr); err != nil {
+	edits := &changes.Reconciler{
+		Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, prover),
+	}
+	if err := edits.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up requests that follow from edits: %w", err)
 	}
 	if err := (&upkeep.Reconciler{Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}).SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up defragmentation by schedule: %w", err)
+	}
+	return nil
+}
+
+// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
+func restorableMinors(mgr ctrl.Manager, o options, prover *proof.Prover) func(context.Context) ([]string, error) {
+	abilities := operator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+	return func(ctx context.Context) ([]string, error) {
+		minors, err := abilities.Minors(ctx)
+		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
+			_, missing := prover.Tools.Etcdutl(minor)
+			return missing != nil
+		}), err
+	}
+}
+
+// setupEndedPods adds the deletion of ended member Pods, unless it is turned off.
+func setupEndedPods(mgr ctrl.Manager, o options) error {
+	if !o.deleteEnded {
+		return nil
+	}
+	r := &endedpods.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}
+	if err := r.SetupWithManager(mgr); err != nil {
+		return fmt.Errorf("set up the deletion of ended Pods: %w", err)
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ type options struct {
 	concurrency    int
 	maxSnapshots   int
 	maxChanging    int
+	deleteEnded    bool
 	scratchDir     string
 	scratchLimit   byteSize
 	etcdutlDir     string
@@ -61,7 +62,10 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.BoolVar(&o.mend, "mend-certificates", true, "add the name that the etcd-operator's snapshot Jobs dial to the Certificate etcd-server of a tenant where it lacks it; false fails the job instead")
 	fs.Var(&o.resolve, "etcd-resolve", "PATTERN=HOST:PORT, repeatable: connect there for etcd hosts that match, and still verify the certificate against the host name; for port-forwards and tests")
 	fs.IntVar(&o.maxSnapshots, "max-running-snapshots", backupjob.DefaultMaxRunning, "snapshots under way at once, over all namespaces")
-	fs.IntVar(&o.maxChanging, "max-changing-clusters", changes.DefaultAtOnce, "etcds whose members are changed by themselves at once, over all namespaces, as annotation cozy-etcd.io/changes: Automatic has it; the newest edit goes first; 0: none")
+	fs.IntVar(&o.maxChanging, "max-changing-clusters", changes.DefaultAtOnce,
+		"clusters that are changed automatically at the same time, at most one per namespace, newest edit first; 0 requires manual approval")
+	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,
+		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the operator recreates them")
 	fs.StringVar(&o.scratchDir, "scratch-dir", filepath.Join(os.TempDir(), "etcd-controller"), "where restores unpack snapshots, one at a time; about twice a snapshot's size and 160Mi are needed")
 	fs.Var(&o.scratchLimit, "scratch-limit", "the most bytes that one snapshot and all that is made of it may take together in --scratch-dir, such as 8Gi; 0 means what the volume has")
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "", "folder with etcdutl-X.Y.Z, one or more for each etcd minor that is restored (default: the folder of this program, else bin below it or the working directory)")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// platform is a double of an API server that holds light objects: clusters without Pods, whose requests the test itself brings to their end.
+// platform is a double of an API server that holds light objects: clusters whose requests the test itself brings to their end.
 type platform struct {
 	*testing.T
 	client.Client
@@ -77,24 +78,56 @@ func newPlatform(t *testing.T) *platform {
 	return p
 }
 
+// namespaceOf puts the clusters "a" and "a.2" into the namespace "a".
+func namespaceOf(cluster string) string {
+	namespace, _, _ := strings.Cut(cluster, ".")
+	return namespace
+}
+
+func keyOf(cluster string) types.NamespacedName {
+	return types.NamespacedName{Namespace: namespaceOf(cluster), Name: cluster}
+}
+
 // cluster has one member that was made from had, and wants what edit says by now.
 func (p *platform) cluster(name, mode string, edit func(*etcdv1alpha2.EtcdClusterSpec)) *etcdv1alpha2.EtcdCluster {
-	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenants", Name: name, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: mode}}}
+	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespaceOf(name), Name: name, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: mode}}}
 	c.Spec.Version = "3.6.11"
 	c.Spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}
 	c.Status.ClusterID = "1"
 	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy})
-	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: "tenants", Name: name + "-a", Labels: map[string]string{etcdv1alpha2.LabelCluster: name}}}
+	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name + "-a"}}
 	m.Spec.Version, m.Spec.Resources = c.Spec.Version, c.Spec.Resources
 	edit(&c.Spec)
 	require.NoError(p, p.Create(p.Context(), c))
-	m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))}
-	require.NoError(p, p.Create(p.Context(), m))
+	p.addMember(c, m)
 	return c
 }
 
+// addMember creates a ready voter and its Pod.
+func (p *platform) addMember(c *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMember) {
+	m.Namespace, m.Labels = c.Namespace, map[string]string{etcdv1alpha2.LabelCluster: c.Name}
+	m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))}
+	m.Status.IsVoter, m.Status.Conditions = true, []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+	require.NoError(p, p.Create(p.Context(), m))
+	require.NoError(p, p.Create(p.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+		Namespace: m.Namespace, Name: m.Name, Labels: m.Labels,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
+	}}))
+}
+
+// update changes the object of that name.
+func update[O client.Object](p *platform, cluster, name string, o O, edit func(O)) {
+	p.Helper()
+	require.NoError(p, p.Get(p.Context(), types.NamespacedName{Namespace: namespaceOf(cluster), Name: name}, o))
+	edit(o)
+	edited := o.DeepCopyObject().(client.Object)
+	require.NoError(p, p.Update(p.Context(), o))
+	edited.SetResourceVersion(o.GetResourceVersion())
+	require.NoError(p, client.IgnoreNotFound(p.Status().Update(p.Context(), edited))) // the fake has no such subresource for members
+}
+
 func (p *platform) pass(name string) {
-	_, err := p.Reconcile(p.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenants", Name: name}})
+	_, err := p.Reconcile(p.Context(), ctrl.Request{NamespacedName: keyOf(name)})
 	require.NoError(p, err)
 }
 
@@ -192,7 +225,7 @@ func TestOldEditsGoLast(t *testing.T) {
 		}
 		one := going[0]
 		m := &etcdv1alpha2.EtcdMember{}
-		require.NoError(t, p.Get(t.Context(), types.NamespacedName{Namespace: "tenants", Name: one.Spec.ClusterRef.Name + "-a"}, m))
+		require.NoError(t, p.Get(t.Context(), types.NamespacedName{Namespace: one.Namespace, Name: one.Spec.ClusterRef.Name + "-a"}, m))
 		m.Spec.Version = "3.6.16"
 		require.NoError(t, p.Update(t.Context(), m))
 		p.end(one, opsv1alpha1.Successful)

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -40,12 +41,15 @@ func (l *line) leave(cluster types.NamespacedName) {
 	}
 }
 
-// join puts a cluster into its place, and tells how many are before it.
-func (l *line) join(cluster types.NamespacedName, since time.Time) int {
+// join queues a cluster. It returns how many namespaces will get a slot before the cluster's own, and whether the cluster is the next
+// in its namespace. Namespaces in busy already hold their slot.
+func (l *line) join(cluster types.NamespacedName, since time.Time, busy sets.Set[string]) (ahead int, first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waiting[cluster] = since
-	return slices.Index(l.order(), cluster)
+	eligible := slices.DeleteFunc(l.order(), func(c types.NamespacedName) bool { return busy.Has(c.Namespace) })
+	ahead = slices.Index(eligible, cluster)
+	return ahead, ahead >= 0
 }
 
 // first are those whose turn is next.
@@ -59,6 +63,7 @@ func (l *line) first(n int) (requests []reconcile.Request) {
 	return requests
 }
 
+// order returns the next cluster of each namespace, newest edit first.
 func (l *line) order() []types.NamespacedName {
 	var order []types.NamespacedName
 	for cluster := range l.waiting {
@@ -70,7 +75,12 @@ func (l *line) order() []types.NamespacedName {
 		}
 		return strings.Compare(a.String(), b.String())
 	})
-	return order
+	listed := sets.New[string]()
+	return slices.DeleteFunc(order, func(c types.NamespacedName) bool {
+		later := listed.Has(c.Namespace)
+		listed.Insert(c.Namespace)
+		return later
+	})
 }
 
 // complete tells that each cluster was looked at since the start. Before that, nobody knows who has the newest edit.
