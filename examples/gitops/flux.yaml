@@ -6,6 +6,8 @@ metadata:
 spec:
   releaseName: etcd
   interval: 5m
+  # Flux waits until a commit has reached all members. With the default of 5m, a longer rolling update is reported as UpgradeFailed.
+  timeout: 30m
   chart:
     spec:
       chart: charts/etcd

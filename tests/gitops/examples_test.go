@@ -36,6 +36,8 @@ func TestExampleForFlux(t *testing.T) {
 	tenant := &harness.Tenant{Platform: platform, Namespace: "gitops-flux"}
 	release, v := example(t, "flux.yaml", "spec", "values")
 	release.SetNamespace(tenant.Namespace)
+	timeout, _, _ := unstructured.NestedString(release.Object, "spec", "timeout")
+	require.Equal(t, "30m", timeout, "Flux waits for the rolling update, which can exceed its default of 5m")
 	require.NoError(t, unstructured.SetNestedField(release.Object, "Delete", "spec", "values", "gitops", "deletionPolicy"))
 	require.Equal(t, true, v["gitops"].(map[string]any)["enabled"])
 	require.NoError(t, platform.Client.Create(t.Context(), release))

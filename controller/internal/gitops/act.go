@@ -61,6 +61,12 @@ const (
 // release are the annotations by which Helm knows an object as that of a release. With them, a release can take its EtcdCluster back.
 var release = []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"}
 
+// mirrored are the annotations that the cluster has if, and only if, the Etcd has them.
+var mirrored = []string{
+	gitopsv1alpha1.AnnotationDefragment, gitopsv1alpha1.AnnotationDefragmentFree, gitopsv1alpha1.AnnotationDefragmentFull,
+	opsv1alpha1.AnnotationAllowDowntime,
+}
+
 // markOn says on a cluster whose it is, and keeps it from being pruned. A release's labels come along: by them a restore finds the HelmRelease.
 func (p *pass) markOn(u *unstructured.Unstructured) {
 	labels, annotations := u.GetLabels(), u.GetAnnotations()
@@ -72,7 +78,7 @@ func (p *pass) markOn(u *unstructured.Unstructured) {
 	}
 	maps.Copy(labels, p.etcd.Labels)
 	maps.DeleteFunc(labels, func(name, _ string) bool { return strings.HasPrefix(name, argoOwn) })
-	mode := p.etcd.Annotations[opsv1alpha1.AnnotationChanges]
+	mode := opsv1alpha1.ChangesPolicy(p.etcd.Annotations[opsv1alpha1.AnnotationChanges])
 	annotations[gitopsv1alpha1.AnnotationWrapper], annotations[opsv1alpha1.AnnotationChanges] = mode, cmp.Or(mode, opsv1alpha1.ChangesAutomatic)
 	annotations[helmPolicy] = helmKeep
 	annotations[argoSync], annotations[argoCompare] = with(annotations[argoSync], argoKeep), with(annotations[argoCompare], argoIgnore)
@@ -81,7 +87,7 @@ func (p *pass) markOn(u *unstructured.Unstructured) {
 			annotations[name] = value
 		}
 	}
-	for _, name := range []string{gitopsv1alpha1.AnnotationDefragment, gitopsv1alpha1.AnnotationDefragmentFree, gitopsv1alpha1.AnnotationDefragmentFull} {
+	for _, name := range mirrored {
 		delete(annotations, name)
 		if value := p.etcd.Annotations[name]; value != "" {
 			annotations[name] = value

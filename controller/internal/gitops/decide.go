@@ -9,6 +9,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 )
 
 type (
@@ -23,6 +24,7 @@ var Table = engine.Table[Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
 	{Name: "being deleted", When: func(s Seen) bool { return s.Deleting }, Rows: []Row{
 		engine.On("KeepCluster", func(s Seen) bool { return s.Held && !s.Deletes }, letGo),
 		engine.On("AwaitRestoreToDelete", func(s Seen) bool { return s.Held && s.Restore != "" }, awaitRestore),
+		engine.On("InUse", func(s Seen) bool { return s.Held && s.InUse != "" && !s.Cluster.Deleting }, inUse),
 		engine.On("DeleteCluster", func(s Seen) bool { return s.Held && s.Cluster != nil && !s.Cluster.Deleting }, deleteCluster),
 		engine.On("AwaitDeletion", func(s Seen) bool { return s.Held && s.Cluster != nil }, awaitDeletion),
 		engine.On("LetGo", func(s Seen) bool { return s.Held }, letGo),
@@ -50,7 +52,7 @@ var Table = engine.Table[Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
 		engine.On("Note", func(s Seen) bool { return s.failed() && s.next().Written && !s.next().Request.Noted }, note),
 		engine.On("Withdraw", func(s Seen) bool { return s.failed() && s.next().Written && s.next().Shared }, withdraw),
 		engine.On("RequestFailed", Seen.failed, requestFailed),
-		engine.On("AwaitMembers", func(s Seen) bool { return s.incomplete() && (s.next() == nil || s.next().Last && !s.next().Written) }, awaitMembers),
+		engine.On("AwaitMembers", Seen.awaitsMembers, awaitMembers),
 		engine.On("NoBackupClass", func(s Seen) bool { return s.unasked() && s.next().Lacks != "" }, noBackupClass),
 		engine.On("Ask", Seen.unasked, askFor),
 		engine.On("AwaitConfirmation", Seen.unconfirmed, awaitConfirmation),
@@ -98,6 +100,13 @@ func deleteCluster(s Seen) Decision {
 	return do("DeleteCluster", (*pass).deleteCluster, gitopsv1alpha1.ReasonDeleting, "deleting EtcdCluster %q, as annotation %s says", s.Name, gitopsv1alpha1.AnnotationDeletionPolicy)
 }
 
+func inUse(s Seen) Decision {
+	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDataStoreInUse,
+		"EtcdCluster %q was not deleted: it holds the data of %s. Delete those TenantControlPlanes first. "+
+			"To keep the cluster, annotate this Etcd with %s=%s. To delete it with their data, annotate it with %s=true",
+		s.Name, s.InUse, gitopsv1alpha1.AnnotationDeletionPolicy, gitopsv1alpha1.DeletionKeep, gitopsv1alpha1.AnnotationAllowDeletion)
+}
+
 func awaitDeletion(s Seen) Decision {
 	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDeleting, "EtcdCluster %q is being deleted", s.Name)
 }
@@ -114,7 +123,7 @@ func clusterDeleted(s Seen) Decision {
 }
 
 func refused(s Seen) Decision {
-	return fail(gitopsv1alpha1.ReasonSpecRefused, "nothing was changed, as the API server refuses this spec: %s", s.Refused)
+	return fail(gitopsv1alpha1.ReasonSpecRefused, "nothing was changed: %s", s.Refused)
 }
 
 func create(s Seen) Decision {
@@ -149,7 +158,12 @@ func requestFailed(s Seen) Decision {
 }
 
 func awaitMembers(s Seen) Decision {
-	return wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonWaitingForMembers, "%d of %d members are there", s.Cluster.Ready, s.Cluster.Wanted)
+	c := s.Cluster
+	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonWaitingForMembers, "Members: %d ready, %d present, %d desired", c.Ready, c.Present, c.Wanted)
+	if c.StaleTarget != "" {
+		d.Message += ". " + c.StaleTarget
+	}
+	return d
 }
 
 func write(s Seen) Decision {
@@ -191,9 +205,12 @@ func awaitRecreation(s Seen) Decision {
 func awaitRequest(s Seen) Decision {
 	step := s.next()
 	switch {
+	case step.Request != nil && step.Request.Withheld != "":
+		return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest, "EtcdOpsRequest %q for %s is not approved yet. %s",
+			step.Request.Name, step.Part, step.Request.Withheld)
 	case step.Mode != "" && (step.Request == nil || step.Request.Waits):
 		return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest, "running members have another %s, and keep it until a person says go, as annotation %s is %s", step.Part, opsv1alpha1.AnnotationChanges, step.Mode)
-	case step.Asks && step.Request != nil && step.Request.Waits:
+	case step.Asks && step.Request != nil && step.Request.Waits && !step.Request.Automatic:
 		return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest, "somebody has written another password into Secret %q, where the operator reads it: stop them. EtcdOpsRequest %q %s",
 			s.Cluster.RootSecret, step.Request.Name, step.Request.Message)
 	case step.Request != nil:
@@ -203,7 +220,9 @@ func awaitRequest(s Seen) Decision {
 }
 
 func current(s Seen) Decision {
-	d := Decision{Verb: engine.Succeed, Reason: gitopsv1alpha1.ReasonCurrent, Message: fmt.Sprintf("%d members run with what the spec says", s.Cluster.Wanted), Detail: gitopsv1alpha1.Current}
+	n := s.Cluster.Wanted
+	d := Decision{Verb: engine.Succeed, Reason: gitopsv1alpha1.ReasonCurrent, Detail: gitopsv1alpha1.Current}
+	d.Message = fmt.Sprintf("%s %s with what the spec says", plural.Count(n, "member"), plural.Form(n, "runs", "run"))
 	if name := s.Cluster.RootSecret; name != "" {
 		d.Recheck = 10 * lookAgain // Secrets have no watch
 		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", name)

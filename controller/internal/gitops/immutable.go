@@ -78,7 +78,7 @@ func (p *pass) observeAsks(ctx context.Context) error {
 		p.asks = append(p.asks, ask{field.path, request})
 	}
 	for i := range p.requests {
-		if r := &p.requests[i]; p.isObsolete(r) {
+		if r := &p.requests[i]; p.isObsolete(r) || p.supersededScaling(r) {
 			p.obsolete, p.seen.Cluster.Obsolete = r, r.Name
 		}
 	}
@@ -125,7 +125,7 @@ func (p *pass) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error
 	}
 	request, err := edit.Request(p.cluster, p.requests...)
 	if err == nil && request.UID == "" && request.Name == first.Name && p.mode() == "" {
-		approve(request)
+		autoApprove(request)
 	}
 	return request, err
 }

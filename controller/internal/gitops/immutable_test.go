@@ -104,7 +104,7 @@ func TestAPasswordThatIsWrittenBackIsNotRotatedOnAndOn(t *testing.T) {
 	}
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
 		require.Equal(t, "Ask", decided(t, p).Row)
-		require.Equal(t, phase == opsv1alpha1.Proposed, p.asked.AwaitsWord())
+		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.asked).Automatic)
 		p.asked.UID, p.asked.Status.Phase = "request", phase
 		p.requests = append(p.requests, *p.asked)
 	}

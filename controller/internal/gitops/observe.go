@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,7 +16,6 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 )
 
@@ -45,19 +43,16 @@ func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Seen,
 	s := &p.seen
 	s.Name, s.Deleting, s.Held = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
 	s.Unclear, s.Had = readable.Problem(e), e.Status.ClusterID != ""
-	switch policy := e.Annotations[gitopsv1alpha1.AnnotationDeletionPolicy]; policy {
-	case "", gitopsv1alpha1.DeletionKeep:
-	case gitopsv1alpha1.DeletionDelete:
-		s.Deletes = true
-	default:
-		s.Unclear = fmt.Sprintf("annotation %s is %q: write %s or %s", gitopsv1alpha1.AnnotationDeletionPolicy, policy, gitopsv1alpha1.DeletionKeep, gitopsv1alpha1.DeletionDelete)
-	}
+	p.observeDeletionPolicy()
 	err := p.observeRestore(ctx)
 	if err == nil {
 		err = p.observeCluster(ctx)
 	}
 	if err == nil {
 		err = p.observeRequests(ctx)
+	}
+	if err == nil {
+		err = p.observeUsers(ctx)
 	}
 	if err != nil || s.Deleting || s.Unclear != "" || s.Restore != "" || s.Recreating != "" {
 		return *s, p, err
@@ -101,9 +96,8 @@ func (p *pass) observeCluster(ctx context.Context) error {
 		return err
 	}
 	p.live = live
-	c := &Cluster{Deleting: live.GetDeletionTimestamp() != nil, Marked: p.marked(), Started: p.cluster.Status.ClusterID != "", Wanted: blueprint.DefaultReplicas}
-	if n := p.cluster.Spec.Replicas; n != nil {
-		c.Wanted = int(*n)
+	c := &Cluster{
+		Deleting: live.GetDeletionTimestamp() != nil, Marked: p.marked(), Started: p.cluster.Status.ClusterID != "", Wanted: drift.Replicas(p.cluster.Spec),
 	}
 	for _, condition := range p.cluster.Status.Conditions {
 		if condition.Reason == etcdv1alpha2.ReasonBootstrapFailed {
@@ -123,11 +117,9 @@ func (p *pass) observeWish(ctx context.Context) error {
 	if p.members, err = drift.Members(ctx, p.Reader, p.cluster); err != nil {
 		return err
 	}
-	for _, m := range p.members {
-		if m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
-			p.seen.Cluster.Ready++
-		}
-	}
+	c := p.seen.Cluster
+	c.Present, c.Ready = drift.Count(p.members)
+	c.StaleTarget = drift.StaleTarget(p.cluster)
 	if err := p.observeAsks(ctx); err != nil {
 		return err
 	}
@@ -140,10 +132,19 @@ func (p *pass) tryWish(ctx context.Context) error {
 		p.wanted = p.live
 		return nil
 	}
+	if p.live != nil {
+		p.seen.Shrinks = p.shrinks()
+	}
+	if p.seen.Refused = p.invalid(); p.seen.Refused != "" || p.seen.Shrinks != "" {
+		return nil
+	}
 	raw := &unstructured.Unstructured{}
 	raw.SetGroupVersionKind(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
 	if err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.etcd), raw); err != nil {
 		return fmt.Errorf("read Etcd %q: %w", p.etcd.Name, err)
+	}
+	if raw.GetGeneration() != p.etcd.Generation {
+		return fmt.Errorf("Etcd %q was changed after it was validated", p.etcd.Name)
 	}
 	spec, _, _ := unstructured.NestedMap(raw.Object, "spec")
 	var err error
@@ -151,9 +152,6 @@ func (p *pass) tryWish(ctx context.Context) error {
 		p.wanted = p.newCluster(spec)
 		err = p.Client.Create(ctx, p.wanted.DeepCopy(), client.DryRunAll, fieldOwner)
 	} else {
-		if p.seen.Shrinks = p.shrinks(); p.seen.Shrinks != "" {
-			return nil
-		}
 		p.wanted = p.live.DeepCopy()
 		if err = replaceSpec(p.wanted, p.cluster, spec); err != nil {
 			return err
@@ -164,7 +162,7 @@ func (p *pass) tryWish(ctx context.Context) error {
 		err = p.Client.Patch(ctx, p.wanted, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
 	}
 	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) {
-		p.seen.Refused, p.wanted = err.Error()+p.classLeftOut(), nil
+		p.seen.Refused, p.wanted = "the API server refuses this spec: "+err.Error()+p.classLeftOut(), nil
 		return nil
 	}
 	return err

@@ -13,6 +13,7 @@ type Seen struct {
 	Held     bool     // by our finalizer
 	Unclear  string   // what of the Etcd cannot be read
 	Restore  string   // who replaces the EtcdCluster at the moment, or keeps its place closed
+	InUse    string   // the control planes that keep the EtcdCluster from being deleted
 	Had      bool     // there was an EtcdCluster with data
 	Cluster  *Cluster // nil where there is none
 	// Recreating is the request of a commit that somebody has confirmed, and that makes the etcd anew.
@@ -32,6 +33,9 @@ type Cluster struct {
 	Next     *Step  // nil where every member has what the spec says
 	Wanted   int    // members
 	Ready    int    // those that vote
+	Present  int    // members that exist, ready or not
+	// StaleTarget describes what the operator still creates members with, if that is not the spec.
+	StaleTarget string
 	// Obsolete is a request that has changed nothing, and that the spec asks for no more or that was denied long ago.
 	Obsolete string
 	// RootSecret is where the operator reads root's password, if the spec names another Secret.
@@ -54,10 +58,12 @@ type Step struct {
 // Request is an EtcdOpsRequest.
 type Request struct {
 	Name, Message string
-	Failed        bool // or denied
-	Waits         bool // for somebody's word
-	Recreates     bool // the etcd
-	Noted         bool // in the status of this generation: what was denied goes with its value, and must not be made anew
+	Failed        bool   // or denied
+	Waits         bool   // for somebody's word
+	Automatic     bool   // the controller approves it
+	Withheld      string // why the controller has not approved it yet
+	Recreates     bool   // the etcd
+	Noted         bool   // in the status of this generation: what was denied goes with its value, and must not be made anew
 }
 
 func (s Seen) next() *Step { return s.Cluster.Next }
@@ -77,8 +83,18 @@ func (s Seen) unconfirmed() bool {
 	return s.next() != nil && s.next().Request != nil && s.next().Request.Recreates
 }
 
-// incomplete tells that members are still to come.
-func (s Seen) incomplete() bool { return s.Cluster.Ready < s.Cluster.Wanted }
+// incomplete reports whether members are still to be added or removed.
+func (s Seen) incomplete() bool {
+	return s.Cluster.Ready < s.Cluster.Wanted || s.Cluster.Present > s.Cluster.Wanted
+}
+
+// awaitsMembers reports whether the operator has to catch up before the next part is written, or before the spec counts as rolled out.
+func (s Seen) awaitsMembers() bool {
+	if s.next() == nil {
+		return s.incomplete() || s.Cluster.StaleTarget != ""
+	}
+	return s.incomplete() && s.next().Last && !s.next().Written
+}
 
 // serves tells that a quorum is there.
 func (s Seen) serves() bool { return s.Cluster.Ready >= quorum.Of(s.Cluster.Wanted) }

@@ -8,6 +8,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
 )
 
@@ -90,7 +91,7 @@ func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 func shown(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
 	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
 	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
-		now.Message = status.Brief(r.Status.Message)
+		now.Reason, now.Message = drift.ReasonOf(r), status.Brief(r.Status.Message)
 	}
 	if now.Phase == "" {
 		now.Phase = opsv1alpha1.Pending

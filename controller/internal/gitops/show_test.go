@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
@@ -25,7 +26,7 @@ func TestADenialCountsForTheCommitThatMeetsIt(t *testing.T) {
 	require.True(t, noted(e, "r"))
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
-	require.NotNil(t, (&pass{etcd: e}).denied("r"), "though the request is gone by now")
+	require.NotNil(t, (&pass{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).denied("r"), "though the request is gone by now")
 }
 
 func TestRequestsThatHaveLeftTheHistoryStayOut(t *testing.T) {

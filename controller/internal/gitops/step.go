@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -20,10 +21,7 @@ func (p *pass) observeStep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	edits := drift.Edits(want.Spec, p.members)
-	if !p.seen.Cluster.Started {
-		edits = nil // there is nobody yet whom a request could reach
-	}
+	edits := p.edits(want)
 	for i, one := range parts {
 		step := &Step{Part: one.String(), Written: one.same(want.Spec, p.cluster.Spec), Last: i == len(parts)-1 && p.seen.Cluster.Started}
 		at, err := p.editOf(ctx, one.what, edits)
@@ -36,7 +34,7 @@ func (p *pass) observeStep(ctx context.Context) error {
 			}
 		}
 		if one.field == "replicas" && !step.Written && p.scales(want.Spec) {
-			if err := p.observeScaling(step, want.Spec); err != nil {
+			if err := p.observeScaling(step); err != nil {
 				return err
 			}
 		}
@@ -48,6 +46,18 @@ func (p *pass) observeStep(ctx context.Context) error {
 	}
 	p.observeLast()
 	return nil
+}
+
+// edits returns the parts of the spec that have to be rolled out to running members before the next part is written.
+func (p *pass) edits(want *etcdv1alpha2.EtcdCluster) []drift.Edit {
+	if !p.seen.Cluster.Started {
+		return nil
+	}
+	edits := drift.Edits(want.Spec, drift.Active(p.cluster, p.members))
+	if p.scalesOutFirst(want) {
+		return slices.DeleteFunc(edits, func(e drift.Edit) bool { return e.Type != opsv1alpha1.VolumeExpansion })
+	}
+	return edits
 }
 
 // migrateInstead keeps volumes from growing that are to be left: their class may not allow it, and the new ones have the new size.
@@ -98,11 +108,14 @@ func (p *pass) observeEdit(step *Step, edit drift.Edit) error {
 	if err != nil {
 		return err
 	}
-	if request.UID != "" {
+	switch {
+	case request.UID == "":
+		step.Request = p.denied(request.Name)
+	case request.Status.Phase == opsv1alpha1.Denied && drift.DenialLifted(p.cluster, p.members, drift.ReasonOf(request), request.Status.CompletedAt):
+		// It is about to be recreated.
+	default:
 		step.Request = requestOf(request)
 		step.Request.Noted = noted(p.etcd, request.Name)
-	} else {
-		step.Request = p.denied(request.Name)
 	}
 	step.Mode = p.mode()
 	_, step.Shared = p.former(edit.Type)
@@ -110,7 +123,15 @@ func (p *pass) observeEdit(step *Step, edit drift.Edit) error {
 }
 
 func requestOf(r *opsv1alpha1.EtcdOpsRequest) *Request {
-	return &Request{Name: r.Name, Message: r.Status.Message, Waits: r.AwaitsWord(), Recreates: recreates(r), Failed: r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied}
+	request := &Request{
+		Name: r.Name, Message: r.Status.Message, Waits: r.AwaitsWord(), Recreates: recreates(r),
+		Failed:    r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied,
+		Automatic: r.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true",
+	}
+	if c := r.ApprovalWithheld(); c != nil {
+		request.Withheld = c.Message
+	}
+	return request
 }
 
 // noted tells that the status has the end of a request for the present generation.
@@ -125,13 +146,16 @@ const deniedFor = 10 * time.Minute
 
 // denied remembers a request that went with the value that was taken back from the EtcdCluster; nil where none was denied for this generation, or long ago.
 func (p *pass) denied(name string) *Request {
+	var since *metav1.Time
+	if c := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Stalled); c != nil {
+		since = &c.LastTransitionTime
+	}
 	for _, g := range p.etcd.Status.GitOps.Generations {
 		for _, r := range g.Requests {
 			if g.Generation != p.etcd.Generation || r.Name != name || r.Phase != opsv1alpha1.Denied {
 				continue
 			}
-			since := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Stalled)
-			if since != nil && p.Now().Sub(since.LastTransitionTime.Time) >= deniedFor {
+			if since != nil && p.Now().Sub(since.Time) >= deniedFor || drift.DenialLifted(p.cluster, p.members, r.Reason, since) {
 				return nil
 			}
 			return &Request{Name: name, Message: r.Message, Failed: true}

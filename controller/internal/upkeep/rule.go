@@ -40,12 +40,12 @@ func ruleOf(annotations map[string]string) (*rule, error) {
 		return nil, fmt.Errorf("%s", strings.ReplaceAll(err.Error(), "spec.schedule.cron", "annotation "+gitopsv1alpha1.AnnotationDefragment))
 	}
 	given := func(name, otherwise string) string {
-		if value := strings.TrimSpace(annotations[name]); value != "" {
+		if value := strings.Join(strings.Fields(annotations[name]), ""); value != "" {
 			return value
 		}
 		return otherwise
 	}
-	free, err := resource.ParseQuantity(given(gitopsv1alpha1.AnnotationDefragmentFree, defaultFree))
+	free, err := resource.ParseQuantity(strings.Replace(given(gitopsv1alpha1.AnnotationDefragmentFree, defaultFree), "iB", "i", 1))
 	if err != nil || free.Sign() <= 0 {
 		return nil, fmt.Errorf("annotation %s: %q is no size: write one such as %s", gitopsv1alpha1.AnnotationDefragmentFree, annotations[gitopsv1alpha1.AnnotationDefragmentFree], defaultFree)
 	}

@@ -47,6 +47,14 @@ func TestMistakesAreNamed(t *testing.T) {
 	require.Nil(t, none)
 }
 
+func TestThresholdsAreReadInAnySpelling(t *testing.T) {
+	annotations := schedule("@hourly")
+	annotations[gitopsv1alpha1.AnnotationDefragmentFree], annotations[gitopsv1alpha1.AnnotationDefragmentFull] = "100 MiB", " 70 % "
+	r, err := ruleOf(annotations)
+	require.NoError(t, err)
+	require.Equal(t, []int64{100 << 20, 70}, []int64{r.free, r.full})
+}
+
 func TestWhatIsWorthIt(t *testing.T) {
 	r, err := ruleOf(schedule("@hourly"))
 	require.NoError(t, err)

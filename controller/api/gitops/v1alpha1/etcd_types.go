@@ -33,6 +33,9 @@ type ChangeRequest struct {
 	// Phase is how far it is.
 	// +optional
 	Phase opsv1alpha1.Phase `json:"phase,omitempty"`
+	// Reason is the reason of the request's Ready condition, if it failed or was denied.
+	// +optional
+	Reason string `json:"reason,omitempty"`
 	// Message says why the request failed, or was denied.
 	// +optional
 	Message string `json:"message,omitempty"`

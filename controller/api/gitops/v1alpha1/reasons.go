@@ -24,6 +24,9 @@ const (
 	DeletionDelete           = "Delete"
 )
 
+// AnnotationAllowDeletion, set to "true" on an Etcd or its EtcdCluster, lets DeletionDelete delete a cluster that control planes still use.
+const AnnotationAllowDeletion = "cozy-etcd.io/allow-deletion"
+
 // AnnotationBackupClass is on an Etcd and names the BackupClass that keeps the data while a commit makes the etcd anew. Without it that is the only one for etcds.
 const AnnotationBackupClass = "cozy-etcd.io/backup-class"
 
@@ -36,6 +39,7 @@ const (
 	ReasonWaitingForRequest = "WaitingForRequest"
 	ReasonWaitingForRestore = "WaitingForRestore"
 	ReasonDeleting          = "Deleting"
+	ReasonDataStoreInUse    = "DataStoreInUse"
 
 	ReasonWaitingForConfirmation = "WaitingForConfirmation"
 	ReasonRecreating             = "Recreating"
