@@ -159,6 +159,9 @@ controller:
   # How many etcds the controller changes automatically at the same time, at most one per namespace. Includes scaling and password rotation in GitOps mode. The newest edit goes first. With 0, every request waits for manual approval.
   # @schema {"type": ["integer", "string", "null"], "minimum": 0, "maximum": 1000, "pattern": "^(0|[1-9][0-9]{0,2}|1000)$"}
   maxChangingClusters: 5
+  # Delete member Pods that have ended (phase Succeeded or Failed, as after a graceful node shutdown), so that the operator recreates them on their volumes.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  deleteEndedPods: true
   # The namespace of Cozystack's own backupstrategy-controller. Without `takeover.enabled`, this one begins nothing while that one holds its Lease there.
   # @required
   # @schema {"pattern": "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"}
