@@ -101,3 +101,27 @@ func TestACertificateOfTheOperatorThatNewMembersRefuse(t *testing.T) {
 		require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	}
 }
+
+func TestAccessWithCertificatesThatTheOperatorRequests(t *testing.T) {
+	chain, key, err := cert.GenerateSelfSignedCertKey("etcd.tenant.svc", nil, nil)
+	require.NoError(t, err)
+	_, authority := pem.Decode(chain)
+	secrets := fake.NewClientBuilder()
+	for _, name := range []string{"etcd-server-tls", "etcd-operator-client-tls"} {
+		secrets.WithObjects(&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name},
+			Data:       map[string][]byte{caKey: authority, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+		})
+	}
+	reader := secrets.Build()
+	for certificates, issuer := range []*etcdv1alpha2.IssuerRef{nil, {Name: "clients"}} {
+		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd"}}
+		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{
+			Client: &etcdv1alpha2.ClientTLS{CertManager: &etcdv1alpha2.ClientCertManager{OperatorClientIssuerRef: issuer}},
+		}
+		access, err := AccessTo(t.Context(), reader, cluster)
+		require.NoError(t, err)
+		require.NoError(t, access.Refused("etcd.tenant.svc"))
+		require.Len(t, access.TLS.Certificates, certificates)
+	}
+}

@@ -16,7 +16,7 @@ func (s Seen) repairs() bool { return s.Replaces && s.next() != nil && !s.next()
 
 // unready reports whether the health of the members keeps a request from starting.
 func (s Seen) unready() bool {
-	return s.IfReady && s.away() && !s.repairs() || s.Target == 0 && s.next() != nil && !s.ready()
+	return s.IfReady && s.away() && !s.repairs() || !s.Harmless && s.Target == 0 && s.next() != nil && !s.ready()
 }
 
 // removed reports whether a ReplaceMember has done all it can: the operator adds no member while another one is not ready.

@@ -26,6 +26,7 @@ type incidents struct {
 	alarms    []string // as etcd prints them
 	databases map[string]*fakeDatabase
 	removed   []string // members that have left etcd
+	deadNode  string
 	// defragTakes is how long a defragmentation runs, and diskFull makes it fail.
 	defragTakes time.Duration
 	diskFull    bool
@@ -122,6 +123,7 @@ func (p *played) cordon(name string, cordoned bool) {
 func (p *played) powerOff(name string) {
 	node := p.node(name)
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+	p.deadNode = name
 	p.do(p.store.Status().Update(p.Context(), node))
 	p.operate()
 }
@@ -144,7 +146,7 @@ func (p *played) pin(member string) {
 func (p *played) schedule(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) {
 	for i := range uint64(3) {
 		name := fmt.Sprint("node", (idOf(pod.Name)-1+i)%3+1)
-		if node := p.node(name); !node.Spec.Unschedulable && len(node.Status.Conditions) == 0 && cmp.Or(claim.Spec.VolumeName, name) == name {
+		if node := p.node(name); !node.Spec.Unschedulable && name != p.deadNode && cmp.Or(claim.Spec.VolumeName, name) == name {
 			pod.Spec.NodeName = name
 			return
 		}
@@ -166,7 +168,7 @@ func (p *played) setStatus(member string, status corev1.PodStatus) {
 }
 
 func (p *played) running(pod *corev1.Pod) bool {
-	return pod.Status.Phase == "" && len(p.node(pod.Spec.NodeName).Status.Conditions) == 0
+	return pod.Status.Phase == "" && (p.deadNode == "" || pod.Spec.NodeName != p.deadNode)
 }
 
 // awaitsMount keeps a volume at its size for as long as the member's Pod exists.

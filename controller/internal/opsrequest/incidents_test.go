@@ -1,6 +1,8 @@
 package opsrequest
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -10,8 +12,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
@@ -106,9 +110,7 @@ var brokenStates = map[string]struct {
 	},
 	"a single member": {
 		1, func(*played) {}, [4]string{"DowntimeNotAllowed", "DowntimeNotAllowed", "DowntimeNotAllowed", "OnlyMember"}, "3 members",
-		func(p *played) {
-			p.expect(succeeded, opsv1alpha1.HorizontalScaling)
-		},
+		func(p *played) { p.expect(succeeded, opsv1alpha1.HorizontalScaling) },
 	},
 }
 
@@ -270,6 +272,36 @@ func TestRequestsWaitForTheOperatorsDefragmentation(t *testing.T) {
 	p.expect(succeeded, opsv1alpha1.Restart)
 }
 
+func TestARequestWhoseClusterCannotBeReadEnds(t *testing.T) {
+	p := play(t, 3)
+	p.controller.Reader = interceptor.NewClient(p.store, interceptor.Funcs{
+		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error {
+			return errors.New("list is broken")
+		},
+	})
+	require.Contains(t, p.expect("NotInTime", opsv1alpha1.Restart), "list is broken")
+}
+
+func TestAMemberIsNotRemovedWhileTheOperatorIsStalled(t *testing.T) {
+	p := play(t, 3)
+	c := p.cluster()
+	c.Status.Conditions = []metav1.Condition{{Type: "Progressing", Status: metav1.ConditionFalse, Reason: "DeadlineExceeded"}}
+	p.do(p.store.Status().Update(p.Context(), c))
+	p.expect("OperatorStalled", opsv1alpha1.ReplaceMember)
+}
+
+func TestAManualRequestDoesNotHideAChangeThatIsOnlyInGit(t *testing.T) {
+	p := play(t, 3)
+	c := p.cluster()
+	c.Annotations = map[string]string{gitopsv1alpha1.AnnotationWrapper: "etcd"}
+	p.do(p.store.Update(p.Context(), c))
+	inGit := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: c.Name}, Spec: c.Spec}
+	inGit.Spec.Resources = limits("2Gi")
+	p.do(p.store.Create(p.Context(), inGit))
+	p.request("r", opsv1alpha1.VerticalScaling)
+	require.Contains(t, p.ends(opsv1alpha1.Denied), "would change nothing")
+}
+
 func TestAnInvalidClusterNameIsDenied(t *testing.T) {
 	for _, name := range []string{"a/b", "", "..", "Etcd %"} {
 		p := play(t, 1)
@@ -337,6 +369,7 @@ func TestAVolumeThatGrowsOnlyWhenMountedAgainGetsARestart(t *testing.T) {
 	single := play(t, 1)
 	single.offlineResize = true
 	single.expect("DowntimeNotAllowed", opsv1alpha1.VolumeExpansion)
+	single.expect("DowntimeNotAllowed", opsv1alpha1.VolumeExpansion) // now known before the start
 	require.Zero(t, single.disrupted)
 	allowDowntime(single)
 	single.expect(succeeded, opsv1alpha1.VolumeExpansion)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -73,4 +74,28 @@ func TestNothingWithoutTheName(t *testing.T) {
 		require.Equal(t, c.due, due(c.w) != "")
 		require.Equal(t, c.over, overruled(c.w) != "")
 	}
+}
+
+func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
+	withPods := func(phase corev1.PodPhase, answers ...seen.Answer) *operation.World {
+		w := world("", answers...)
+		for _, m := range w.Members {
+			m.Pod, m.Claim = &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
+			if m.Answer.Error != "" {
+				m.Pod.Status.Phase = phase
+			}
+		}
+		return w
+	}
+	for w, reason := range map[*operation.World]string{
+		withPods(corev1.PodSucceeded, dead, dead, dead):  opsv1alpha1.ReasonPodsEnded,
+		withPods(corev1.PodFailed, alone(7), dead, dead): opsv1alpha1.ReasonPodsEnded,
+		withPods(corev1.PodPending, dead, dead, dead):    opsv1alpha1.ReasonNobodyAnswers,
+	} {
+		_, refusal := survivor(w)
+		require.Equal(t, reason, refusal.Reason)
+		require.NotContains(t, refusal.Message, "restore")
+	}
+	_, refusal := survivor(world("", dead, dead, dead))
+	require.Contains(t, refusal.Message, "restore the last Backup")
 }
