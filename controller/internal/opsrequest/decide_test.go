@@ -155,7 +155,9 @@ var examples = []struct {
 	{"another one is away", with(rolling(), func(s *Seen) { s.Members[0].Healthy, s.Waiting = false, s.Now.Add(-time.Minute) }), "AwaitQuorum", engine.Wait},
 	{"a node is cordoned midway", with(rolling(), cordoned), "Blocked", engine.Wait},
 	{"a node stays cordoned midway", with(rolling(), cordoned, timedOut), "BlockedTooLong", engine.Fail},
-	{"the database is still full", with(rolling(), scaled(0), func(s *Seen) { s.Unmet = &Refusal{Reason: "DatabaseFull"} }), "Unmet", engine.Fail},
+	{"the database is still full", with(rolling(), scaled(0), func(s *Seen) {
+		s.Unmet = &Refusal{Reason: "DatabaseFull"}
+	}), "Unmet", engine.Fail},
 	{"the replacement waits for another member", with(rolling(), scaled(0), func(s *Seen) {
 		s.Replaces, s.Wanted, s.Members[2].Healthy, s.Members[2].Broken = true, 4, false, true
 	}), "Removed", engine.Succeed},

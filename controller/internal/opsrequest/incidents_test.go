@@ -313,7 +313,8 @@ func TestAnInvalidClusterNameIsDenied(t *testing.T) {
 func TestRootsPasswordIsUsedWithoutAClientCertificate(t *testing.T) {
 	p := play(t, 3)
 	p.rootPassword = "correct"
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "root"}, Data: map[string][]byte{"password": []byte("wrong")}}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "root"}}
+	secret.Data = map[string][]byte{"password": []byte("wrong")}
 	p.do(p.store.Create(p.Context(), secret))
 	p.edit(func(s *etcdv1alpha2.EtcdClusterSpec) {
 		s.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: secret.Name}}
@@ -329,7 +330,8 @@ func TestRootsPasswordIsUsedWithoutAClientCertificate(t *testing.T) {
 // etcd upgrades its data once the last member has started the new minor version.
 func TestAMinorUpgradeIsRolledBackOnlyWhileTheDataIsOld(t *testing.T) {
 	crashed := corev1.ContainerStatus{Name: "etcd", RestartCount: maxCrashes}
-	noImage := corev1.ContainerStatus{Name: "etcd", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}}
+	noImage := corev1.ContainerStatus{Name: "etcd"}
+	noImage.State.Waiting = &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}
 	for name, c := range map[string]struct {
 		last    bool
 		status  corev1.ContainerStatus
@@ -357,6 +359,20 @@ func TestAMinorUpgradeIsRolledBackOnlyWhileTheDataIsOld(t *testing.T) {
 			p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: failing}, m))
 			require.Equal(t, c.version, m.Spec.Version)
 		})
+	}
+}
+
+func TestOnlyAnUnfinishedMinorUpgradeCanBeReverted(t *testing.T) {
+	for failing, phase := range map[string]opsv1alpha1.Phase{"etcd-02": opsv1alpha1.Successful, "none": opsv1alpha1.Denied} {
+		p := play(t, 3)
+		p.never = func(pod *corev1.Pod) bool { return pod.Name == failing && pod.Annotations["version"] == "3.7.1" }
+		p.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.7.1" })
+		p.request("upgrade", opsv1alpha1.UpdateVersion, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Timeout.Duration = 15 * time.Second })
+		p.do(p.store.Delete(p.Context(), &p.await()[0]))
+		require.Equal(t, "3.7.1", p.pod(affected).Annotations["version"])
+		p.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.6.11" })
+		p.request("revert", opsv1alpha1.UpdateVersion)
+		p.ends(phase)
 	}
 }
 

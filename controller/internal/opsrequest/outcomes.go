@@ -228,7 +228,8 @@ func othersNotHealthy(s Seen) Decision {
 		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "%s, but not all became healthy within %s%s%s",
 			s.state(), s.Timeout, s.trouble(""), s.remedy())
 	}
-	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "no member could be restarted for %s without a risk to the quorum%s. %s, and the others were left alone%s",
+	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy,
+		"no member could be restarted for %s without a risk to the quorum%s. %s, and the others were left alone%s",
 		s.Timeout, s.trouble(""), s.state(), s.remedy())
 }
 

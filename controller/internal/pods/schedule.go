@@ -86,7 +86,8 @@ func (c Candidate) Rejection(node *corev1.Node) string {
 
 func (c Candidate) untolerated(node *corev1.Node) string {
 	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	if taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true); found {
+	taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true)
+	if found {
 		return taint.ToString()
 	}
 	return ""

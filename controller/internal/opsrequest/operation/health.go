@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/pods"
 )
 
@@ -59,9 +59,7 @@ func (m *Member) Ready() bool {
 }
 
 // PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
-func (m *Member) PodEnded() bool {
-	return m.Pod != nil && (m.Pod.Status.Phase == corev1.PodSucceeded || m.Pod.Status.Phase == corev1.PodFailed)
-}
+func (m *Member) PodEnded() bool { return drift.PodEnded(m.Pod) }
 
 // healthyMember returns any healthy member, or nil.
 func (w *World) healthyMember() *Member {

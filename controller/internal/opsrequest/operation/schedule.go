@@ -41,7 +41,8 @@ func (w *World) CannotReturn(ctx context.Context, m *Member, values Values) (*Re
 	if why == "" {
 		return nil, err
 	}
-	return Refuse(opsv1alpha1.ReasonNodeUnavailable, "member %s could not be scheduled again after a restart: %s. %s", m.Name, why, remedy), nil
+	return Refuse(opsv1alpha1.ReasonNodeUnavailable,
+		"member %s could not be scheduled again after a restart: %s. %s", m.Name, why, remedy), nil
 }
 
 // CannotReplace explains why no node could run a replacement for the member. It returns nil if nothing indicates that.

@@ -1,7 +1,10 @@
 package operation
 
 import (
+	"slices"
+
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 )
 
@@ -19,7 +22,14 @@ func (w *World) ReplacementVersionRefused() *Refusal {
 }
 
 func (w *World) versionRefused(field, to string) *Refusal {
+	// etcd keeps the data in the format of the lowest minor version that runs, so an unfinished upgrade can be reverted.
+	reverts := slices.ContainsFunc(w.Members, func(m *Member) bool {
+		return m.Answer.Version != "" && blueprint.MinorOf(m.Answer.Version) == blueprint.MinorOf(to)
+	})
 	for _, m := range w.Members {
+		if reverts && drift.VersionPath(to, m.Answer.Version) == "" {
+			continue
+		}
 		if why := drift.VersionPath(m.Answer.Version, to); m.Answer.Version != "" && why != "" {
 			return Refuse(opsv1alpha1.ReasonVersionPath, "member %s runs %s, and %s is %s: %s", m.Name, m.Answer.Version, field, to, why)
 		}

@@ -30,7 +30,8 @@ func admit(_ context.Context, w *operation.World) (*operation.Refusal, error) {
 	for _, m := range w.Members {
 		if m.Answer.DBSize >= quota || w.NoSpace() && !operation.Fits(m.Answer.DBSize, quota) {
 			return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooSmall, Message: fmt.Sprintf(
-				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: etcd would refuse all writes; raise it to at least 2 MiB above the size of the database", m.Name, m.Answer.DBSize, quota)}, nil
+				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: etcd would refuse all writes; "+
+					"raise it to at least 2 MiB above the size of the database", m.Name, m.Answer.DBSize, quota)}, nil
 		}
 	}
 	for _, m := range w.Members {
