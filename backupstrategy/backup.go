@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -15,6 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
+
+// maxNamedPlanes keeps the message of a condition within the limit of the API server.
+const maxNamedPlanes = 10
 
 // BackupRequest is what a Backup is built from.
 type BackupRequest struct {
@@ -84,7 +88,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	if stored.IsZero() {
 		stored = r.TakenAt
 	}
-	return &backupsv1alpha1.Backup{
+	backup := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Name: r.Name, Namespace: r.Namespace, Labels: labelsOf(r)},
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: r.ApplicationRef,
@@ -103,7 +107,17 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 				LastTransitionTime: stored,
 			}},
 		},
-	}, nil
+	}
+	planes, _ := ControlPlanesOf(backup)
+	if half := HalfRestored(planes); len(half) > 0 {
+		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
+			Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue, Reason: backupsv1alpha1.ReasonWriteUnfinished,
+			Message: "This Backup displaces no older one, because it contains half-restored control planes: " +
+				strings.Join(half[:min(len(half), maxNamedPlanes)], ", "),
+			LastTransitionTime: stored,
+		})
+	}
+	return backup, nil
 }
 
 // StoredAs is what the Ready condition of a good Backup says.

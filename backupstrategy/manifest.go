@@ -126,8 +126,12 @@ func ParseManifest(raw []byte) (Manifest, error) {
 func (m Manifest) Facts() Facts {
 	var spec bytes.Buffer
 	_ = json.Compact(&spec, m.ClusterSpec) // what was parsed is valid
-	return Facts{
+	facts := Facts{
 		Version: m.Etcd.Version, ClusterID: m.Etcd.ClusterID, ClusterUID: m.Etcd.ClusterUID, Revision: m.Etcd.Revision,
-		ClusterSpec: spec.String(), Lineage: m.Lineage, ControlPlanes: EncodeControlPlanes(m.ControlPlanes), SafetyFor: m.SafetyFor,
+		ClusterSpec: spec.String(), Lineage: m.Lineage, SafetyFor: m.SafetyFor,
 	}
+	if m.Lineage != "" { // earlier releases listed the control planes of the time of verification, not of the snapshot
+		facts.ControlPlanes = EncodeControlPlanes(m.ControlPlanes)
+	}
+	return facts
 }

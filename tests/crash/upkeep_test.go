@@ -22,6 +22,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
+// Retention counts only BackupJobs that are named like scheduled runs: after the Plan and a recent minute.
+var (
+	oldRun   = fmt.Sprint("nightly-", time.Now().Unix()/60-2)
+	youngRun = fmt.Sprint("nightly-", time.Now().Unix()/60-1)
+)
+
 // upkeep has one Backup verified, while another goes by the rules of a Plan: marked, then removed with its object and its job.
 var upkeep = drama{
 	name: "upkeep",
@@ -30,7 +36,7 @@ var upkeep = drama{
 		plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: harness.ReleaseName}
 		plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "etcd-s3", "0 0 29 2 *" // no run comes in between
 		require.NoError(s.t, s.tenant.Client.Create(ctx, plan))
-		for _, name := range []string{"old", "young"} {
+		for _, name := range []string{oldRun, youngRun} {
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
 			job.Spec.ApplicationRef, job.Spec.BackupClassName, job.Spec.PlanRef = plan.Spec.ApplicationRef, plan.Spec.BackupClassName, &corev1.LocalObjectReference{Name: plan.Name}
 			require.NoError(s.t, s.tenant.Client.Create(ctx, job))
@@ -38,13 +44,13 @@ var upkeep = drama{
 			require.NoError(s.t, err)
 			require.NoError(s.t, s.tenant.AwaitProof(ctx, name, backupsv1alpha1.ProofStored, time.Minute))
 		}
-		require.NoError(s.t, s.awaitRetention(ctx, "1 go: old"))
+		require.NoError(s.t, s.awaitRetention(ctx, "1 go: "+oldRun))
 	},
 	create: func(ctx context.Context, s *scenario) error {
 		return errors.Join(s.beginRetention(ctx), s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextProof, "now"))
 	},
 	await: func(ctx context.Context, s *scenario) error {
-		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: "old"}
+		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: oldRun}
 		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
 			wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				return apierrors.IsNotFound(s.tenant.Client.Get(ctx, old, &backupsv1alpha1.Backup{})), nil

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/removal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/retention"
@@ -18,8 +16,7 @@ import (
 // setupRetention adds the choice of old Backups, and the removal of those that are marked.
 func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	live, events := mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
-	releases := absent(mgr.GetRESTMapper(), []schema.GroupVersionKind{fluxv2.GroupVersion.WithKind("HelmRelease")})
-	chooser := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Flux: len(releases) == 0, Wrap: wrap}
+	chooser := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
 	if err := chooser.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the choice of old Backups: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -46,6 +47,12 @@ func Good(b *backupsv1alpha1.Backup) bool {
 	failed := meta.IsStatusConditionFalse(b.Status.Conditions, "Verified") || meta.IsStatusConditionFalse(b.Status.Conditions, "Restorable") ||
 		meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionReady)
 	return b.Status.Phase == backupsv1alpha1.BackupReady && !failed && b.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(b)
+}
+
+// Displaces reports whether a Backup can stand in for older Backups of its lineage, so that they may be deleted.
+func Displaces(b *backupsv1alpha1.Backup) bool {
+	planes, _ := backupstrategy.ControlPlanesOf(b)
+	return Good(b) && !backupsv1alpha1.IsImported(b) && len(backupstrategy.HalfRestored(planes)) == 0
 }
 
 // Proven tells that a Backup's object was read and found whole.

@@ -60,6 +60,10 @@ var (
 	DamagedBackups = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "backups_damaged", Help: "Backups that cannot be restored, as their object is gone or damaged.",
 	}, []string{"namespace", "application"})
+	// UnmanagedBackups is the number of Backups that no retention rule can delete.
+	UnmanagedBackups = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "backups_unmanaged", Help: "Backups that no retention rule can delete, by reason.",
+	}, []string{"namespace", "application", "reason"})
 	// PreparedCopies is the number of copies in S3 that restores left behind.
 	PreparedCopies = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_copies_left", Help: "Prepared copies of restores that have ended which are still in the store; each holds all data of a tenant.",
@@ -68,7 +72,7 @@ var (
 
 func init() {
 	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds, OrphanedRecords, PreparedCopies,
-		BackupProofs, DamagedBackups)
+		BackupProofs, DamagedBackups, UnmanagedBackups)
 }
 
 // ForgetTenant drops the counters of a namespace that is gone or going: tenants come and go for as long as the process lives. The reader asks the API server.

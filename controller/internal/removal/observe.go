@@ -7,15 +7,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/marks"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
@@ -27,9 +28,10 @@ import (
 // pass is one look at a marked Backup.
 type pass struct {
 	*Reconciler
-	backup *backupsv1alpha1.Backup
-	place  record.Source
-	hidden *store.HiddenError
+	backup  *backupsv1alpha1.Backup
+	cluster *unstructured.Unstructured // nil if the application has none
+	place   record.Source
+	hidden  *store.HiddenError
 }
 
 // observe reads from the API server: what it finds is the last look before a deletion.
@@ -51,6 +53,9 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Se
 		return s, p, err
 	}
 	p.place = place
+	if p.cluster, err = lineage.RunningCluster(ctx, r.Reader, b.Namespace, b.Spec.ApplicationRef.Name); err != nil {
+		return s, p, err
+	}
 	if s.NeededBy, err = p.neededBy(ctx); err != nil {
 		return s, p, err
 	}
@@ -72,13 +77,8 @@ func (p *pass) neededBy(ctx context.Context) (string, error) {
 			return fmt.Sprintf("RestoreJob %q", j.Name), nil
 		}
 	}
-	cluster := etcdv1alpha2.WholeCluster()
-	err := p.Reader.Get(ctx, types.NamespacedName{Namespace: p.backup.Namespace, Name: p.backup.Spec.ApplicationRef.Name}, cluster)
-	if client.IgnoreNotFound(err) != nil {
-		return "", fmt.Errorf("read EtcdCluster: %w", err)
-	}
-	if err == nil && p.place.Key != "" && blueprint.StartsFrom(cluster) == p.place.Key {
-		return fmt.Sprintf("EtcdCluster %q", cluster.GetName()), nil
+	if p.cluster != nil && p.place.Key != "" && blueprint.StartsFrom(p.cluster) == p.place.Key {
+		return fmt.Sprintf("EtcdCluster %q", p.cluster.GetName()), nil
 	}
 	return "", nil
 }
@@ -99,10 +99,29 @@ func (p *pass) successor(ctx context.Context) (string, error) {
 		return fmt.Sprintf("Backup %q is gone, for whose sake it was to go", name), nil
 	case err != nil:
 		return "", fmt.Errorf("read Backup %q: %w", name, err)
-	case !marks.Good(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
+	case !marks.Displaces(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
 		return fmt.Sprintf("Backup %q is no good, for whose sake it was to go", name), nil
 	}
-	return "", nil
+	return p.exempt(ctx, newer)
+}
+
+// exempt returns why a rule's mark must not be carried out. The mark may be outdated, or come from a release that knew no lineages.
+func (p *pass) exempt(ctx context.Context, newer *backupsv1alpha1.Backup) (string, error) {
+	if backupsv1alpha1.IsImported(p.backup) {
+		return "it was imported and has not been adopted", nil
+	}
+	own := lineage.OfBackup(p.backup, p.cluster)
+	if own == lineage.OfBackup(newer, p.cluster) {
+		return "", nil
+	}
+	var plans backupsv1alpha1.PlanList
+	if err := p.Reader.List(ctx, &plans, client.InNamespace(p.backup.Namespace)); err != nil {
+		return "", fmt.Errorf("list Plans: %w", err)
+	}
+	if lineage.Released(plans.Items, p.backup.Spec.ApplicationRef.Name, own) {
+		return "", nil
+	}
+	return fmt.Sprintf("the newer Backup %q is of another lineage, and lineage %s has not been released", newer.Name, own), nil
 }
 
 // shared finds another Backup that stays and means the same object, as one that somebody wrote anew does. A Backup that bears the name of its job has an object of its own,

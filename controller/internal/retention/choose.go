@@ -14,7 +14,8 @@ type Copy struct {
 	Name    string
 	TakenAt time.Time
 	Plan    string // that made it; empty: none
-	Good    bool   // nothing speaks against a restore of it
+	Manual  bool   // it names the Plan, but is not one of its scheduled runs
+	Good    bool   // it can stand in for older Backups
 	Proven  bool   // its object was read and found whole
 	Held    bool   // a restore may need it, or somebody wants it kept
 }
@@ -41,13 +42,13 @@ func Choose(rules backupstrategy.Retention, plan string, copies []Copy, now time
 	choice, newerGood := Choice{Successor: copies[newest].Name}, 0
 	periods := periodsOf(rules)
 	for i, c := range copies {
-		own := c.Plan == plan
+		own := c.Plan == plan && !c.Manual
 		kept := own && c.Good && periods.keep(c.TakenAt)
 		over, at := rules.OthersMaxAge > 0, c.TakenAt.Add(rules.OthersMaxAge)
 		switch {
 		case own:
 			over, at = outlived(rules, newerGood, c.TakenAt)
-		case c.Plan != "":
+		case c.Plan != "" && c.Plan != plan:
 			over = false
 		}
 		if own && c.Good {

@@ -23,7 +23,7 @@ type Seen struct {
 	Problem  string // why its rules cannot be read; empty: nothing
 	Rules    string // empty: there are none
 	DryRun   bool
-	Gone     bool      // there is no such application
+	Gone     bool      // the application has no EtcdCluster
 	Told     string    // what the condition says now; empty: there is none
 	From     time.Time // when the rules begin to count
 	Going    []string  // Backups that go by the rules, the oldest first

@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/application"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/marks"
 )
 
@@ -28,6 +28,8 @@ const pageSize = 100
 type pass struct {
 	*Reconciler
 	plan      *backupsv1alpha1.Plan
+	scope     scope
+	unmanaged unmanaged
 	successor string
 	unmarked  []target
 	undue     []target
@@ -45,7 +47,7 @@ type found struct {
 	Copy
 	target
 	markedBy string // the Plan that has marked it
-	snapshot string // the EtcdSnapshot whose place it took
+	snapshot string // the EtcdSnapshot whose place it took; empty if the Backup is damaged
 }
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Seen, *pass, error) {
@@ -66,12 +68,14 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (S
 	if s.From = s.Now.Add(notice); known == s.Rules && from.Before(s.From) {
 		s.From = from
 	}
-	state, err := application.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.Flux)
-	if err != nil {
+	if err := p.observeScope(ctx); err != nil {
 		return s, p, err
 	}
-	s.Gone = state == application.Gone
-	backups, err := r.backups(ctx, plan)
+	s.Gone = p.scope.cluster == nil
+	if rules.On() {
+		p.unmanaged = unmanaged{}
+	}
+	backups, err := p.backups(ctx)
 	if err != nil {
 		return s, p, err
 	}
@@ -124,29 +128,40 @@ func (p *pass) choose(s *Seen, rules backupstrategy.Retention, backups []found) 
 	p.successor, s.Next, s.Unmarked, s.Undue = choice.Successor, choice.Next, len(p.unmarked), len(p.undue)
 }
 
-// backups are those of the Plan's application, but for those that a person has marked, or deletes: they are as good as gone.
-func (r *Reconciler) backups(ctx context.Context, plan *backupsv1alpha1.Plan) ([]found, error) {
+// observeScope reads the EtcdCluster without a cache, because its lineage decides what may be deleted.
+func (p *pass) observeScope(ctx context.Context) (err error) {
+	var plans backupsv1alpha1.PlanList
+	if err := p.List(ctx, &plans, client.InNamespace(p.plan.Namespace)); err != nil {
+		return fmt.Errorf("list Plans: %w", err)
+	}
+	p.scope.plans = plans.Items
+	p.scope.cluster, err = lineage.RunningCluster(ctx, p.Reader, p.plan.Namespace, p.plan.Spec.ApplicationRef.Name)
+	return err
+}
+
+// backups returns those of the Plan's application, except those that a user has marked or is deleting. It also counts the unmanaged ones.
+func (p *pass) backups(ctx context.Context) ([]found, error) {
 	var restores backupsv1alpha1.RestoreJobList
-	if err := r.Reader.List(ctx, &restores, client.InNamespace(plan.Namespace)); err != nil {
+	if err := p.Reader.List(ctx, &restores, client.InNamespace(p.plan.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	var all []found
-	for next := ""; ; {
-		page := &backupsv1alpha1.BackupList{}
-		if err := r.Reader.List(ctx, page, client.InNamespace(plan.Namespace), client.Limit(pageSize), client.Continue(next)); err != nil {
-			return nil, fmt.Errorf("list Backups: %w", err)
+	err := eachBackup(ctx, p.Reader, p.plan.Namespace, func(b *backupsv1alpha1.Backup) error {
+		f, ours := foundOf(b, p.plan)
+		if !ours {
+			return nil
 		}
-		for i := range page.Items {
-			b := &page.Items[i]
-			if f, ours := foundOf(b, plan); ours {
-				f.Held = f.Held || slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return needs(&j, b) })
-				all = append(all, f)
-			}
+		exempt := p.scope.exemptionOf(b)
+		if p.unmanaged != nil {
+			p.unmanaged.add(b, exempt)
 		}
-		if next = page.Continue; next == "" {
-			return all, nil
-		}
-	}
+		needed := slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return needs(&j, b) })
+		f.Held = f.Held || needed || exempt.reason != ""
+		f.Good = f.Good && p.scope.current(b) // a released lineage can be deleted, but never displaces the current one
+		all = append(all, f)
+		return nil
+	})
+	return all, err
 }
 
 func targetOf(o client.Object) target {
@@ -156,7 +171,7 @@ func targetOf(o client.Object) target {
 // foundOf tells what a Backup is to the rules of a Plan, if it is of its application. The marks of rules count for nothing: else the choice would depend on how far an
 // earlier one got. Whatever a person has marked is as good as gone.
 func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool) {
-	f := found{target: targetOf(b), snapshot: b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]}
+	f := found{target: targetOf(b)}
 	if backupsv1alpha1.ToRemove(b) {
 		f.markedBy = b.Annotations[backupsv1alpha1.AnnotationRemoveBy]
 		if f.markedBy == "" {
@@ -164,17 +179,19 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 		}
 		delete(b.Annotations, backupsv1alpha1.AnnotationRemove)
 	}
+	if marks.Good(b) {
+		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+	}
 	f.Copy = Copy{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Good(b), Proven: marks.Proven(b), Held: backupsv1alpha1.ToKeep(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Displaces(b), Proven: marks.Proven(b), Held: backupsv1alpha1.ToKeep(b),
 	}
 	if f.TakenAt.IsZero() {
 		f.TakenAt = b.CreationTimestamp.Time
 	}
 	if b.Spec.PlanRef != nil {
-		f.Plan = b.Spec.PlanRef.Name
+		f.Plan, f.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, f.TakenAt)
 	}
-	same := backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) && b.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name
-	return f, same && b.DeletionTimestamp.IsZero()
+	return f, b.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name && b.DeletionTimestamp.IsZero()
 }
 
 // needs tells that a restore may need a Backup. One that has failed may be repeated.
@@ -186,9 +203,7 @@ func needs(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
 func (p *pass) observeSnapshots(ctx context.Context, s *Seen, backups []found) error {
 	recorded := map[string]bool{}
 	for _, b := range backups {
-		if b.Good {
-			recorded[b.snapshot] = true
-		}
+		recorded[b.snapshot] = true
 	}
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshotList"))

@@ -10,12 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -34,7 +32,6 @@ type Reconciler struct {
 	Reader client.Reader
 	Events events.EventRecorder
 	Now    func() time.Time
-	Flux   bool // HelmReleases are served
 	// Wrap may put something between the queue and the reconciler; nil means nothing.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
@@ -59,8 +56,13 @@ func (r *Reconciler) assemble() {
 }
 
 // write keeps the condition, unless the step has failed: then it is tried again.
-func write(plan *backupsv1alpha1.Plan, _ Seen, _ *pass, d Decision, _ status.Conditions) {
+func write(plan *backupsv1alpha1.Plan, _ Seen, p *pass, d Decision, _ status.Conditions) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
+	if reason, message := p.unmanaged.describe(); reason != "" {
+		conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
+	} else {
+		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionUnmanagedBackups)
+	}
 	outcome := map[Effect]metav1.ConditionStatus{Pending: metav1.ConditionFalse, InForce: metav1.ConditionTrue}[d.Detail]
 	switch {
 	case d.Err != nil || d.Detail == Keep:
@@ -82,42 +84,30 @@ func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *pass, d Decision, 
 	}
 }
 
-// settle lets Backups that come and go together cost one look.
-const settle = 5 * time.Second
-
-// SetupWithManager watches Plans, classes, and by their metadata the Backups that come and go.
+// SetupWithManager watches Plans, BackupClasses, EtcdClusters and the metadata of Backups. It also starts the census.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	written := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
 	of := func(options func(client.Object) []client.ListOption) handler.MapFunc {
 		return func(ctx context.Context, o client.Object) []reconcile.Request { return r.plans(ctx, o, options(o)...) }
 	}
 	everywhere := handler.EnqueueRequestsFromMapFunc(of(func(client.Object) []client.ListOption { return nil }))
-	beside := of(func(o client.Object) []client.ListOption {
-		return []client.ListOption{client.InNamespace(o.GetNamespace())}
-	})
-	later := func(ctx context.Context, o client.Object, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) {
-		for _, request := range beside(ctx, o) {
-			queue.AddAfter(request, settle)
-		}
-	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("retention").
 		For(&backupsv1alpha1.Plan{}, written).
-		Watches(&backupsv1alpha1.BackupClass{}, everywhere, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		WatchesMetadata(&backupsv1alpha1.Backup{}, handler.Funcs{
-			CreateFunc: func(ctx context.Context, e event.CreateEvent, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) {
-				if !e.IsInInitialList { // each Plan is looked at then anyway
-					later(ctx, e.Object, queue)
-				}
-			},
-			DeleteFunc: func(ctx context.Context, e event.DeleteEvent, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) {
-				later(ctx, e.Object, queue)
-			},
-		})
-	var outer reconcile.Reconciler = r
-	if r.Wrap != nil {
-		outer = r.Wrap(r)
+		Watches(&backupsv1alpha1.BackupClass{}, everywhere, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
+	watchScope(b, false, of(func(o client.Object) []client.ListOption {
+		return []client.ListOption{client.InNamespace(o.GetNamespace())}
+	}))
+	if err := retry.Complete(b, controller.Options{}, r.wrap(r)); err != nil {
+		return err
 	}
-	return retry.Complete(b, controller.Options{}, outer)
+	return r.setupCensus(mgr)
+}
+
+func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
+	if r.Wrap == nil {
+		return inner
+	}
+	return r.Wrap(inner)
 }
 
 func (r *Reconciler) plans(ctx context.Context, _ client.Object, options ...client.ListOption) []reconcile.Request {

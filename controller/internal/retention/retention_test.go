@@ -34,12 +34,15 @@ type stage struct {
 	plan      *backupsv1alpha1.Plan
 	class     *backupsv1alpha1.BackupClass
 	r         *Reconciler
+	lineage   string            // of the cluster, and of new Backups
+	aliases   map[string]string // short names for the Backups of scheduled runs
 }
 
 func newStage(t *testing.T, rules map[string]string) *stage {
 	t.Helper()
 	s := &stage{T: t, Client: platform.Env(t).Client, namespace: platform.Namespace(t), now: now}
-	require.NoError(t, s.Create(t.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: s.meta("etcd"), Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"}}))
+	s.aliases = map[string]string{}
+	s.replaceCluster(nil)
 	s.class = &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}, Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s"), Parameters: rules,
 	}}}}
@@ -65,11 +68,40 @@ func (s *stage) meta(name string) metav1.ObjectMeta {
 func (s *stage) backups(nights int) {
 	s.Helper()
 	for i := range nights {
-		s.backup(fmt.Sprint("b", i), "nightly", s.now.Add(-time.Duration(i)*day-time.Minute))
+		s.run(fmt.Sprint("b", i), s.now.Add(-time.Duration(i)*day-time.Minute))
 	}
 }
 
-func (s *stage) backup(name, plan string, takenAt time.Time) *backupsv1alpha1.Backup {
+// run makes the Backup of a scheduled run of the Plan.
+func (s *stage) run(alias string, takenAt time.Time, edits ...func(*backupstrategy.BackupRequest)) *backupsv1alpha1.Backup {
+	s.Helper()
+	name := fmt.Sprintf("%s-%d", s.plan.Name, takenAt.Unix()/60)
+	s.aliases[name] = alias
+	return s.backup(name, s.plan.Name, takenAt, edits...)
+}
+
+// get reads a Backup by its alias or name.
+func (s *stage) get(name string) *backupsv1alpha1.Backup {
+	s.Helper()
+	for full, alias := range s.aliases {
+		if alias == name {
+			name = full
+		}
+	}
+	b := &backupsv1alpha1.Backup{}
+	require.NoError(s, s.Get(s.Context(), client.ObjectKey{Namespace: s.namespace, Name: name}, b))
+	return b
+}
+
+// aliased replaces the names of Backups in a text by their aliases.
+func (s *stage) aliased(text string) string {
+	for full, alias := range s.aliases {
+		text = strings.ReplaceAll(text, full, alias)
+	}
+	return text
+}
+
+func (s *stage) backup(name, plan string, takenAt time.Time, edits ...func(*backupstrategy.BackupRequest)) *backupsv1alpha1.Backup {
 	s.Helper()
 	request := backupstrategy.BackupRequest{
 		Name: name, Namespace: s.namespace, ApplicationRef: s.plan.Spec.ApplicationRef, Strategy: "s", Snapshot: name + "-snapshot", TakenAt: metav1.NewTime(takenAt),
@@ -77,6 +109,10 @@ func (s *stage) backup(name, plan string, takenAt time.Time) *backupsv1alpha1.Ba
 	}
 	if plan != "" {
 		request.PlanRef = &corev1.LocalObjectReference{Name: plan}
+	}
+	request.Facts.Lineage = s.lineage
+	for _, edit := range edits {
+		edit(&request)
 	}
 	b, err := backupstrategy.NewBackup(request)
 	require.NoError(s, err)
@@ -105,7 +141,7 @@ func (s *stage) marked() []string {
 	names := []string{}
 	for i := range list.Items {
 		if backupsv1alpha1.ToRemove(&list.Items[i]) {
-			names = append(names, list.Items[i].Name)
+			names = append(names, s.aliased(list.Items[i].Name))
 		}
 	}
 	slices.Sort(names)
@@ -120,7 +156,7 @@ func (s *stage) told() (string, string) {
 	if c == nil {
 		return "", ""
 	}
-	return c.Reason, c.Message
+	return c.Reason, s.aliased(c.Message)
 }
 
 func (s *stage) annotate(key, value string) {
@@ -155,9 +191,8 @@ func TestRulesAreShownForAnHourBeforeTheyCount(t *testing.T) {
 
 	s.now = s.now.Add(notice)
 	require.Equal(t, []string{"b3", "b4"}, s.rest())
-	b := &backupsv1alpha1.Backup{}
-	require.NoError(t, s.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "b4"}, b))
-	require.Equal(t, "b0", b.Annotations[backupsv1alpha1.AnnotationSuccessor])
+	b := s.get("b4")
+	require.Equal(t, s.get("b0").Name, b.Annotations[backupsv1alpha1.AnnotationSuccessor])
 	require.Equal(t, "nightly", b.Annotations[backupsv1alpha1.AnnotationRemoveBy])
 
 	// A Plan's own word comes first. What is not removed yet stays where it allows more.
@@ -195,11 +230,10 @@ func TestWhatTheRulesLeaveAlone(t *testing.T) {
 	s.backup("by-hand", "", s.now.Add(-29*day))
 	s.backup("by-hand-old", "", old)
 	s.backup("of-a-plan-that-is-gone", "gone", old)
-	pinned := &backupsv1alpha1.Backup{ObjectMeta: s.meta("b2")}
-	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(pinned), pinned))
+	pinned := s.get("b2")
 	pinned.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "false"}
 	require.NoError(t, s.Update(t.Context(), pinned))
-	require.NoError(t, s.Create(t.Context(), &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("r"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "b3"}}}))
+	require.NoError(t, s.Create(t.Context(), &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("r"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: s.get("b3").Name}}}))
 	s.now = s.now.Add(notice)
 	require.Equal(t, []string{"b1", "b4", "b5", "by-hand-old"}, s.rest())
 
@@ -251,15 +285,20 @@ func TestAManagerMarksWhenABackupComes(t *testing.T) {
 		reason, _ := s.told()
 		return reason == backupsv1alpha1.ReasonNothingToRemove
 	}, time.Minute, 50*time.Millisecond)
-	s.backup("new", "nightly", s.now.Add(-time.Second))
+	s.run("new", s.now.Add(-time.Second))
 	require.Eventually(t, func() bool { return slices.Equal(s.marked(), []string{"b1"}) }, time.Minute, 50*time.Millisecond)
+
+	s.replaceCluster(nil)
+	require.Eventually(t, func() bool {
+		return len(s.marked()) == 0 && s.counted(backupsv1alpha1.ReasonEarlierLineage) > 0
+	}, time.Minute, 50*time.Millisecond, "a new cluster triggers both retention and census")
 }
 
 func TestSnapshotsGoOnceABackupHasTheirRecord(t *testing.T) {
 	s := newStage(t, map[string]string{"retention.maxCount": "9"})
 	s.backups(1)
 	for name, labels := range map[string]map[string]string{
-		"b0-snapshot": {backupsv1alpha1.LabelFinished: "uid"}, "unrecorded": {backupsv1alpha1.LabelFinished: "uid"}, "at-work": nil,
+		s.get("b0").Name + "-snapshot": {backupsv1alpha1.LabelFinished: "uid"}, "unrecorded": {backupsv1alpha1.LabelFinished: "uid"}, "at-work": nil,
 	} {
 		snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: s.meta(name), Spec: etcdv1alpha2.EtcdSnapshotSpec{
 			ClusterRef: corev1.LocalObjectReference{Name: "etcd"}, Destination: etcdv1alpha2.SnapshotLocation{S3: &etcdv1alpha2.S3Location{

@@ -1,5 +1,7 @@
 package v1alpha1
 
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 // Keys of Backup.spec.driverMetadata that describe where the data came from. Backups of earlier releases do not have them.
 const (
 	// MetadataLineage is the lineage of the EtcdCluster that was backed up.
@@ -25,3 +27,23 @@ const LabelImported = "cozy-etcd.io/imported"
 
 // AnnotationHalfRestored on a TenantControlPlane means that a restore wrote only some of its keys. Any value counts.
 const AnnotationHalfRestored = "cozy-etcd.io/half-restored"
+
+// ConditionHalfRestored of a Backup is True if its snapshot contains half-restored control planes. Its reason is ReasonWriteUnfinished.
+const ConditionHalfRestored = "HalfRestored"
+
+// ConditionUnmanagedBackups of a Plan with retention rules counts the Backups of its application that no rule can delete.
+// It is absent if there are none.
+const ConditionUnmanagedBackups = "UnmanagedBackups"
+
+// Reasons why no retention rule can delete a Backup.
+const (
+	ReasonEarlierLineage = "EarlierLineage"
+	ReasonNotAdopted     = "NotAdopted"
+	ReasonPlanNotFound   = "PlanNotFound"
+)
+
+// IsImported reports whether a Backup was imported and has not been adopted.
+func IsImported(backup metav1.Object) bool {
+	_, imported := backup.GetLabels()[LabelImported]
+	return imported
+}
