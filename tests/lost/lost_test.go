@@ -22,6 +22,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
@@ -79,6 +80,30 @@ func TestTenantsComeBackFromTheBucketAlone(t *testing.T) {
 	table := importBackups(t, now)
 	require.Contains(t, table, " 0 imported", "to import again changes nothing")
 	require.Contains(t, table, "1f0c_kube", "and what a control plane needs is still known")
+	requireLineageContinues(t, now, tenants[0])
+}
+
+// requireLineageContinues checks a tenant after its recovery: the safety snapshot of the empty etcd is not taken for the newest Backup,
+// and the restored cluster continues the lineage of the imported one.
+func requireLineageContinues(t *testing.T, p *harness.Platform, one *tenant) {
+	t.Helper()
+	ctx := t.Context()
+	newest := func() (names []string) {
+		var found struct{ Items []struct{ Backup string } }
+		require.NoError(t, json.Unmarshal([]byte(importBackups(t, p, "--dry-run", "--json", "--newest=1", "--tenant="+one.name)), &found))
+		for _, item := range found.Items {
+			names = append(names, item.Backup)
+		}
+		return names
+	}
+	require.NoError(t, one.on(p).AwaitProof(ctx, "back", backupsv1alpha1.ProofStored, patience))
+	require.Equal(t, []string{"last"}, newest())
+	_, err := one.on(p).Backup(ctx, "after")
+	require.NoError(t, err)
+	_, err = one.on(p).AwaitBackup(ctx, "after", patience)
+	require.NoError(t, err)
+	require.NoError(t, one.on(p).AwaitProof(ctx, "after", backupsv1alpha1.ProofStored, patience))
+	require.Equal(t, []string{"after"}, newest())
 }
 
 // holdKey makes the key that an administrator keeps for himself, and names its public half in the strategy.

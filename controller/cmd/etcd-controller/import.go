@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -26,6 +27,7 @@ const importCommand = "import"
 // imports are the flags of that.
 type imports struct {
 	class, endpoint, tenant, identity string
+	lineage                           string
 	newest                            int
 	dryRun, json, writeKeys           bool
 }
@@ -33,7 +35,8 @@ type imports struct {
 func (i *imports) register(fs *flag.FlagSet) {
 	fs.StringVar(&i.class, "class", "", "the BackupClass whose place is looked through")
 	fs.StringVar(&i.tenant, "tenant", "", "only this namespace")
-	fs.IntVar(&i.newest, "newest", 0, "only so many snapshots of each application, the newest; 0 means all")
+	fs.IntVar(&i.newest, "newest", 0, "only the newest N snapshots of each lineage, without safety snapshots; 0 means all")
+	fs.StringVar(&i.lineage, "lineage", "", "only this lineage, as the table shows it")
 	fs.StringVar(&i.endpoint, "endpoint", "", "another way to the store than the strategy's, such as a port-forward")
 	fs.StringVar(&i.identity, "identity", "", "file with the private key of age for the control planes' Secrets: those that are missing are written back")
 	fs.BoolVar(&i.dryRun, "dry-run", false, "create nothing")
@@ -82,9 +85,11 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 		AccessKeyID: string(keys[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(keys[etcdv1alpha2.SecretAccessKeyKey]),
 	})
 	report, found := inventory.Report{DryRun: i.dryRun}, &inventory.Inventory{Bucket: bucket, Places: places, Newest: i.newest, Namespace: i.tenant}
+	found.Lineage = i.lineage
 	if report.Items, err = found.Find(ctx); err != nil {
-		return err
+		return i.explain(err)
 	}
+	report.Skipped = found.Skipped
 	keeper := inventory.Keeper{Client: c, DryRun: i.dryRun}
 	if i.writeKeys {
 		keeper.Keys = keys
@@ -100,6 +105,15 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 		return errors.Join(failed, report.JSON(out))
 	}
 	return errors.Join(failed, report.Table(out))
+}
+
+// explain suggests --endpoint if the store cannot be reached: a strategy often names a Service that resolves only inside the cluster.
+func (i *imports) explain(err error) error {
+	if i.endpoint != "" || !errors.Is(err, store.ErrUnavailable) {
+		return err
+	}
+	return fmt.Errorf("%w. Nothing was imported. If the strategy's endpoint is reachable only inside the cluster, "+
+		"forward a port to it and pass --endpoint http://127.0.0.1:PORT", err)
 }
 
 func (i *imports) identities() ([]age.Identity, error) {

@@ -97,16 +97,12 @@ func (a *Ages) drop(namespace string, left []backupsv1alpha1.Backup) {
 	}
 }
 
-// knows tells whether anything is known of an application, or, without a name, of any of the namespace.
-func (a *Ages) knows(wanted client.ObjectKey) bool {
+// knows reports whether anything is known of an application.
+func (a *Ages) knows(application client.ObjectKey) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for application := range a.last {
-		if application.Namespace == wanted.Namespace && (wanted.Name == "" || application.Name == wanted.Name) {
-			return true
-		}
-	}
-	return false
+	_, known := a.last[application]
+	return known
 }
 
 // pageSize bounds what a look at all Backups takes of memory.
@@ -128,6 +124,10 @@ func (a *Ages) recall(ctx context.Context) error {
 			break
 		}
 	}
+	return a.noteAll(ctx, last)
+}
+
+func (a *Ages) noteAll(ctx context.Context, last map[client.ObjectKey]time.Time) error {
 	for key, completed := range last {
 		if err := a.noteUse(ctx, key, completed); err != nil {
 			return err
@@ -159,18 +159,19 @@ func (a *Ages) noteUse(ctx context.Context, key client.ObjectKey, completed time
 	return nil
 }
 
-// forget looks whether anything is left to tell of a namespace.
-func (a *Ages) forget(ctx context.Context, namespace string) error {
+// refresh updates the metrics of a namespace after Backups were deleted or imported.
+func (a *Ages) refresh(ctx context.Context, namespace string) error {
 	metrics.ForgetTenant(ctx, a.Reader, namespace)
-	if !a.knows(client.ObjectKey{Namespace: namespace}) {
-		return nil
-	}
 	var backups backupsv1alpha1.BackupList
 	if err := a.Reader.List(ctx, &backups, client.InNamespace(namespace)); err != nil {
 		return fmt.Errorf("list Backups of %s: %w", namespace, err)
 	}
 	a.drop(namespace, backups.Items)
-	return nil
+	last := map[client.ObjectKey]time.Time{}
+	for i := range backups.Items {
+		remember(last, &backups.Items[i])
+	}
+	return a.noteAll(ctx, last)
 }
 
 // SetupWithManager adds the controller that knows the ages; wrap may put something between the queue and it. Its requests name an application that comes, goes, is parked or woken; or a namespace alone, so that many Backups
@@ -188,14 +189,15 @@ func (a *Ages) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconciler
 		is, ok2 := e.ObjectNew.(*unstructured.Unstructured)
 		return ok && ok2 && etcdv1alpha2.Parked(was) != etcdv1alpha2.Parked(is)
 	}})
-	deleted := builder.WithPredicates(predicate.Funcs{
+	deleted := predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		UpdateFunc:  func(event.UpdateEvent) bool { return false },
 		GenericFunc: func(event.GenericEvent) bool { return false },
-	})
+	}
+	imported := predicate.NewPredicateFuncs(func(o client.Object) bool { return backupsv1alpha1.IsImported(o) })
 	b := ctrl.NewControllerManagedBy(mgr).Named("ages").
-		WatchesMetadata(&corev1.Namespace{}, namespaceOf, deleted).
-		WatchesMetadata(&backupsv1alpha1.Backup{}, namespaceOf, deleted).
+		WatchesMetadata(&corev1.Namespace{}, namespaceOf, builder.WithPredicates(deleted)).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, namespaceOf, builder.WithPredicates(predicate.Or[client.Object](deleted, imported))).
 		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}, used).
 		WatchesRawSource(everything)
 	if a.Flux {
@@ -206,7 +208,7 @@ func (a *Ages) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconciler
 		case request.Namespace == "":
 			return reconcile.Result{}, a.recall(ctx)
 		case request.Name == "":
-			return reconcile.Result{}, a.forget(ctx, request.Namespace)
+			return reconcile.Result{}, a.refresh(ctx, request.Namespace)
 		case !a.knows(request.NamespacedName):
 			return reconcile.Result{}, nil
 		}

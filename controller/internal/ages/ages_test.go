@@ -139,9 +139,22 @@ func TestTheAgeGoesWithTheLastBackup(t *testing.T) {
 		return testutil.ToFloat64(metrics.BackupJobs.WithLabelValues(s.namespace, metrics.Succeeded)) > 0
 	}
 	metrics.BackupJobs.WithLabelValues(s.namespace, metrics.Succeeded).Inc()
-	require.NoError(t, s.ages.forget(t.Context(), s.namespace))
+	require.NoError(t, s.ages.refresh(t.Context(), s.namespace))
 	require.True(t, counted())
 	require.NoError(t, s.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}))
-	require.NoError(t, s.ages.forget(t.Context(), s.namespace))
+	require.NoError(t, s.ages.refresh(t.Context(), s.namespace))
 	require.False(t, counted())
+}
+
+func TestAnImportedBackupSetsTheAge(t *testing.T) {
+	s := newStage(t)
+	s.await(true, "known from the Backup")
+	require.NoError(t, s.Delete(t.Context(), s.backup))
+	s.await(false, "without a Backup")
+	imported := &backupsv1alpha1.Backup{Spec: s.backup.Spec, Status: s.backup.Status}
+	imported.Namespace, imported.Name, imported.Labels = s.namespace, "imported", map[string]string{backupsv1alpha1.LabelImported: "true"}
+	imported.Spec.TakenAt = metav1.NewTime(s.backup.Spec.TakenAt.Add(-48 * time.Hour))
+	require.NoError(t, s.Create(t.Context(), imported))
+	s.await(true, "imported while the controller runs")
+	require.Equal(t, imported.Spec.TakenAt.Unix(), s.told().Unix())
 }

@@ -62,7 +62,7 @@ func TestFind(t *testing.T) {
 
 	var table, document bytes.Buffer
 	require.NoError(t, Report{Items: items}.Table(&table))
-	require.Regexp(t, `(?m)^a +one +2026-01-02T02:00:00Z +1Ki +\? +Found$`, table.String())
+	require.Regexp(t, `(?m)^a +one +2026-01-02T02:00:00Z +1Ki +\? +unknown +- +Found$`, table.String())
 	require.Regexp(t, `(?m)^a/prod +a +a_prod`, table.String(), "what a new control plane needs")
 	require.NotContains(t, table.String(), "\x1b")
 	require.NoError(t, Report{}.JSON(&document))
@@ -71,7 +71,8 @@ func TestFind(t *testing.T) {
 	v.Namespace, v.Newest = "b", 1
 	items, err = v.Find(t.Context())
 	require.NoError(t, err)
-	require.Len(t, items, 1)
+	require.Len(t, items, 2)
+	require.Equal(t, []Outcome{Refused, Found}, []Outcome{items[0].Outcome, items[1].Outcome}, "a refused object hides no snapshot")
 }
 
 // What a snapshot's members are called tells whose it is. Of a real one, whose members have no such names, nothing is guessed.

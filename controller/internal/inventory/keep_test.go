@@ -66,6 +66,7 @@ func TestKeep(t *testing.T) {
 	require.Equal(t, "s3://backups/here/"+namespace+"/etcd/one-1.db", backup.Status.Artifact.URI)
 	require.Equal(t, backupsv1alpha1.ProofPending, backup.Labels[backupsv1alpha1.LabelProof], "it is proven like any other")
 	require.Equal(t, 2026, backup.Spec.TakenAt.Year(), "the time is that of the data")
+	require.True(t, backupsv1alpha1.IsImported(backup), "no rule may delete it")
 	got, _ = bring(Keeper{})
 	require.Equal(t, Present, got["one"])
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"path"
@@ -16,17 +17,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 )
 
 // maxManifest bounds what is read of a manifest: an EtcdCluster's spec is the largest part of it, and the API server takes no more.
 const maxManifest = 4 << 20
 
 // look finds out whose a snapshot is. Only a store that does not answer is an error.
-func (v *Inventory) look(ctx context.Context, item *Item, described bool) error {
+func (v *Inventory) look(ctx context.Context, item *Item) error {
 	snapshot := strings.TrimSuffix(path.Base(item.Key), snapshotSuffix)
-	item.request = backupstrategy.BackupRequest{Snapshot: snapshot, Strategy: v.Places.Strategy.Name, Parameters: v.Places.Row.Parameters}
+	item.request = backupstrategy.BackupRequest{
+		Snapshot: snapshot, Strategy: v.Places.Strategy.Name, Parameters: v.Places.Row.Parameters,
+		Labels: map[string]string{backupsv1alpha1.LabelImported: "true"},
+	}
 	var err error
-	if described {
+	if item.described() {
 		err = v.readManifest(ctx, item)
 	} else {
 		err = v.readContent(ctx, item, snapshot)
@@ -39,11 +44,15 @@ func (v *Inventory) look(ctx context.Context, item *Item, described bool) error 
 	case item.Outcome == Found:
 		v.place(item)
 	}
+	if item.Outcome == Refused {
+		item.ControlPlanes = nil // the manifest may lie in another tenant's folder
+	}
+	item.Lineage = cmp.Or(item.Lineage, lineage.Unknown)
 	return nil
 }
 
 func (v *Inventory) readManifest(ctx context.Context, item *Item) error {
-	text, err := store.Text(ctx, v.Bucket, item.Key+backupstrategy.ManifestSuffix, maxManifest)
+	text, err := v.readBeside(ctx, item, backupstrategy.ManifestSuffix, maxManifest)
 	if err != nil {
 		return err
 	}
@@ -57,11 +66,17 @@ func (v *Inventory) readManifest(ctx context.Context, item *Item) error {
 		item.refuse("%s%s: it names something that no object can be called", item.Key, backupstrategy.ManifestSuffix)
 		return nil
 	}
+	if slices.ContainsFunc([]string{m.Lineage, m.SafetyFor, m.Etcd.ClusterUID, m.Etcd.Version}, odd) {
+		item.refuse("%s%s: lineage, safetyFor or a field of etcd contains a space or an unprintable character",
+			item.Key, backupstrategy.ManifestSuffix)
+		return nil
+	}
 	if m.Object.SizeBytes != item.SizeBytes {
 		item.refuse("it has %d bytes, and its manifest says %d: it is damaged, or another one", item.SizeBytes, m.Object.SizeBytes)
 	}
 	item.Manifest, item.Namespace, item.Application, item.Backup = true, m.Namespace, m.Application.Name, m.Name
 	item.TakenAt, item.EtcdVersion, item.ControlPlanes = m.TakenAt.UTC(), m.Etcd.Version, m.ControlPlanes
+	item.Lineage, item.SafetyFor = cmp.Or(m.Lineage, m.Etcd.ClusterUID), m.SafetyFor
 	item.request.TakenAt, item.request.StoredAt, item.request.Facts, item.request.Artifact.Checksum = m.TakenAt, m.StoredAt, m.Facts(), m.Object.Checksum
 	if m.Plan != "" {
 		item.request.PlanRef = &corev1.LocalObjectReference{Name: m.Plan}
@@ -105,8 +120,12 @@ func named(names ...string) bool {
 	return !slices.ContainsFunc(names, func(n string) bool { return len(validation.IsDNS1123Subdomain(n)) > 0 })
 }
 
+// odd reports whether text from the bucket contains anything but visible ASCII characters.
+func odd(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
+}
+
 func unnamed(p backupstrategy.ManifestControlPlane) bool {
-	odd := func(s string) bool { return strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) }
 	return !named(p.Namespace, p.Name) || odd(p.DataStore) || odd(p.DataStoreSchema) || odd(p.DataStoreUsername)
 }
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 )
 
 // PlaneSecret is a Secret without which a control plane would be another one to its nodes and users.
@@ -26,6 +26,7 @@ type PlaneSecret struct {
 	Name         string  `json:"name,omitempty"`
 	ControlPlane string  `json:"controlPlane,omitempty"`
 	Backup       string  `json:"backup"` // beside whose object it lies
+	Lineage      string  `json:"lineage,omitempty"`
 	Outcome      Outcome `json:"outcome"`
 	Problem      string  `json:"problem,omitempty"`
 
@@ -36,13 +37,16 @@ func (s *PlaneSecret) refuse(format string, args ...any) {
 	s.Outcome, s.Problem = Refused, fmt.Sprintf(format, args...)
 }
 
-// Unseal reads the Secrets that lie beside the snapshots: for each control plane those beside the latest one that has it.
+// Unseal reads the Secrets beside the snapshots. For each control plane it takes the latest of each lineage that lists it.
+// Each namespace is read on its own, so a manifest in one tenant's folder cannot hide the keys in another's.
 func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identity) ([]*PlaneSecret, error) {
-	latest := slices.SortedStableFunc(slices.Values(items), func(a, b *Item) int { return b.TakenAt.Compare(a.TakenAt) })
 	var found []*PlaneSecret
-	known := map[string]bool{}
-	unknown := func(p backupstrategy.ManifestControlPlane) bool { return !known[p.Namespace+"/"+p.Name] }
-	for _, item := range latest {
+	known := map[[4]string]bool{}
+	for _, item := range slices.SortedFunc(slices.Values(items), newestFirst) {
+		id := func(p backupstrategy.ManifestControlPlane) [4]string {
+			return [4]string{item.Namespace, item.Lineage, p.Namespace, p.Name}
+		}
+		unknown := func(p backupstrategy.ManifestControlPlane) bool { return !known[id(p)] }
 		if !item.Sealed || item.Outcome == Refused || !slices.ContainsFunc(item.ControlPlanes, unknown) {
 			continue
 		}
@@ -58,19 +62,46 @@ func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identi
 			if len(of) == 0 || !unknown(p) {
 				continue
 			}
-			known[p.Namespace+"/"+p.Name] = true
+			known[id(p)] = true
 			for _, s := range of {
 				found = append(found, v.planeSecret(item, s))
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b *PlaneSecret) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
+	found = reconcileLineages(found)
+	slices.SortStableFunc(found, func(a, b *PlaneSecret) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
 	return found, nil
+}
+
+// reconcileLineages keeps one copy of each Secret. If lineages disagree on a control plane's keys, all its Secrets are refused:
+// the newest may belong to a control plane that was recreated on an empty etcd.
+func reconcileLineages(secrets []*PlaneSecret) []*PlaneSecret {
+	var kept []*PlaneSecret
+	first, disputed := map[string]*PlaneSecret{}, map[string]bool{}
+	for _, s := range secrets {
+		if s.Outcome == Found {
+			switch other := first[s.Namespace+"/"+s.Name]; {
+			case other == nil:
+				first[s.Namespace+"/"+s.Name] = s
+			case holds(other.content.Data, s.content.Data):
+				continue
+			default:
+				disputed[s.Namespace+"/"+s.ControlPlane] = true
+			}
+		}
+		kept = append(kept, s)
+	}
+	for _, s := range kept {
+		if s.Outcome == Found && disputed[s.Namespace+"/"+s.ControlPlane] {
+			s.refuse("lineages have different keys for this control plane; to use these, import again with --lineage %s", lineage.Short(s.Lineage))
+		}
+	}
+	return kept
 }
 
 // unsealOne reads what lies beside one snapshot. Only a store that does not answer is an error.
 func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identity) ([]sealing.Secret, *PlaneSecret, error) {
-	text, err := store.Text(ctx, v.Bucket, item.Key+backupstrategy.SecretsSuffix, maxSealed)
+	text, err := v.readBeside(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
 	if err != nil && fault.ClassOf(err) != fault.Terminal {
 		return nil, nil, err
 	}
@@ -92,6 +123,7 @@ const maxSealed = 64 << 20
 // planeSecret trusts a document no more than the folder that it lies in: whoever writes there could give a control plane keys of his own.
 func (v *Inventory) planeSecret(item *Item, content sealing.Secret) *PlaneSecret {
 	s := &PlaneSecret{Namespace: content.Namespace, Name: content.Name, ControlPlane: content.ControlPlane, Backup: item.Backup, Outcome: Found, content: content}
+	s.Lineage = item.Lineage
 	switch {
 	case !named(s.Name) || !strings.HasPrefix(s.Name, s.ControlPlane+"-"):
 		s.Name = ""
