@@ -105,6 +105,8 @@ func (s *stage) secured(name string) {
 	})
 }
 
+const listDataStores = "GET /apis/kamaji.clastix.io/v1alpha1/datastores"
+
 // Whoever adds a call to a BackupJob sees it here, events apart. These cost the most: with client TLS, and the platform's S3 credentials.
 func TestTheCallsOfABackupJob(t *testing.T) {
 	s := newStage(t)
@@ -141,11 +143,13 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	require.Equal(t, map[string]int{
 		"PATCH backupjobs/status": 3 + 1, // the start, the snapshot and the end; and that the next one waits
 		"GET secrets":             4,     // the S3 credentials and their source, the certificates of etcd and of its clients
+		listDataStores:            1,     // and one list of control planes, if a DataStore points to the etcd
 		"PUT leases":              1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
 	}, s.calls.since(before))
 	before = s.calls.total()
 	finish(next)
 	require.Equal(t, map[string]int{
+		listDataStores:            1,
 		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
 	}, s.calls.since(before))
 }
@@ -185,6 +189,6 @@ func TestThoseThatWaitCostNothing(t *testing.T) {
 	require.Len(t, s.snapshots(), len(jobs)+1)
 	perJob := float64(s.calls.total()-before) / float64(len(jobs))
 	t.Logf("%.1f calls for each job: %v", perJob, s.calls.since(before))
-	require.LessOrEqual(t, perJob, 12.0, "a wait, a start, a read of credentials, the lock, the snapshot, its status, the Backup, the end, an event, and a conflict now and then")
+	require.LessOrEqual(t, perJob, 13.0, "a wait, a start, a read of credentials, the DataStores, the lock, the snapshot, its status, the Backup, the end, an event, and a conflict now and then")
 	require.Equal(t, etcdv1alpha2.SnapshotComplete, s.snapshot(jobs[0]).Status.Phase)
 }

@@ -56,6 +56,24 @@ func TestC17WhatCannotBeReadEndsAtTheDeadline(t *testing.T) {
 	s.requireWaiting(once, backupsv1alpha1.ReasonRetrying, "no route")
 }
 
+func TestAJobThatCannotBeObservedBeforeItStartsEndsAtTheQueueLimit(t *testing.T) {
+	s := newStage(t)
+	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+			if _, ok := o.(*backupsv1alpha1.BackupClass); ok {
+				return errors.New("no route to the API server")
+			}
+			return c.Get(ctx, key, o, opts...)
+		},
+	}))
+	j := s.job("nightly")
+	s.failing(j)
+	require.Equal(t, backupsv1alpha1.ReasonRetrying, readyReason(j))
+	s.now = j.CreationTimestamp.Add(s.r.limits().Queue)
+	s.pass(j)
+	s.requireFailed(j, backupsv1alpha1.ReasonQueueLimitExceeded, "no route")
+}
+
 // C17: a snapshot that was complete in time waits for its Backup beyond the deadline, but not for a quota or a policy.
 func TestC17BackupThatIsForbidden(t *testing.T) {
 	s := newStage(t)

@@ -8,6 +8,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 )
 
 func skip(Seen) Decision { return Decision{Verb: engine.Rest} }
@@ -171,7 +172,8 @@ func quorumLost(s Seen) Decision {
 
 // votes says who is ready, and why nobody is, where etcd tells.
 func (f ClusterFacts) votes() string {
-	votes := fmt.Sprintf("%d of %d voters are ready, %d are needed", f.Quorum.ReadyVoters, f.Quorum.Voters, f.Quorum.Needed)
+	votes := fmt.Sprintf("%d of %s %s ready, %d %s needed", f.Quorum.ReadyVoters, plural.Count(f.Quorum.Voters, "voter"),
+		plural.Form(f.Quorum.Voters, "is", "are"), f.Quorum.Needed, plural.Form(f.Quorum.Needed, "is", "are"))
 	if f.Full {
 		votes += ". The database is full (alarm NOSPACE), and its members are not ready until there is room and the alarm is lifted"
 	}

@@ -95,7 +95,8 @@ func (r *Reconciler) assemble() {
 		},
 		Observe: r.look,
 		Hooks: engine.Hooks[*backupsv1alpha1.BackupJob, Seen, *pass, Stage]{
-			Unread: unread, Overcome: overcome, Show: show, Told: r.tell, Deadline: Seen.lookBy,
+			Unread: unread, UnreadDeadline: unreadDeadline, Abandon: abandon,
+			Overcome: overcome, Show: show, Told: r.tell, Deadline: Seen.lookBy,
 		},
 	}
 }

@@ -1,7 +1,6 @@
 package backupjob
 
 import (
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,18 +27,27 @@ func overcome(s Seen, _ *pass, d Decision, err error) (Decision, bool) {
 	return expire(s), true
 }
 
-// unread is the outcome of a pass that could not read what its decision rests on. The deadline covers that as well, but not for one error alone: a controller
-// that comes back late may find a snapshot that was complete in time.
+// unread reports that the state of a run cannot be read.
 func unread(s Seen, err error) (Decision, bool) {
-	if !s.started() || s.Job.Phase.Terminal() {
-		return Decision{}, false
+	return wait(StageNone, 0, backupsv1alpha1.ReasonRetrying, "%s", err.Error()), !s.Job.Phase.Terminal()
+}
+
+// unreadDeadline is when a run whose state cannot be read fails.
+func unreadDeadline(_ *backupsv1alpha1.BackupJob, s Seen) time.Time {
+	if s.started() {
+		return s.deadline()
 	}
-	again := strings.HasPrefix(s.Job.Blocker, backupsv1alpha1.ReasonRetrying+": ")
-	s.Job.Blocker = backupsv1alpha1.ReasonRetrying + ": " + err.Error()
-	if again && !s.Now.Before(s.deadline()) {
-		return expire(s), true
+	return s.queueEnd()
+}
+
+// abandon fails a run whose state still cannot be read at its deadline. A deleted job needs no cleanup.
+func abandon(s Seen, _ *pass, u engine.Unreadable) (Decision, bool) {
+	cause := backupsv1alpha1.ReasonRetrying + ": " + u.Err.Error()
+	s.Queue.Ahead, s.Job.Blocker = cause, cause
+	if !s.started() {
+		return queueLimit(s), u.Expired && !u.Ended
 	}
-	return wait(StageNone, 0, backupsv1alpha1.ReasonRetrying, "%s", err.Error()), true
+	return expire(s), u.Expired && !u.Ended
 }
 
 // lookBy is when a run is looked at whatever the watches say: its deadline.
