@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/marks"
 )
@@ -183,7 +184,7 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	}
 	f.Copy = Copy{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Displaces(b), Proven: marks.Proven(b), Held: backupsv1alpha1.ToKeep(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Displaces(b), Proven: marks.Proven(b), Held: pinned(b),
 	}
 	if f.TakenAt.IsZero() {
 		f.TakenAt = b.CreationTimestamp.Time
@@ -192,6 +193,13 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 		f.Plan, f.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, f.TakenAt)
 	}
 	return f, b.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name && b.DeletionTimestamp.IsZero()
+}
+
+// pinned reports whether a user wants a Backup kept. A misspelling of the annotation counts, because a deletion cannot be undone.
+func pinned(b *backupsv1alpha1.Backup) bool {
+	return backupsv1alpha1.ToKeep(b) || slices.ContainsFunc(spelling.Annotations(b.Annotations), func(m spelling.Mistake) bool {
+		return spelling.Prefix+m.Meant == backupsv1alpha1.AnnotationRemove
+	})
 }
 
 // needs tells that a restore may need a Backup. One that has failed may be repeated.

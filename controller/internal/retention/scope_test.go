@@ -201,3 +201,10 @@ func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
 	require.NoError(t, s.r.census(t.Context(), s.namespace))
 	require.Zero(t, s.counted(backupsv1alpha1.ReasonPlanNotFound))
 }
+
+func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
+	b := &backupsv1alpha1.Backup{}
+	require.False(t, pinned(b))
+	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
+	require.True(t, pinned(b))
+}

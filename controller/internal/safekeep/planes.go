@@ -49,7 +49,8 @@ func (m Maker) controlPlanes(ctx context.Context, namespace, cluster string) ([]
 			return nil, err
 		}
 		planes = append(planes, backupstrategy.ManifestControlPlane{
-			Namespace: p.Namespace, Name: p.Name, UID: string(p.UID), KubernetesVersion: p.Spec.Kubernetes.Version, HalfRestored: half,
+			Namespace: p.Namespace, Name: p.Name, UID: string(p.UID), HalfRestored: half,
+			KubernetesVersion: cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version),
 			DataStore:         cmp.Or(p.Status.Storage.DataStoreName, p.Spec.DataStore),
 			DataStoreSchema:   restorereport.SchemaOf(p),
 			DataStoreUsername: cmp.Or(p.Status.Storage.Setup.User, p.Spec.DataStoreUsername),
