@@ -49,6 +49,15 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 	return c.pods(ctx, d, int(replicas))
 }
 
+// podsOnly does what Kubernetes still does for a paused control plane: the Pods follow the Deployment.
+func (c *Controller) podsOnly(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
+	d := &appsv1.Deployment{}
+	if err := c.client.Get(ctx, client.ObjectKeyFromObject(tcp), d); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	return c.pods(ctx, d, int(*d.Spec.Replicas))
+}
+
 // pods takes one step towards the wanted number of Pods, all on the template's certificate; the event of that step brings the next.
 func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) error {
 	list := &corev1.PodList{}
@@ -59,8 +68,8 @@ func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) e
 	ready := int32(0)
 	for i := range list.Items {
 		p := &list.Items[i]
-		if !p.DeletionTimestamp.IsZero() {
-			continue
+		if !p.DeletionTimestamp.IsZero() || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+			continue // a ReplicaSet replaces a Pod that has ended, and never deletes it
 		}
 		live = append(live, p)
 		if p.Status.Phase == corev1.PodRunning {

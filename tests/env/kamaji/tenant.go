@@ -23,6 +23,9 @@ import (
 // TenantFinalizer is kept on a TenantControlPlane until its user, role and keys are gone from etcd.
 const TenantFinalizer = "finalizer.kamaji.clastix.io/datastore"
 
+// AnnotationPaused, with any value, keeps Kamaji from scaling, changing or deleting a control plane.
+const AnnotationPaused = "kamaji.clastix.io/paused"
+
 const frozenRecheck = 200 * time.Millisecond
 
 // reconcileTenant gives a control plane its place in the DataStore and its Pods.
@@ -33,6 +36,9 @@ func (c *Controller) reconcileTenant(ctx context.Context, req ctrl.Request) (ctr
 	tcp := &kamajiv1alpha1.TenantControlPlane{}
 	if err := c.client.Get(ctx, req.NamespacedName, tcp); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if metav1.HasAnnotation(tcp.ObjectMeta, AnnotationPaused) {
+		return ctrl.Result{}, c.podsOnly(ctx, tcp)
 	}
 	if tcp.Spec.DataStore == "" {
 		return ctrl.Result{}, nil
@@ -128,10 +134,11 @@ func (c *Controller) forget(ctx context.Context, tcp *kamajiv1alpha1.TenantContr
 // place is a tenant's part of an etcd.
 type place struct{ schema, user string }
 
-// placeOf follows what is set up already, then the spec. Where that says nothing, Kamaji takes the UID since 26.7.4-edge, and took namespace and name before.
+// placeOf follows what is set up already, then the spec. Where that says nothing, Kamaji takes the UID since 26.7.4-edge, and took namespace and name before:
+// there, a control plane that is recreated under its name gets the prefix and the user of its predecessor.
 func (c *Controller) placeOf(tcp *kamajiv1alpha1.TenantControlPlane) place {
 	name, setup := string(tcp.UID), tcp.Status.Storage.Setup
-	if c.opts.Mode == Older {
+	if c.opts.Mode != Current {
 		name = strings.ReplaceAll(tcp.Namespace+"_"+tcp.Name, "-", "_")
 	}
 	return place{schema: cmp.Or(setup.Schema, tcp.Spec.DataStoreSchema, name), user: cmp.Or(setup.User, tcp.Spec.DataStoreUsername, name)}
