@@ -1,17 +1,16 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
-
-// keyPage is the number of keys that are asked for at a time. Values stay where they are, so a page is small.
-const keyPage = 5000
 
 // KeyDialer opens connections that list keys.
 type KeyDialer interface {
@@ -46,40 +45,33 @@ func (k *keys) Revision() int64 { return k.revision }
 
 func (k *keys) List(ctx context.Context) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		from := "\x00"
-		for {
-			page, err := k.page(ctx, from)
-			if err != nil {
-				yield(nil, err)
+		for kv, err := range k.entries(ctx) {
+			if !yield(kv.GetKey(), err) {
 				return
 			}
-			for _, kv := range page.Kvs {
-				if !yield(kv.Key, nil) {
-					return
-				}
-			}
-			if !page.More || len(page.Kvs) == 0 {
-				return
-			}
-			from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
 		}
 	}
 }
 
-func (k *keys) page(ctx context.Context, from string) (*clientv3.GetResponse, error) {
-	options := []clientv3.OpOption{clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(keyPage)}
-	if k.revision > 0 {
-		options = append(options, clientv3.WithRev(k.revision))
+// entries returns all keys at k.revision without their values. If that is 0, it is set to the member's current revision.
+func (k *keys) entries(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
+	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		request := &pb.RangeRequest{Key: []byte{0}, RangeEnd: openEnd, KeysOnly: true, Serializable: true, Revision: k.revision}
+		for page, err := range k.pages(ctx, request) {
+			if errors.Is(err, rpctypes.ErrCompacted) {
+				err = fmt.Errorf("%w: %d", ErrCompacted, k.revision)
+			}
+			if err != nil {
+				yield(nil, k.wrap("list of keys", err))
+				return
+			}
+			k.revision = cmp.Or(k.revision, page.Header.Revision)
+			request.Revision = k.revision
+			for _, kv := range page.Kvs {
+				if !yield(kv, nil) {
+					return
+				}
+			}
+		}
 	}
-	page, err := k.c.Get(ctx, from, options...)
-	if errors.Is(err, rpctypes.ErrCompacted) {
-		return nil, k.wrap("list of keys", fmt.Errorf("%w: %d", ErrCompacted, k.revision))
-	}
-	if err != nil {
-		return nil, k.wrap("list of keys", err)
-	}
-	if k.revision == 0 {
-		k.revision = page.Header.Revision
-	}
-	return page, nil
 }

@@ -51,7 +51,7 @@ func serve(t *testing.T, dir string, args ...string) (*clientv3.Client, Target) 
 func TestListKeysAtOneRevision(t *testing.T) {
 	ctx := t.Context()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
-	want := 2*keyPage + 7
+	want := 10_007
 	for from := 0; from < want; from += 100 {
 		var puts []clientv3.Op
 		for i := from; i < min(from+100, want); i++ {

@@ -2,9 +2,11 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"iter"
-	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -15,10 +17,11 @@ type SpaceDialer interface {
 
 // Space is the key space of a cluster, read and written through one server. It needs quorum.
 type Space interface {
-	// Range gives the keys from ≤ key < to in their order, with or without their values. Each page is read at the revision that is current then: an older one may
-	// be compacted any time. What is yielded stays valid.
-	Range(ctx context.Context, from, to []byte, values bool) iter.Seq2[KeyValue, error]
-	// Write makes all changes in one transaction, and tells its revision.
+	// Range returns the keys from ≤ key < to in order, with their values: etcd 3.7.0 omits the lease in a keys-only read.
+	// Each page is read at the current revision, because an older one may be compacted at any time. Yielded keys and values stay valid.
+	Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error]
+	// Write applies all changes in one transaction and returns its revision. After an error the transaction may or may not have been
+	// applied, unless NotApplied says so. It can no longer be applied once its first key has been written again.
 	Write(ctx context.Context, writes []Write) (revision int64, err error)
 	Close() error
 }
@@ -43,12 +46,12 @@ const (
 	MaxWriteBytes = 3 << 19
 )
 
-const (
-	// pageBytes is about what a page with values may hold.
-	pageBytes = 4 << 20
-	// firstPage is the number of keys with values that are asked for before anything is known of their size. Kubernetes' objects end at 1.5 MiB.
-	firstPage = 16
-)
+type notAppliedError struct{ error }
+
+func (e notAppliedError) Unwrap() error { return e.error }
+
+// NotApplied reports whether an error of Space.Write is certain to have changed no key.
+func NotApplied(err error) bool { return errors.As(err, &notAppliedError{}) }
 
 // DialSpace implements SpaceDialer.
 func (d NetDialer) DialSpace(t Target) (Space, error) {
@@ -59,35 +62,26 @@ func (d NetDialer) DialSpace(t Target) (Space, error) {
 	return r, nil
 }
 
-func (r *reader) Range(ctx context.Context, from, to []byte, values bool) iter.Seq2[KeyValue, error] {
+func (r *reader) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
-		limit, options := keyPage, []clientv3.OpOption{clientv3.WithRange(string(to)), clientv3.WithKeysOnly()}
-		if values {
-			limit, options = firstPage, options[:1]
-		}
-		for start := from; ; {
-			page, err := r.c.Get(ctx, string(start), append(slices.Clone(options), clientv3.WithLimit(int64(limit)))...)
+		for page, err := range r.pages(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: from, RangeEnd: to}) {
 			if err != nil {
 				yield(KeyValue{}, r.wrap("read of keys", err))
 				return
 			}
-			size := 1
 			for _, kv := range page.Kvs {
-				size += len(kv.Key) + len(kv.Value)
 				if !yield(KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision, At: page.Header.Revision}, nil) {
 					return
 				}
 			}
-			if !page.More || len(page.Kvs) == 0 {
-				return
-			}
-			start = append(slices.Clone(page.Kvs[len(page.Kvs)-1].Key), 0)
-			limit = min(max(pageBytes*len(page.Kvs)/size, 1), 4*limit, keyPage) // it grows slowly, as the next objects may be larger
 		}
 	}
 }
 
+// Write makes the transaction conditional on the revision of its first key. A member that was frozen with the request in its queue then
+// cannot apply it after another member has taken over.
 func (r *reader) Write(ctx context.Context, writes []Write) (int64, error) {
+	ctx = clientv3.WithRequireLeader(ctx)
 	ops := make([]clientv3.Op, 0, len(writes))
 	for _, w := range writes {
 		if w.Delete {
@@ -96,9 +90,54 @@ func (r *reader) Write(ctx context.Context, writes []Write) (int64, error) {
 			ops = append(ops, clientv3.OpPut(string(w.Key), string(w.Value)))
 		}
 	}
-	done, err := r.c.Txn(ctx).Then(ops...).Commit()
-	if err != nil {
-		return 0, r.wrap("write", err)
+	for {
+		before, err := r.modRevision(ctx, writes[0].Key)
+		if err != nil {
+			return 0, r.wrap("write", notAppliedError{err})
+		}
+		done, err := r.commit(ctx, writes[0], before, ops)
+		switch {
+		case err != nil && r.rejected(ctx, err, writes[0].Key, before):
+			return 0, r.wrap("write", notAppliedError{err})
+		case err != nil:
+			return 0, r.wrap("write", err)
+		case done.Succeeded:
+			return done.Header.Revision, nil
+		}
 	}
-	return done.Header.Revision, nil
+}
+
+func (r *reader) commit(ctx context.Context, first Write, revision int64, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	txn := r.c.Txn(ctx)
+	if 2*len(first.Key)+len(first.Value)+guardOverhead <= MaxWriteBytes { // the condition repeats the key, which must not exceed the limit
+		txn = txn.If(clientv3.Compare(clientv3.ModRevision(string(first.Key)), "=", revision))
+	}
+	done, err := txn.Then(ops...).Commit()
+	if err != nil {
+		return nil, callError(ctx, err)
+	}
+	return done, nil
+}
+
+// guardOverhead is an upper bound of what a transaction of one write takes beside its keys and value.
+const guardOverhead = 256
+
+// modRevision returns the revision that last wrote a key, or 0 if the key does not exist.
+func (r *reader) modRevision(ctx context.Context, key []byte) (int64, error) {
+	page, err := r.page(ctx, &pb.RangeRequest{Key: key, KeysOnly: true, Limit: 1})
+	if err != nil || len(page.Kvs) == 0 {
+		return 0, err
+	}
+	return page.Kvs[0].ModRevision, nil
+}
+
+// rejected reports whether etcd refused a transaction without applying it.
+func (r *reader) rejected(ctx context.Context, err error, key []byte, before int64) bool {
+	if errors.Is(err, rpctypes.ErrNoSpace) { // etcd also returns this for the transaction that it applied beyond the quota
+		after, err := r.modRevision(ctx, key)
+		return err == nil && after == before
+	}
+	return errors.Is(err, rpctypes.ErrCorrupt) || errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrRequestTooLarge)
 }

@@ -10,6 +10,25 @@ const (
 	StepWrite Step = "Write" // the first key is about to be written: the deletion of the RestoreJob changes nothing from here on
 )
 
+// LiveState is the part of a checkpoint about control planes and long steps.
+type LiveState struct {
+	// HalfRestored names the control planes that were half restored when the Backup was taken, as namespace/name.
+	HalfRestored []string `json:"halfRestored,omitempty"`
+	// ScaledBy is a field manager that set the replicas of a control plane back during the restore.
+	ScaledBy string `json:"scaledBy,omitempty"`
+	// Attempt is the long step that was started and has not succeeded yet.
+	Attempt Attempt `json:"attempt,omitzero"`
+}
+
+// Attempt records the start of a long step, so that the next controller knows if the previous one died in it.
+type Attempt struct {
+	Step string `json:"step"`
+	// Process identifies the controller process by the time of its first reconcile, in nanoseconds.
+	Process int64 `json:"process"`
+	// Interruptions counts the earlier processes that ended during the step.
+	Interruptions int `json:"interruptions,omitempty"`
+}
+
 // Scope is what a restore into the running etcd changes, and for whom.
 type Scope struct {
 	Vanish int64 `json:"vanish"`

@@ -44,6 +44,7 @@ type Record struct {
 	CreatedAt     metav1.Time `json:"createdAt"`
 
 	Options
+	LiveState
 
 	// BackupUID is that of the Backup that is restored; empty in records of earlier versions.
 	BackupUID types.UID `json:"backupUID,omitempty"`

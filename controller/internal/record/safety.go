@@ -26,6 +26,8 @@ type Safety struct {
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Renewed counts the copies that were taken before this one, and were out of date when the deletion had its turn.
 	Renewed int `json:"renewed,omitempty"`
+	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later, like any Backup.
+	Final bool `json:"final,omitempty"`
 }
 
 // Taken tells that there is, or is to be, a copy.

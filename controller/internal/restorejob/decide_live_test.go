@@ -27,6 +27,7 @@ func writable() state.Seen {
 	s.Lock.Fence, s.Lock.Fenced, s.Gates.Fenced = false, false, false
 	s.Record.SleepAt = now
 	s.Working, s.Live = true, state.LiveFacts{Loaded: true, Planes: []seen.Plane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerHeld: true, OwnerMarked: true, Marked: true}}}
+	s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause, s.Live.FinalSafety = true, true, true
 	return s
 }
 
@@ -50,9 +51,10 @@ func liveCases() []decideCase {
 		return decideCase{row, name, with(from, func(s *state.Seen) { s.Live.Planes = slices.Clone(s.Live.Planes); change(s) }), verb, action, reason}
 	}
 	awake := func(s *state.Seen) {
-		s.Live.Planes = []seen.Plane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}
+		s.Live.Planes, s.Live.FinalSafety = []seen.Plane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}, false
 	}
 	released := func(s *state.Seen) { s.Live.Planes[0].OwnerHeld, s.Live.Planes[0].OwnerMarked = false, false }
+	halfInBackup := func(s *state.Seen) { s.Live.HalfInBackup = []string{"a/kube"} }
 	late := now.Add(2 * time.Hour)
 	return []decideCase{
 		at("RefuseNotRunning", "there is nothing to write to", engine.Fail, "", backupsv1alpha1.ReasonNotRunning, sound(), func(s *state.Seen) { s.Request.Live, s.Cluster = true, nil }),
@@ -73,10 +75,12 @@ func liveCases() []decideCase {
 		at("AwaitSleep", "once there are writes, it is waited for", engine.Wait, "", "", writing(), func(s *state.Seen) {
 			s.Live.Planes[0].Servers, s.Now = 1, now.Add(state.WakeTime)
 		}),
-		at("HoldOwner", "its owner would wake it", engine.Do, live.ActionHoldOwner.Name, "", writable(), func(s *state.Seen) { s.Live.Planes[0].OwnerHeld, s.Live.Planes[0].Wanted = false, true }),
+		at("HoldOwner", "its owner would wake it", engine.Do, live.ActionHoldOwner.Name, "", writable(), func(s *state.Seen) { s.Live.Planes[0].OwnerHeld = false }),
 		at("PutToSleep", "it is awake", engine.Do, live.ActionPutToSleep.Name, "", writable(), awake),
 		at("PutToSleep", "somebody woke it", engine.Do, live.ActionPutToSleep.Name, "", writing(), awake),
-		at("AwaitSleep", "an API server is still there", engine.Wait, "", "", writable(), func(s *state.Seen) { s.Live.Planes[0].Servers = 1 }),
+		at("AwaitSleep", "an API server is still there", engine.Wait, "", "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Servers, s.Live.FinalSafety = 1, false
+		}),
 		at("IntendWrite", "it sleeps", engine.Intend, live.ActionIntendWrite.Name, backupsv1alpha1.ReasonWriting, writable(), func(*state.Seen) {}),
 		at("Write", "and that is recorded", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing = false }),
 		at("Write", "deleting the job changes nothing any more", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing, s.Job.Deleting = false, true }),
@@ -91,7 +95,35 @@ func liveCases() []decideCase {
 			released(s)
 			s.Record.Outcome, s.Record.WriteIntended, s.Record.Written = &broken, false, nil
 		}),
-		at("Failed", "half restored, it sleeps on", engine.Fail, "", "", afterwards(), func(s *state.Seen) { s.Record.Outcome, s.Record.Written = &broken, nil }),
+		at("Failed", "half restored, it sleeps on", engine.Fail, "", "", afterwards(), func(s *state.Seen) {
+			s.Record.Outcome, s.Record.Written, s.Live.Planes[0].HalfRestored = &broken, nil, true
+		}),
+		at("MarkHalfRestored", "the write is unfinished", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), func(s *state.Seen) {
+			s.Record.Outcome, s.Record.Written = &broken, nil
+		}),
+		at("MarkHalfRestored", "the Backup was half restored", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), halfInBackup),
+		at("StopHalfRestored", "before a Replace", engine.Do, live.ActionStop.Name, "", captured(), func(s *state.Seen) {
+			awake(s)
+			halfInBackup(s)
+		}),
+		at("AwaitHalfRestored", "its Pod is terminating", engine.Wait, "", "", captured(), func(s *state.Seen) {
+			s.Live.Planes = []seen.Plane{{Name: "a/kube", Paused: true, Servers: 1}}
+		}),
+		at("Pause", "the Deployment is at zero", engine.Do, live.ActionPause.Name, "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause = false, false
+		}),
+		at("AwaitWrite", "replicas do not matter under the pause", engine.Wait, "", "", writing(), func(s *state.Seen) {
+			s.Live.Planes[0].Wanted = true
+		}),
+		at("IntendFinalSafety", "it has stopped", engine.Intend, "IntendFinalSafety", "", writable(), func(s *state.Seen) {
+			s.Live.FinalSafety, s.Safety.Off = false, false
+		}),
+		at("StartedAgain", "after the final snapshot", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Deployed = 1
+		}),
+		at("DowntimeExceeded", "the final snapshot hangs", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+			s.Gates.SafetyCopied, s.Now = false, now.Add(state.MaxDowntime)
+		}),
 		at("Wake", "one of many that an unfinished restore has left asleep, as the etcd was made anew", engine.Do, live.ActionWake.Name, "", ended3(good), func(s *state.Seen) {
 			s.Live.Planes = []seen.Plane{{Name: "a/kube", Wanted: true, Ready: 1}, {Name: "b/kube", Marked: true}}
 		}),
@@ -122,7 +154,10 @@ func shakePlane(rng *rand.Rand, s *state.Seen) {
 	}
 	s.Live.Planes = slices.Clone(s.Live.Planes)
 	plane := &s.Live.Planes[rng.IntN(len(s.Live.Planes))]
-	flip(rng, &plane.Wanted, &plane.Marked, &plane.OwnerHeld, &plane.OwnerMarked, &s.Live.Loaded, &s.Live.Writing, &s.Record.WriteIntended, &s.Record.SleepIntended)
+	flip(rng, &plane.Wanted, &plane.Paused, &plane.Marked, &plane.OwnerHeld, &plane.OwnerMarked)
+	if s.Record.Live() {
+		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Record.WriteIntended, &s.Record.SleepIntended)
+	}
 	plane.Servers = rng.IntN(2)
 	if rng.IntN(4) == 0 {
 		s.Record.Written = nil
@@ -135,6 +170,9 @@ func brokenLiveRule(s state.Seen, d step.Decision) string {
 	case live.ActionIntendWrite.Name:
 		if !s.Asleep() || (!s.Record.SleepIntended && s.Record.Pauses()) || !s.Gates.Proven || !s.Gates.SafetyCopied || !s.Reported || s.Unfit != nil || s.Record.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
 			return "nothing is written before all is ready"
+		}
+		if s.Record.Pauses() && !s.Safety.Off && !s.Live.FinalSafety {
+			return "nothing is written before the final safety snapshot"
 		}
 	case live.ActionWrite.Name:
 		if !s.Asleep() || !s.Record.WriteIntended || !s.Latched() {

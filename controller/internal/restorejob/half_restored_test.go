@@ -14,7 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -73,8 +76,12 @@ func (s writtenSpace) Write(ctx context.Context, writes []etcd.Write) (int64, er
 // fill sets all keys of a control plane.
 func (k *keysOf) fill(t *testing.T, value string) {
 	t.Helper()
-	for i := range 300 {
-		_, err := k.Put(t.Context(), fmt.Sprintf("/a_kube/configmaps/ns/%03d", i), value)
+	for from := 0; from < 300; from += 100 {
+		var puts []clientv3.Op
+		for i := from; i < from+100; i++ {
+			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/a_kube/configmaps/ns/%03d", i), value))
+		}
+		_, err := k.Txn(t.Context()).Then(puts...).Commit()
 		require.NoError(t, err)
 	}
 }
@@ -101,7 +108,9 @@ func (k *keysOf) full(t *testing.T) {
 // running brings up what a restore into the running etcd finds.
 func (g *rig) running() *kamajiRig {
 	g.t.Helper()
-	g.create(newRelease(), newBackup())
+	backup := newBackup()
+	backup.Spec.TakenAt = metav1.NewTime(time.Now().Add(time.Hour)) // the control planes of a test are older than its Backup
+	g.create(newRelease(), backup)
 	g.apply(chartCluster(g.ns, true))
 	g.ops.up()
 	return g.dataStore()
@@ -115,6 +124,9 @@ func (k *kamajiRig) planeOf(name string, replicas int32) (string, int32) {
 		p.Spec.DataStore, p.Spec.ControlPlane.Deployment.Replicas = k.ns, &replicas
 		p.Status.Storage.DataStoreName, p.Status.Storage.Setup.Schema = k.ns, name+"_kube"
 	})
+	// No Kamaji runs here that would scale the Deployment down.
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "kube"}}
+	require.NoError(k.t, k.admin.Patch(k.t.Context(), d, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))))
 	return ns, replicas
 }
 
@@ -188,6 +200,8 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 		t.Helper()
 		require.Zero(t, *plane().Spec.ControlPlane.Deployment.Replicas)
 		require.Equal(t, string(job.UID), plane().Annotations[backupsv1alpha1.AnnotationAsleepFor])
+		require.Contains(t, plane().Annotations, backupsv1alpha1.AnnotationHalfRestored)
+		require.Contains(t, plane().Annotations, kamajiPaused)
 	}
 
 	first := start("first")
@@ -196,7 +210,8 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	job := g.finish("first")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonWriteUnfinished, condition(job, "Ready"))
 	require.Contains(t, job.Status.Message, "space exceeded")
-	require.Contains(t, job.Status.Message, "sleeps on")
+	require.Contains(t, job.Status.Message, "stays scaled to zero")
+	require.Contains(t, job.Status.Message, "downtime")
 	require.Positive(t, keys.count(t, "good"))
 	require.Positive(t, keys.count(t, "bad"))
 	asleepFor(first)
@@ -223,5 +238,5 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.Equal(t, 300, keys.count(t, "good"))
 	require.Equal(t, replicas, *plane().Spec.ControlPlane.Deployment.Replicas)
-	require.NotContains(t, plane().Annotations, backupsv1alpha1.AnnotationAsleepFor)
+	require.Empty(t, plane().Annotations)
 }

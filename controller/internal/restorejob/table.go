@@ -19,12 +19,14 @@ import (
 var Table = engine.Table[state.Seen, *world.World, state.OutcomeFacts]{
 	{Name: "ended", When: state.Terminal, Rows: finish.EndedRows},
 	{Name: "leaving", Rows: finish.LeavingRows},
-	{Name: "waking", When: live.Wakes, Rows: live.WakeRows},
+	{Name: "waking", When: state.Decided, Rows: live.WakeRows},
 	{Name: "decided", When: state.Decided, Rows: finish.DecidedRows},
 	{Name: "untouched", When: prepare.Untouched, Rows: prepare.UntouchedRows},
-	{Name: "before anything is changed", When: state.Reversible, Rows: slices.Concat(prepare.ReversibleRows, prepare.SafetyRows)},
-	{Name: "into the running etcd", When: live.Applies, Rows: live.Rows},
-	{Name: "before the deletion", When: state.Reversible, Rows: slices.Concat(prepare.SuspensionRows, prepare.VolumeRows, prepare.PointRows)},
+	{Name: "before anything is changed", When: state.Reversible, Rows: slices.Concat(live.LimitRows, prepare.ReversibleRows, prepare.SafetyRows)},
+	{Name: "into the running etcd", When: live.Applies, Rows: slices.Concat(live.StopRows, prepare.FinalSafetyRows, live.WriteRows)},
+	{Name: "before the deletion", When: state.Reversible, Rows: slices.Concat(
+		prepare.SuspensionRows, prepare.VolumeRows, live.HalfRestoredRows, prepare.PointRows,
+	)},
 	{Name: "with the intent to delete", Rows: replace.DeletedRows},
 }
 

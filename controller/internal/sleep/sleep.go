@@ -18,7 +18,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/consumers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
@@ -32,6 +31,9 @@ const (
 	ownerKind  = "KamajiControlPlane"
 	// paused is Cluster API's annotation; its value does not matter.
 	paused = "cluster.x-k8s.io/paused"
+	// kamajiPaused stops Kamaji from reconciling a TenantControlPlane, whatever its value. The value ownPause identifies ours.
+	kamajiPaused = "kamaji.clastix.io/paused"
+	ownPause     = "cozy-etcd.io"
 	// absent stands for replicas that were not set.
 	absent = "absent"
 )
@@ -41,7 +43,7 @@ type Keeper struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Job    types.UID
-	// All counts the marks of other jobs as this one's.
+	// All is set once the job has restored all keys: it then also scales up what other jobs left stopped or half restored.
 	All bool
 }
 
@@ -75,7 +77,14 @@ func (k Keeper) Look(ctx context.Context, name string) (*Plane, error) {
 	if schema, _, _ := unstructured.NestedString(p.object.Object, "status", "storage", "setup", "schema"); schema != "" {
 		p.Seen.Prefix = "/" + schema + "/"
 	}
-	p.Seen.Marked = k.marked(p.object)
+	annotations := p.object.GetAnnotations()
+	_, p.Seen.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
+	_, p.Seen.Paused = annotations[kamajiPaused]
+	p.Seen.OwnPause = annotations[kamajiPaused] == ownPause
+	p.Seen.Marked = k.marked(p.object) || (k.All && p.Seen.HalfRestored)
+	if p.Seen.Wanted && (p.For() == k.Job || p.Seen.OwnPause) {
+		p.Seen.ScaledBy = replicasManager(p.object)
+	}
 	if o := metav1.GetControllerOf(p.object); o != nil && o.Kind == ownerKind && strings.HasPrefix(o.APIVersion, ownerGroup+"/") {
 		if p.owner, err = k.read(ctx, o.APIVersion, ownerKind, namespace, o.Name); err != nil {
 			return nil, err
@@ -85,15 +94,7 @@ func (k Keeper) Look(ctx context.Context, name string) (*Plane, error) {
 		_, p.Seen.OwnerHeld = p.owner.GetAnnotations()[paused]
 		p.Seen.Owner, p.Seen.OwnerMarked = ownerKind+" "+namespace+"/"+p.owner.GetName(), k.marked(p.owner)
 	}
-	finder := consumers.Finder{Reader: k.Reader}
-	pods, err := finder.APIServers(ctx, namespace, short, p.object.GetUID())
-	for i := range pods {
-		p.Seen.Servers++
-		if pods[i].DeletionTimestamp.IsZero() && consumers.PodReady(&pods[i]) {
-			p.Seen.Ready++
-		}
-	}
-	return p, err
+	return p, k.observePods(ctx, p)
 }
 
 func (k Keeper) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
@@ -115,28 +116,70 @@ func (k Keeper) HoldOwner(ctx context.Context, p *Plane) error {
 	return k.patch(ctx, p.owner, map[string]any{paused: "true", backupsv1alpha1.AnnotationAsleepFor: string(k.Job)}, nil)
 }
 
-// PutToSleep sets the replicas to 0, and notes what they were.
+// Stop takes the next step towards Seen.Stopped, if there is one to take. Call it with a fresh Look until that is true.
+func (k Keeper) Stop(ctx context.Context, p *Plane) error {
+	switch {
+	case p.Seen.Driven():
+		return k.HoldOwner(ctx, p)
+	case p.Seen.NeedsScaleDown():
+		return k.PutToSleep(ctx, p)
+	case p.Seen.NeedsPause():
+		return k.Pause(ctx, p)
+	}
+	return nil
+}
+
+// PutToSleep sets the replicas to 0, and notes what they were. It lifts our pause, under which Kamaji would not scale down.
 func (k Keeper) PutToSleep(ctx context.Context, p *Plane) error {
-	annotations := map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(k.Job)}
-	if !p.Seen.Marked { // else it was woken meanwhile, perhaps by halves
-		annotations[backupsv1alpha1.AnnotationReplicasBefore] = absent
-		if replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas"); set {
-			annotations[backupsv1alpha1.AnnotationReplicasBefore] = strconv.FormatInt(replicas, 10)
-		}
+	annotations := k.claim(p)
+	if p.Seen.OwnPause {
+		annotations[kamajiPaused] = nil
 	}
 	return k.patch(ctx, p.object, annotations, replicasPatch(int64(0)))
 }
 
-// Wake gives the control plane the replicas that it had. One that was given others meanwhile keeps them.
+// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate regardless.
+func (k Keeper) Pause(ctx context.Context, p *Plane) error {
+	annotations := k.claim(p)
+	annotations[kamajiPaused] = ownPause
+	return k.patch(ctx, p.object, annotations, nil)
+}
+
+// claim returns the annotations that make this job responsible for scaling a control plane back up. One that another job left stopped
+// stays with that job: it may be half restored, and must not start if this job fails.
+func (k Keeper) claim(p *Plane) map[string]any {
+	if p.For() == k.Job || (p.For() != "" && (!p.Seen.Wanted || p.Seen.OwnPause)) {
+		return map[string]any{}
+	}
+	before := absent
+	if replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas"); set {
+		before = strconv.FormatInt(replicas, 10)
+	}
+	return map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(k.Job), backupsv1alpha1.AnnotationReplicasBefore: before}
+}
+
+// MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that.
+func (k Keeper) MarkHalfRestored(ctx context.Context, p *Plane) error {
+	return k.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: string(k.Job)}, nil)
+}
+
+// Wake gives the control plane the replicas that it had, and lifts our pause. One that was given other replicas meanwhile keeps them.
 func (k Keeper) Wake(ctx context.Context, p *Plane) error {
 	var spec map[string]any
-	if !p.Seen.Wanted {
+	if !p.Seen.Wanted && p.For() != "" {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
 		if spec = replicasPatch(before); err != nil {
 			spec = replicasPatch(nil)
 		}
 	}
-	return k.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationAsleepFor: nil, backupsv1alpha1.AnnotationReplicasBefore: nil}, spec)
+	annotations := map[string]any{backupsv1alpha1.AnnotationAsleepFor: nil, backupsv1alpha1.AnnotationReplicasBefore: nil}
+	if p.Seen.OwnPause {
+		annotations[kamajiPaused] = nil
+	}
+	if k.All {
+		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
+	}
+	return k.patch(ctx, p.object, annotations, spec)
 }
 
 // ReleaseOwner lets the owner go on.

@@ -82,7 +82,7 @@ func TestAControlPlaneWithoutOwnerOrGone(t *testing.T) {
 	k := Keeper{Client: c, Reader: c, Job: "job"}
 	p, err := k.Look(ctx, "a/kube")
 	require.NoError(t, err)
-	require.Equal(t, seen.Plane{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}, p.Seen)
+	require.Equal(t, seen.Plane{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1, Deployed: 1}, p.Seen)
 	require.NoError(t, client.IgnoreNotFound(c.Delete(ctx, tcp)))
 	p, err = k.Look(ctx, "a/kube")
 	require.NoError(t, err)

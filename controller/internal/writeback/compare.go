@@ -2,7 +2,7 @@
 //
 //	w := New(space, snapshot, prefix)
 //	found := w.Compare(...)       reads everything once, while its owners may run, and tells what differs
-//	written := w.Write(...)       reads no value twice that nobody has changed since, and writes
+//	written := w.Write(...)       compares only what has changed since, and writes
 //
 // Both can be repeated at any time: what is as it should be is left alone.
 package writeback
@@ -27,18 +27,24 @@ type Writeback struct {
 	// equal tells of the snapshot's keys, by their numbers, whether the live one was the same, as of the revision upTo.
 	equal []uint64
 	upTo  int64
-	// known tells of the prefixes that were met whether the snapshot has any key below them; nil where one prefix is set back alone.
-	known map[string]bool
+	// whole reports that all prefixes are restored.
+	whole bool
+	// skipped are the prefixes that a restore of all prefixes leaves unchanged.
+	skipped []string
+	// lastPrefix is the prefix that late was last asked about, and lastLate the answer. Keys come in order, so one entry is enough.
+	lastPrefix []byte
+	lastLate   bool
+	// touched reports that a transaction has been, or may have been, applied.
+	touched bool
 }
 
 // New takes a snapshot that was opened with the prefix. That ends with a slash: /a would take /ab along. With record.WholePrefix, all prefixes are set back that the
 // snapshot has; whoever came later keeps what is there.
 func New(space etcd.Space, snapshot *keyspace.Snapshot, prefix string) *Writeback {
-	w := &Writeback{space: space, snapshot: snapshot, prefix: []byte(prefix), equal: make([]uint64, snapshot.Keys/64+1)}
-	if prefix == record.WholePrefix {
-		w.known = map[string]bool{}
+	return &Writeback{
+		space: space, snapshot: snapshot, prefix: []byte(prefix), whole: prefix == record.WholePrefix,
+		equal: make([]uint64, snapshot.Keys/64+1),
 	}
-	return w
 }
 
 // Finding is what differs.
@@ -46,8 +52,6 @@ type Finding struct {
 	keyspace.Tally
 	// Keys and Bytes of what is to be written, with the keys.
 	Bytes int64
-	// ForeignKeys are the encryption keys that values to be written name and no live value does.
-	ForeignKeys []string
 	// Running are the prefixes that are set back and below which API servers have left their addresses.
 	Running []string
 }
@@ -58,16 +62,14 @@ const addresses = "masterleases/"
 // Compare reads all keys of both sides, and finds out what differs.
 func (w *Writeback) Compare(ctx context.Context) (*Finding, error) {
 	f := &Finding{}
-	ciphers := ciphers{}
 	w.upTo = 0
-	now := w.live(ctx, w.prefix, end(w.prefix), true, func(kv etcd.KeyValue) {
+	now := w.live(ctx, w.prefix, end(w.prefix), func(kv etcd.KeyValue) {
 		if w.upTo == 0 {
 			w.upTo = kv.At
 		}
 		of, rest := w.split(kv.Key)
-		ciphers.live(of, kv.Value)
-		if bytes.HasPrefix(rest, []byte(addresses)) && !w.late(of) {
-			f.runs(string(kv.Key[:len(kv.Key)-len(rest)]))
+		if bytes.HasPrefix(rest, []byte(addresses)) && !w.late(of) && !w.skips(of) {
+			f.runs(string(clip(kv.Key[:len(kv.Key)-len(rest)])))
 		}
 	})
 	same := func(then, now keyspace.Entry) (bool, error) {
@@ -80,7 +82,7 @@ func (w *Writeback) Compare(ctx context.Context) (*Finding, error) {
 			return nil, err
 		}
 		of, rest := w.split(c.Key)
-		f.Add(string(of), rest, c.Verdict)
+		f.Add(string(clip(of)), clip(rest), c.Verdict)
 		f.Bytes += int64(len(c.Key))
 		if c.Verdict == keyspace.Vanishes {
 			continue
@@ -90,14 +92,21 @@ func (w *Writeback) Compare(ctx context.Context) (*Finding, error) {
 			return nil, err
 		}
 		f.Bytes += int64(len(value))
-		ciphers.wanted(of, value)
 	}
-	f.ForeignKeys = ciphers.foreign()
 	return f, nil
 }
 
+const (
+	// maxName bounds the part of a key that a Finding keeps. It covers Kubernetes' longest group, resource and namespace together.
+	maxName = 400
+	// maxRunning is more than the control planes that one etcd can serve.
+	maxRunning = 10_000
+)
+
+func clip(key []byte) []byte { return key[:min(len(key), maxName)] }
+
 func (f *Finding) runs(prefix string) {
-	if !slices.Contains(f.Running, prefix) {
+	if len(f.Running) < maxRunning && !slices.Contains(f.Running, prefix) {
 		f.Running = append(f.Running, prefix)
 	}
 }
@@ -105,7 +114,7 @@ func (f *Finding) runs(prefix string) {
 // split divides a key into the prefix of its API servers, which is empty where that is the only one, and the rest.
 func (w *Writeback) split(key []byte) (of, rest []byte) {
 	rest = key[len(w.prefix):]
-	if i := bytes.IndexByte(rest, '/'); w.known != nil && i >= 0 {
+	if i := bytes.IndexByte(rest, '/'); w.whole && i >= 0 {
 		return key[:len(w.prefix)+i+1], rest[i+1:]
 	}
 	return nil, rest
@@ -116,25 +125,39 @@ func (w *Writeback) late(of []byte) bool {
 	if len(of) == 0 {
 		return false
 	}
-	known, met := w.known[string(of)]
-	if !met {
+	if !bytes.Equal(of, w.lastPrefix) {
+		w.lastPrefix, w.lastLate = bytes.Clone(of), true
 		for range w.snapshot.Range(of, end(of)) {
-			known = true
+			w.lastLate = false
 			break
 		}
-		w.known[string(of)] = known
 	}
-	return !known
+	return w.lastLate
 }
 
-// changes leaves out what belongs to running servers, and to whoever came later than the snapshot.
+// isNode reports whether a key below a control plane's prefix is a Node or a CSINode.
+func isNode(key []byte) bool {
+	return bytes.HasPrefix(key, []byte("minions/")) || bytes.HasPrefix(key, []byte("csinodes/"))
+}
+
+// kept reports whether a key stays as it is although it differs from the snapshot.
+//
+// An existing Node or CSINode describes a running machine. A kubelet registers only when it starts, and Cluster API deletes the machine
+// of a missing Node, so these are only ever created.
+func (w *Writeback) kept(c keyspace.Change) bool {
+	of, rest := w.split(c.Key)
+	return keyspace.OfServers(rest) || w.skips(of) ||
+		(isNode(rest) && c.Verdict != keyspace.Appears) || (c.Verdict == keyspace.Vanishes && w.late(of))
+}
+
+func (w *Writeback) skips(of []byte) bool { return slices.Contains(w.skipped, string(of)) }
+
+// changes returns the differences that a restore writes.
 func (w *Writeback) changes(then, now iter.Seq2[keyspace.Entry, error], same keyspace.Same) iter.Seq2[keyspace.Change, error] {
 	return func(yield func(keyspace.Change, error) bool) {
 		for c, err := range keyspace.Compare(then, now, same) {
-			if err == nil {
-				if of, rest := w.split(c.Key); keyspace.OfServers(rest) || (c.Verdict == keyspace.Vanishes && w.late(of)) {
-					continue
-				}
+			if err == nil && w.kept(c) {
+				continue
 			}
 			if !yield(c, err) {
 				return
@@ -143,15 +166,12 @@ func (w *Writeback) changes(then, now iter.Seq2[keyspace.Entry, error], same key
 	}
 }
 
-// live gives the live keys of a range. Without values, one is read when it is asked for.
-func (w *Writeback) live(ctx context.Context, from, to []byte, values bool, each func(etcd.KeyValue)) iter.Seq2[keyspace.Entry, error] {
+// live returns the live keys of a range.
+func (w *Writeback) live(ctx context.Context, from, to []byte, each func(etcd.KeyValue)) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for kv, err := range w.space.Range(ctx, from, to, values) {
+		for kv, err := range w.space.Range(ctx, from, to) {
 			e := keyspace.Entry{Key: kv.Key, Leased: kv.Leased, Revision: kv.Revision}
-			e.Value = func() ([]byte, error) { return w.value(ctx, kv.Key) }
-			if values {
-				e.Value = func() ([]byte, error) { return kv.Value, nil }
-			}
+			e.Value = func() ([]byte, error) { return kv.Value, nil }
 			if err == nil && each != nil {
 				each(kv)
 			}
@@ -160,14 +180,6 @@ func (w *Writeback) live(ctx context.Context, from, to []byte, values bool, each
 			}
 		}
 	}
-}
-
-// value reads one key; nil where it is gone.
-func (w *Writeback) value(ctx context.Context, key []byte) ([]byte, error) {
-	for kv, err := range w.space.Range(ctx, key, append(bytes.Clone(key), 0), true) {
-		return kv.Value, err
-	}
-	return nil, nil
 }
 
 // unchanged trusts the comparison where nobody has written the key since.

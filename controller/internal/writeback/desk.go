@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
 )
 
 // Openings gives the keys of proven snapshots.
@@ -28,14 +28,24 @@ type Openings interface {
 type Desk struct {
 	Openings Openings
 	Spaces   etcd.SpaceDialer
+	// Patience is how long etcd may be unavailable before a restore that has written nothing fails; 0 means 30 seconds.
+	Patience time.Duration
 
 	mu     sync.Mutex
 	orders map[types.UID]*ticket
 }
 
 type ticket struct {
-	begin   chan struct{}
-	writing bool
+	Stage
+	begin chan struct{}
+}
+
+// Stage is how far the work of one job has come in this process.
+type Stage struct {
+	// Loaded reports that writing can begin at once, and Writing that it has begun.
+	Loaded, Writing bool
+	// Trouble is the last error that was, or is being, retried.
+	Trouble string
 }
 
 // Order is what is set back, and where.
@@ -51,6 +61,10 @@ type Order struct {
 	Watched bool
 	// Paused are the prefixes of those that do not. Any other must not be there.
 	Paused []string
+	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged. It may be nil.
+	Skip func(context.Context, artifact.Facts) ([]string, error)
+	// Resumed reports that an earlier attempt may have written keys, so the work must not give up.
+	Resumed bool
 }
 
 // Examined is what a proven snapshot would change.
@@ -63,39 +77,53 @@ type Examined struct {
 	Revision int64
 }
 
-// Examine proves the source and compares it with the live keys, and changes nothing.
-func (d *Desk) Examine(ctx context.Context, o Order) (*Examined, error) {
-	var e *Examined
-	err := d.open(ctx, o, func(_ *Writeback, found *Examined) error { e = found; return nil })
+// ErrNothingWritten wraps an error that ended the write before it changed any key.
+var ErrNothingWritten = errors.New("no key was written")
+
+// Examine verifies the source and compares it with the live keys. It changes nothing.
+func (d *Desk) Examine(ctx context.Context, o Order) (e *Examined, err error) {
+	c := &connection{desk: d, order: o, report: func(error) {}}
+	err = c.open(ctx, func(opened *proof.Opened, w *Writeback) error {
+		return c.retry(ctx, always, func(space etcd.Space) (err error) {
+			e, err = c.compare(ctx, space, opened, w)
+			return err
+		})
+	})
 	return e, err
 }
 
-// Work proves and compares, tells that it is ready, and writes once it may.
-func (d *Desk) Work(ctx context.Context, o Order, ready func()) (*record.Written, error) {
+// Work verifies and compares, waits for Begin, and writes. The snapshot stays open while failures of etcd are retried.
+// It calls changed whenever the job's Stage has changed.
+func (d *Desk) Work(ctx context.Context, o Order, changed func()) (*record.Written, error) {
 	t := &ticket{begin: make(chan struct{})}
-	written := &record.Written{}
-	err := d.open(ctx, o, func(w *Writeback, found *Examined) error {
-		if found.Scope.Reason != "" {
-			return unfit(found.Scope)
+	d.put(o.Job, t)
+	defer d.put(o.Job, nil)
+	update := func(change func()) {
+		d.mu.Lock()
+		change()
+		d.mu.Unlock()
+		changed()
+	}
+	c := &connection{desk: d, order: o, report: func(err error) { update(func() { t.Trouble = status.Brief(err.Error()) }) }}
+	var written *record.Written
+	err := c.open(ctx, func(opened *proof.Opened, w *Writeback) error {
+		err := c.retry(ctx, c.fresh, func(space etcd.Space) error {
+			found, err := c.compare(ctx, space, opened, w)
+			if err == nil && found.Scope.Reason != "" {
+				return unfit(found.Scope)
+			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		d.put(o.Job, t)
-		defer d.put(o.Job, nil)
-		ready()
+		update(func() { t.Loaded, t.Trouble = true, "" })
 		select {
 		case <-t.begin:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		began := time.Now()
-		done, err := w.Write(ctx, o.Watched)
-		written.Keys, written.At, written.Milliseconds = done.Sum(), metav1.Now(), time.Since(began).Milliseconds()
-		if err != nil || !o.Watched {
-			return err
-		}
-		later, err := w.Compare(ctx)
-		if err == nil {
-			written.ChangedSince = later.Sum()
-		}
+		written, err = c.write(ctx, w)
 		return err
 	})
 	return written, err
@@ -112,86 +140,97 @@ func (d *Desk) put(job types.UID, t *ticket) {
 	}
 }
 
-// Stage tells how far a job's write-back is: whether it could begin to write, and whether it has.
-func (d *Desk) Stage(job types.UID) (loaded, writing bool) {
+// Stage returns how far a job's work has come.
+func (d *Desk) Stage(job types.UID) Stage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	t := d.orders[job]
-	return t != nil, t != nil && t.writing
+	if t := d.orders[job]; t != nil {
+		return t.Stage
+	}
+	return Stage{}
 }
 
 // Begin lets a job write.
 func (d *Desk) Begin(job types.UID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if t := d.orders[job]; t != nil && !t.writing {
-		t.writing = true
+	if t := d.orders[job]; t != nil && t.Loaded && !t.Writing {
+		t.Writing = true
 		close(t.begin)
 	}
 }
 
-func (d *Desk) open(ctx context.Context, o Order, do func(*Writeback, *Examined) error) (err error) {
-	opened, err := d.Openings.Open(ctx, o.Cluster.GetNamespace(), o.Source, o.Prefix)
+func always() bool { return true }
+
+func (c *connection) fresh() bool { return !c.order.Resumed }
+
+// open checks that etcd has a quorum, and only then downloads the snapshot.
+func (c *connection) open(ctx context.Context, do func(*proof.Opened, *Writeback) error) (err error) {
+	defer c.close()
+	o := c.order
+	err = c.retry(ctx, c.fresh, func(space etcd.Space) error {
+		for _, err := range space.Range(ctx, []byte(o.Prefix), []byte(o.Prefix+"\x00")) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c.close() // the download may take long, and the comparison needs current sizes and alarms
+	c.host = ""
+	opened, err := c.desk.Openings.Open(ctx, o.Cluster.GetNamespace(), o.Source, o.Prefix)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
-	space, member, err := d.dial(ctx, o)
-	if err != nil {
-		return err
+	w := New(nil, opened.Keys, o.Prefix)
+	if o.Skip != nil {
+		if w.skipped, err = o.Skip(ctx, opened.Facts); err != nil {
+			return err
+		}
 	}
-	defer func() { _ = space.Close() }()
-	w := New(space, opened.Keys, o.Prefix)
+	return do(opened, w)
+}
+
+func (c *connection) compare(ctx context.Context, space etcd.Space, opened *proof.Opened, w *Writeback) (*Examined, error) {
+	w.space = space
 	found, err := w.Compare(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return do(w, &Examined{
-		Proof: opened.Proof, Facts: opened.Facts, Member: member.name, Revision: member.revision,
-		Scope: scopeOf(found, limits{prefix: o.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: member.size, full: member.full, quota: o.QuotaBytes, watched: o.Watched, paused: o.Paused}),
+	o := c.order
+	scope := scopeOf(found, limits{
+		prefix: o.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: o.QuotaBytes,
+		watched: o.Watched, paused: o.Paused,
 	})
-}
-
-// member is one that was chosen, with the size of the largest database of all. Full tells that any of them reports alarm NOSPACE.
-type member struct {
-	name     string
-	revision int64
-	size     int64
-	full     bool
-}
-
-// dial takes the member that leads, else any that answers: all of them read and write through the quorum.
-func (d *Desk) dial(ctx context.Context, o Order) (etcd.Space, member, error) {
-	var m member
-	hosts, err := o.Members.MemberHosts(ctx, o.Cluster)
-	if err != nil {
-		return nil, m, err
+	if reason, message := c.health.alarm(); reason != "" {
+		scope.Reason, scope.Message = reason, message
 	}
-	best, trouble := -1, "it has no member"
-	answers := o.Members.AskRevisions(ctx, o.Cluster, hosts)
-	for i, a := range answers {
-		switch {
-		case a.Error != "":
-			trouble = a.Error
-		case a.ClusterID != members.ClusterID(o.Cluster) || a.Learner:
-		case best < 0 || a.Leads:
-			best = i
+	return &Examined{Proof: opened.Proof, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope}, nil
+}
+
+// write repeats the whole write after each failure: keys that are already restored no longer differ.
+func (c *connection) write(ctx context.Context, w *Writeback) (*record.Written, error) {
+	written, began := &record.Written{}, time.Now()
+	untouched := func() bool { return c.fresh() && !w.touched }
+	err := c.retry(ctx, untouched, func(space etcd.Space) error {
+		w.space = space
+		done, err := w.Write(ctx, c.order.Watched)
+		written.Keys += done.Sum()
+		return err
+	})
+	switch {
+	case err != nil && ctx.Err() == nil && untouched():
+		return nil, fmt.Errorf("%w: %w", ErrNothingWritten, err)
+	case err != nil:
+		return nil, err
+	}
+	written.At, written.Milliseconds = metav1.Now(), time.Since(began).Milliseconds()
+	if c.order.Watched {
+		if later, err := w.Compare(ctx); err == nil { // only a count for the message: the restore is complete either way
+			written.ChangedSince = later.Sum()
 		}
-		m.size = max(m.size, a.DBSize)
-		m.full = m.full || strings.Contains(strings.Join(a.Alarms, " "), "NOSPACE")
 	}
-	if best < 0 {
-		return nil, m, fmt.Errorf("no member of the running etcd can be written to: %s", trouble)
-	}
-	m.name, m.revision = hosts[best], answers[best].Revision
-	config, err := o.Members.TLS(ctx, o.Cluster)
-	if err != nil {
-		return nil, m, err
-	}
-	target, err := o.Members.AsRoot(ctx, o.Cluster, members.MemberTarget(hosts[best], config))
-	if err != nil {
-		return nil, m, err
-	}
-	space, err := d.Spaces.DialSpace(target)
-	return space, m, err
+	return written, nil
 }

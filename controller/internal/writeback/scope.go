@@ -27,7 +27,6 @@ type limits struct {
 	keys        int // that the snapshot has below the prefix
 	alarms      []artifact.Alarm
 	size, quota int64 // of the database
-	full        bool  // etcd refuses all writes
 	watched     bool  // API servers run meanwhile
 	paused      []string
 }
@@ -64,11 +63,6 @@ func judge(f *Finding, l limits) (reason, message string) {
 		return backupsv1alpha1.ReasonPrefixNotFound, fmt.Sprintf("the snapshot has no key below %s: all that is there now would vanish. Choose a younger Backup, or another control plane or prefix", l.prefix)
 	case corrupt >= 0:
 		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
-	case len(f.ForeignKeys) > 0:
-		return backupsv1alpha1.ReasonEncryptionKeyUnknown, fmt.Sprintf("the snapshot has values that its API server has encrypted with %s, and nothing that is there now is: it could not read them any more. "+
-			"Choose a Backup that was made since the keys were changed", printable(strings.Join(f.ForeignKeys[:min(len(f.ForeignKeys), 3)], ", ")))
-	case f.Sum() > 0 && l.full:
-		return backupsv1alpha1.ReasonQuotaTooSmall, "the database of the running etcd is full (alarm NOSPACE), so it refuses writes. Make room first: an EtcdOpsRequest of type Defragment does so, and lifts the alarm"
 	case f.Sum() > 0 && grown > l.quota/100*quotaPart:
 		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, and the quota is %d, of which %d in a hundred may be filled: beyond it etcd refuses the writes of all control planes on it. "+
 			"Defragment the members, or raise spec.options.quotaBackendBytes", l.size, grown, l.quota, quotaPart)

@@ -7,18 +7,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// writeOverhead is what a change takes in a request beside key and value.
-const writeOverhead = 32
+const (
+	// writeOverhead is what a change takes in a request beside key and value.
+	writeOverhead = 32
+	// batchBytes leaves space in a request for the transaction's condition, which repeats one key. A larger change is written alone.
+	batchBytes = etcd.MaxWriteBytes / 3
+)
 
 // Write sets back what differs, in transactions of a bounded size. What it found is counted once it is written. Where API servers run meanwhile, each key has a
 // transaction of its own, as watches resume by revision.
 func (w *Writeback) Write(ctx context.Context, watched bool) (keyspace.Counts, error) {
-	b := &batch{space: w.space, most: etcd.MaxWrites}
+	b := &batch{write: w.write, most: etcd.MaxWrites}
 	if watched {
 		b.most = 1
 	}
 	for _, s := range spans(w.prefix) {
-		now := w.live(ctx, s.from, s.to, false, nil)
+		now := w.live(ctx, s.from, s.to, nil)
 		for c, err := range w.changes(w.snapshot.Range(s.from, s.to), now, w.unchanged) {
 			if err == nil {
 				err = b.add(ctx, c)
@@ -34,9 +38,16 @@ func (w *Writeback) Write(ctx context.Context, watched bool) (keyspace.Counts, e
 	return b.done, nil
 }
 
+// write sends one transaction, and notes whether any key may have been changed.
+func (w *Writeback) write(ctx context.Context, writes []etcd.Write) error {
+	_, err := w.space.Write(ctx, writes)
+	w.touched = w.touched || !etcd.NotApplied(err)
+	return err
+}
+
 // batch gathers changes for one transaction.
 type batch struct {
-	space  etcd.Space
+	write  func(context.Context, []etcd.Write) error
 	most   int // writes in a transaction
 	writes []etcd.Write
 	bytes  int
@@ -58,7 +69,7 @@ func (b *batch) add(ctx context.Context, c keyspace.Change) error {
 		}
 	}
 	size := len(write.Key) + len(write.Value) + writeOverhead
-	if len(b.writes) == b.most || b.bytes+size > etcd.MaxWriteBytes {
+	if len(b.writes) == b.most || b.bytes+size > batchBytes {
 		if err := b.flush(ctx); err != nil {
 			return err
 		}
@@ -76,15 +87,14 @@ func (b *batch) replace(ctx context.Context, c keyspace.Change, then []byte) err
 	if err := b.flush(ctx); err != nil {
 		return err
 	}
-	_, err = b.space.Write(ctx, []etcd.Write{{Key: c.Key, Delete: true}})
-	return err
+	return b.write(ctx, []etcd.Write{{Key: c.Key, Delete: true}})
 }
 
 func (b *batch) flush(ctx context.Context) error {
 	if len(b.writes) == 0 {
 		return nil
 	}
-	if _, err := b.space.Write(ctx, b.writes); err != nil {
+	if err := b.write(ctx, b.writes); err != nil {
 		return err
 	}
 	for _, v := range b.held {

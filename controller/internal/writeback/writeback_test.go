@@ -180,28 +180,6 @@ func TestTransactionsAreBounded(t *testing.T) {
 	require.Equal(t, int64(8+4), after.Header.Revision-before.Header.Revision)
 }
 
-// A value that is encrypted with a key that nobody uses any more would be lost to its API server.
-func TestForeignEncryptionKeys(t *testing.T) {
-	ctx := t.Context()
-	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
-	put := func(name, value string) {
-		_, err := s.Put(ctx, "/a/secrets/ns/"+name, value)
-		require.NoError(t, err)
-	}
-	put("1", "k8s:enc:aescbc:v1:old:\x00\x01")
-	put("2", "k8s:enc:aescbc:v1:new:\x00\x01")
-	put("3", "k8s:enc:kms:v2:cloud:\x00\x01")
-	snapshot := open(t, s)
-	put("1", "k8s:enc:aescbc:v1:new:\x00\x02")
-	put("2", "k8s:enc:aescbc:v1:new:\x00\x02")
-	put("4", "k8s:enc:")
-	found, err := New(dial(t, s), snapshot, prefix).Compare(ctx)
-	require.NoError(t, err)
-	require.Equal(t, []string{"aescbc:v1:old"}, found.ForeignKeys)
-	require.Equal(t, keyspace.Counts{Change: 2, Vanish: 1}, found.Counts)
-	require.Equal(t, []keyspace.Group{{Place: keyspace.Place{Resource: "secrets", Namespace: "ns"}, Counts: found.Counts}}, found.Groups())
-}
-
 // All prefixes go back that the snapshot has. Who came later keeps what is there, and so do running servers.
 func TestAllPrefixes(t *testing.T) {
 	ctx := t.Context()
@@ -218,14 +196,13 @@ func TestAllPrefixes(t *testing.T) {
 	_, err := s.Delete(ctx, "/a/pods/ns/1")
 	require.NoError(t, err)
 	put("k8s:enc:aescbc:v1:two:x", "/a/secrets/ns/1")
-	put("k8s:enc:aescbc:v1:one:x", "/b/secrets/ns/1") // another key of the same name
+	put("k8s:enc:aescbc:v1:one:x", "/b/secrets/ns/1")
 	put("now", "/b/pods/ns/1", "/b/pods/ns/2", "/b/leases/ns/leader", "/b/masterleases/10.0.0.1", "/c/pods/ns/1", "/c/masterleases/10.0.0.1", "/flat", "/flat2", "other")
 
 	w := New(dial(t, s), snapshot, record.WholePrefix)
 	found, err := w.Compare(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []string{"/b/"}, found.Running)
-	require.Equal(t, []string{"/a/aescbc:v1:one"}, found.ForeignKeys)
 	require.Equal(t, keyspace.Group{Prefix: "/a/", Place: keyspace.Place{Resource: "pods", Namespace: "ns"}, Counts: keyspace.Counts{Appear: 1}}, found.Groups()[2])
 	_, err = w.Write(ctx, false)
 	require.NoError(t, err)

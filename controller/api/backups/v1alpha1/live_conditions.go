@@ -13,6 +13,12 @@ const (
 	ReasonWaking               = "Waking"
 )
 
+// ReasonControllerRestarted fails a RestoreJob when the controller has repeatedly ended during the same step of it.
+const ReasonControllerRestarted = "ControllerRestarted"
+
+// ReasonReplicasConflict is the reason of the event about a field manager that sets a stopped control plane's replicas back.
+const ReasonReplicasConflict = "ReplicasConflict"
+
 // Marks on a TenantControlPlane that sleeps while its keys are restored, and on the KamajiControlPlane above it.
 const (
 	// AnnotationAsleepFor is the UID of the RestoreJob or EtcdOpsRequest that it sleeps for.

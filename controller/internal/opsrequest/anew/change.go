@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -93,6 +94,9 @@ func named(w *operation.World) string { return w.Cluster.Namespace + "/" + w.Clu
 func (c Change) admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
 	if word := w.Request.Spec.Confirm; word != "" && word != named(w) {
 		return refuse(opsv1alpha1.ReasonNotConfirmed, "spec.confirm is %q, and the EtcdCluster is %q: write that, in another request", word, named(w)), nil
+	}
+	if why := unstoppable(w); why != "" {
+		return refuse(backupsv1alpha1.ReasonSleepRefused, "%s", why), nil
 	}
 	if refusal, err := c.againstGit(ctx, w); refusal != nil || err != nil {
 		return refusal, err

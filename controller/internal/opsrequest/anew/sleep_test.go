@@ -35,7 +35,7 @@ func TestWhoSleepsForARequest(t *testing.T) {
 		other  types.UID
 		say    string
 		asleep bool
-	}{"half restored": {"restore", "control plane a/other still sleeps", false}, "stopped by hand": {"", "a/kube have stopped", true}} {
+	}{"half restored": {"restore", "control plane a/other is half restored", false}, "stopped by hand": {"", "have stopped", true}} {
 		t.Run(name, func(t *testing.T) {
 			objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(plane("kube", 2, ""), plane("other", 0, c.other)).Build()
 			w := &operation.World{Tools: operation.Tools{Client: objects, Reader: objects}, Request: &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{UID: "request"}}}
@@ -52,9 +52,13 @@ func TestWhoSleepsForARequest(t *testing.T) {
 			w.Planes = look()
 			require.Equal(t, c.asleep, w.Asleep())
 			if c.asleep {
+				require.ErrorContains(t, sleepFirst(t.Context(), w), "a/kube have stopped", "not before Kamaji is paused")
+				w.Planes = look()
 				require.NoError(t, sleepFirst(t.Context(), w))
+				require.True(t, w.Planes[0].Seen.Paused && w.Planes[1].Seen.Paused)
 				require.NoError(t, w.Wake(t.Context()))
 				require.Equal(t, []bool{true, false}, []bool{look()[0].Seen.Wanted, look()[1].Seen.Wanted})
+				require.False(t, look()[0].Seen.Paused || look()[1].Seen.Paused)
 			}
 		})
 	}

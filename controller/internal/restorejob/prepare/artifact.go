@@ -145,10 +145,5 @@ const RecheckWork = 10 * time.Second
 
 // inBackground takes a long step further, and records what it found out.
 func (w Preparing) inBackground(ctx context.Context, step string, do engine.Work[*record.Record]) error {
-	apply, err := w.Background.Advance(ctx, w.Job.DeepCopy(), step, w.Seen.Deadline().Sub(w.Seen.Now), do)
-	if err != nil || apply == nil {
-		return err
-	}
-	apply(w.Record)
-	return w.Records.Save(ctx, w.Record)
+	return w.Advance(ctx, step, w.Seen.Deadline().Sub(w.Seen.Now), do)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/world"
 )
 
 func queue(s state.Seen) step.Decision {
@@ -90,6 +91,7 @@ func (w Preparing) capture(ctx context.Context) error {
 			Strategy: w.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(w.Request.Backup),
 			Lineage: lineage.OfBackup(w.Request.Backup, w.Cluster), Origin: originOf(w.Request.Backup, w.Cluster),
 		}
+		rec.HalfRestored = world.HalfRestoredIn(w.Request.Backup)
 		rec.HighWater = w.highWater(w.Request.Older)
 		if older := w.Request.Older; older != nil {
 			rec.Supersedes = record.Name(older.Job.UID)

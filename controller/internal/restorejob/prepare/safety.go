@@ -90,7 +90,7 @@ func (w Preparing) planSnapshot(ctx context.Context, s *record.Safety) error {
 	taken := &metav1.PartialObjectMetadata{}
 	taken.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	switch err := w.Reader.Get(ctx, client.ObjectKeyFromObject(w.Job), taken); {
-	case err == nil:
+	case err == nil, w.Record.Pauses() && !s.Final: // the job's name is for the snapshot that has every write
 		s.Backup = s.Snapshot
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %q: %w", w.Job.Name, err)

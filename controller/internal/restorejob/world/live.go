@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/consumers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
@@ -21,14 +27,35 @@ import (
 
 // Keeper puts control planes to sleep for this restore. Once all keys are written, or the etcd is made anew, it also wakes those that another restore has left asleep.
 func (w *World) Keeper() sleep.Keeper {
-	return sleep.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Job.UID, All: w.Record.Written != nil || !w.Record.Live()}
+	return sleep.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Job.UID, All: w.Record.Written != nil || replaced(w.Record)}
+}
+
+// replaced reports that the cluster was recreated from the Backup.
+func replaced(rec *record.Record) bool {
+	return !rec.Live() && !rec.DryRun && rec.Outcome != nil && rec.Outcome.Succeeded
+}
+
+// NoteStopped sets the time at which all API servers had stopped, for the caller to save.
+func (w *World) NoteStopped() {
+	if w.Record.AsleepAt.IsZero() {
+		w.Record.AsleepAt = metav1.NewMicroTime(w.Now())
+	}
+}
+
+// HalfRestoredIn names the control planes that were half restored when a Backup was taken.
+func HalfRestoredIn(backup *backupsv1alpha1.Backup) []string {
+	planes, _ := backupstrategy.ControlPlanesOf(backup)
+	return backupstrategy.HalfRestored(planes)
 }
 
 // Order is what this restore writes back into the running etcd.
 func (w *World) Order() writeback.Order {
 	o := writeback.Order{
 		Job: w.Job.UID, Members: w.Members(), Cluster: w.Cluster.DeepCopy(), Source: w.Record.Source, Prefix: w.Record.Prefix, QuotaBytes: w.Seen.Cluster.QuotaBytes,
-		Watched: w.Record.Awake,
+		Watched: w.Record.Awake, Resumed: w.Record.Intended(record.StepWrite),
+	}
+	if f := w.Record.Findings; f != nil {
+		o.Skip = func(context.Context, artifact.Facts) ([]string, error) { return f.Skipped, nil }
 	}
 	for _, p := range w.Sleepers {
 		o.Paused = append(o.Paused, p.Seen.Prefix)
@@ -106,8 +133,10 @@ func (w *World) observePlanes(ctx context.Context) error {
 		return nil
 	}
 	if rec.Live() {
-		f.Loaded, f.Writing = w.WriteBacks.Stage(w.Job.UID)
+		stage := w.WriteBacks.Stage(w.Job.UID)
+		f.Loaded, f.Writing, f.Trouble = stage.Loaded, stage.Writing, stage.Trouble
 	}
+	f.FinalSafety, f.ScaledBy, f.HalfInBackup = rec.Safety != nil && rec.Safety.Final, rec.ScaledBy, rec.HalfRestored
 	names, err := w.sleepers(ctx)
 	if err != nil {
 		return err
@@ -117,17 +146,34 @@ func (w *World) observePlanes(ctx context.Context) error {
 	for _, p := range planes {
 		if p != nil {
 			w.Sleepers, f.Planes = append(w.Sleepers, p), append(f.Planes, p.Seen)
+			f.ScaledBy = cmp.Or(f.ScaledBy, p.Seen.ScaledBy)
 		}
 	}
 	err = errors.Join(errs...)
 	if err == nil && len(names) == 1 && len(f.Planes) == 0 && rec.ControlPlane != "" && state.Reversible(w.Seen) {
 		w.Seen.Unfit = &seen.Problem{Reason: backupsv1alpha1.ReasonAborted, Message: fmt.Sprintf("TenantControlPlane %s is gone", rec.ControlPlane)}
 	}
+	if w.Seen.Unfit == nil && state.Reversible(w.Seen) {
+		w.Seen.Unfit = unstoppable(f.Planes)
+	}
 	return err
 }
 
-// late tells that a control plane was made since the snapshot. Its keys stay as they are, so it neither has to sleep nor may it be woken.
+// unstoppable returns why a control plane that must be stopped for the restore cannot be, or nil.
+func unstoppable(planes []seen.Plane) *seen.Problem {
+	for _, p := range planes {
+		if p.Blocked != "" {
+			return &seen.Problem{Reason: backupsv1alpha1.ReasonSleepRefused, Message: p.Blocked + "; then create a new RestoreJob"}
+		}
+	}
+	return nil
+}
+
+// late reports that a control plane is skipped, or was created after the snapshot. Its keys stay as they are, so it neither has to sleep nor may it be woken.
 func late(rec *record.Record, plane *kamajiv1alpha1.TenantControlPlane) bool {
+	if rec.Findings.Skips("/" + restorereport.SchemaOf(plane) + "/") {
+		return true
+	}
 	if rec.Findings == nil || rec.Findings.MoreTenants {
 		return false
 	}
@@ -135,29 +181,52 @@ func late(rec *record.Record, plane *kamajiv1alpha1.TenantControlPlane) bool {
 	return !there
 }
 
-// sleepers names them. Where the etcd was made anew, they are those that an unfinished restore has left asleep: their data are whole now.
+// sleepers names the control planes that the restore scales down or up.
 func (w *World) sleepers(ctx context.Context) ([]string, error) {
 	rec := w.Record
-	anew := !rec.Live() && !rec.DryRun && rec.Outcome != nil && rec.Outcome.Succeeded
 	switch {
-	case rec.Live() && rec.Awake && rec.Written == nil:
+	case !rec.Live():
+		return w.sleepersOfReplace(ctx)
+	case rec.Awake && rec.Written == nil && !w.Seen.HalfRestored():
 		return nil, nil
 	case rec.ControlPlane != "":
 		return []string{rec.ControlPlane}, nil
-	case !anew && !rec.Whole(), anew && !w.Seen.SeeksSleepers():
+	case !rec.Whole():
 		return nil, nil
 	}
-	finder := w.Planes()
-	finder.MayLag = anew && w.Seen.Forgets() // they fell asleep before this restore, and a second look follows
-	_, planes, err := finder.ControlPlanes(ctx, w.Job.Namespace, w.Application())
-	if err != nil && !anew { // else the restore ends, whatever Kamaji says
-		return nil, err
+	return w.planeNames(ctx, w.Planes(), func(p *kamajiv1alpha1.TenantControlPlane) bool { return !late(rec, p) })
+}
+
+// sleepersOfReplace names those that are half restored in the Backup and, once the cluster is recreated, those that an unfinished
+// restore or a migration has left stopped.
+func (w *World) sleepersOfReplace(ctx context.Context) ([]string, error) {
+	rec, finder := w.Record, w.Planes()
+	// A tenant can write the Backup's list, so only control planes on this etcd count.
+	listed := func(p *kamajiv1alpha1.TenantControlPlane) bool {
+		return slices.Contains(rec.HalfRestored, p.Namespace+"/"+p.Name)
 	}
+	switch {
+	case replaced(rec) && (len(rec.HalfRestored) > 0 || w.Seen.SeeksSleepers()):
+		finder.MayLag = w.Seen.Forgets() // they were stopped before this restore, and a second look follows
+		// The restore ends even if the control planes cannot be listed.
+		names, _ := w.planeNames(ctx, finder, func(p *kamajiv1alpha1.TenantControlPlane) bool {
+			return listed(p) || metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationAsleepFor) ||
+				metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored)
+		})
+		return names, nil
+	case len(rec.HalfRestored) > 0 && (state.Reversible(w.Seen) || state.Decided(w.Seen)):
+		return w.planeNames(ctx, finder, listed)
+	}
+	return nil, nil
+}
+
+func (w *World) planeNames(ctx context.Context, finder *consumers.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool) ([]string, error) {
+	_, planes, err := finder.ControlPlanes(ctx, w.Job.Namespace, w.Application())
 	var names []string
 	for i := range planes {
-		if anew && planes[i].Annotations[backupsv1alpha1.AnnotationAsleepFor] != "" || !anew && !late(rec, &planes[i]) {
+		if is(&planes[i]) {
 			names = append(names, planes[i].Namespace+"/"+planes[i].Name)
 		}
 	}
-	return names, nil
+	return names, err
 }

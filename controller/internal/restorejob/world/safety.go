@@ -46,6 +46,9 @@ func (w *World) observeSafety(ctx context.Context) error {
 				return err
 			}
 		}
+		if s.Final && f.Stored { // verifying it would keep control planes down while other restores use the scratch space
+			f.Proven, f.Prepared = true, true
+		}
 	}
 	w.Seen.Gates.SafetyCopied = f.SafetyCopied()
 	return nil

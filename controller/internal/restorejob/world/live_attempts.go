@@ -1,0 +1,55 @@
+package world
+
+import (
+	"context"
+	"time"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
+)
+
+// A step is given up once the controller has ended during it this often. One interruption may be a rollout or a node drain.
+// A restore that has begun to change data gets more attempts, because giving up leaves it unfinished.
+const (
+	maxInterruptions             = 2
+	maxInterruptionsIrreversible = 5
+)
+
+// Advance starts a long step in the background, or saves the result of one that has ended. It records the start first: a step that
+// exhausts the controller's memory would otherwise kill every replica in turn, and with them the work of all other tenants.
+func (w *World) Advance(ctx context.Context, step string, limit time.Duration, do engine.Work[*record.Record]) error {
+	if err := w.recordAttempt(ctx, step); err != nil {
+		return err
+	}
+	apply, err := w.Background.Advance(ctx, w.Job.DeepCopy(), step, limit, do)
+	if err != nil || apply == nil {
+		return err
+	}
+	apply(w.Record)
+	w.Record.Attempt = record.Attempt{}
+	return w.Records.Save(ctx, w.Record)
+}
+
+func (w *World) recordAttempt(ctx context.Context, step string) error {
+	last, attempt := w.Record.Attempt, record.Attempt{Step: step, Process: w.Seen.Awake.UnixNano()}
+	if last.Step == step {
+		if last.Process == attempt.Process {
+			return nil
+		}
+		attempt.Interruptions = last.Interruptions + 1
+	}
+	limit := maxInterruptions
+	if !state.Reversible(w.Seen) {
+		limit = maxInterruptionsIrreversible
+	}
+	if attempt.Interruptions >= limit {
+		return fault.Terminalf(backupsv1alpha1.ReasonControllerRestarted, "the controller ended %d times during step %s of this restore, "+
+			"which is therefore not retried. If its Pods were OOMKilled, raise its memory limit before you create a new RestoreJob",
+			attempt.Interruptions, step)
+	}
+	w.Record.Attempt = attempt
+	return w.Records.Save(ctx, w.Record)
+}
