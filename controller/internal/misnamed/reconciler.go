@@ -1,5 +1,5 @@
 // Package misnamed tells who means an etcd, and names it by a kind that nobody backs up, what to write: Cozystack's own driver says only that its class has no row for that
-// kind, and Plans are not looked at before their first run.
+// kind, and Plans are not looked at before their first run. It also reports misspelled annotations.
 package misnamed
 
 import (
@@ -39,7 +39,7 @@ type Reconciler struct {
 	Now    func() time.Time
 }
 
-// SetupWithManager starts one controller for each of the two kinds.
+// SetupWithManager starts the controllers that check application references and annotation names.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	misnamed := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		switch o := o.(type) {
@@ -52,7 +52,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	})
 	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
 	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
-	return errors.Join(retry.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)), retry.Complete(plans, controller.Options{}, reconcile.Func(r.plan)))
+	return errors.Join(retry.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)),
+		retry.Complete(plans, controller.Options{}, reconcile.Func(r.plan)), r.watchAnnotations(mgr))
 }
 
 // backupJob fails a job that nobody has failed yet, and tells of one that has ended, as its message may be of somebody who does not know etcds.
