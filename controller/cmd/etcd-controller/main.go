@@ -5,9 +5,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 
 	"github.com/go-logr/logr"
+	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
@@ -39,6 +42,7 @@ func run() error {
 	if err != nil {
 		return fmt.Errorf("no API server: %w (give --kubeconfig or run in a cluster)", err)
 	}
+	bypassProxyInCluster(config)
 	if o.handBack {
 		return handBack(ctrl.SetupSignalHandler(), config)
 	}
@@ -47,6 +51,13 @@ func run() error {
 		return err
 	}
 	return mgr.Start(ctrl.SetupSignalHandler())
+}
+
+// bypassProxyInCluster keeps HTTPS_PROXY, which is set for S3, from applying to the API server of the Pod's own cluster.
+func bypassProxyInCluster(config *rest.Config) {
+	if config.Host == "https://"+net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")) {
+		config.Proxy = http.ProxyURL(nil)
+	}
 }
 
 func runImport(args []string) error {

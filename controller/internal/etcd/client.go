@@ -59,6 +59,7 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*reader, error) {
 		DialTimeout: login,
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{
+			grpc.WithNoProxy(), // HTTPS_PROXY is for S3
 			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 				var nd net.Dialer
 				return nd.DialContext(ctx, "tcp", d.Resolve.Address(addr))
