@@ -98,7 +98,7 @@ func (p *pass) confirm(ctx context.Context) error {
 		return err
 	}
 	reason, message := backupsv1alpha1.ReasonSnapshotStored, "the object is there with the recorded size"
-	if p.imported() {
+	if backupsv1alpha1.IsImported(p.backup) {
 		err = p.findSealedKeys(ctx, backupsv1alpha1.ReasonKeysMissing, "the imported snapshot has no encrypted keys of control planes")
 	} else if err = p.describe(ctx); err == nil {
 		message += ", and its manifest beside it"
@@ -112,10 +112,6 @@ func (p *pass) confirm(ctx context.Context) error {
 	}
 	p.note(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, reason, message)
 	return nil
-}
-
-func (p *pass) imported() bool {
-	return metav1.HasLabel(p.backup.ObjectMeta, backupsv1alpha1.LabelImported)
 }
 
 // failed reports whether the Backup had failed verification before this pass.

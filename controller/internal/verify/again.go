@@ -25,7 +25,7 @@ const againSuffix = "-again"
 // takeAgain has a Backup of a Plan taken once more where no later one is good. The name of the job keeps it at once.
 func (p *pass) takeAgain(ctx context.Context) error {
 	b := p.backup
-	if b.Spec.PlanRef == nil || p.failed() || p.imported() || strings.HasSuffix(b.Name, againSuffix) {
+	if b.Spec.PlanRef == nil || p.failed() || backupsv1alpha1.IsImported(b) || strings.HasSuffix(b.Name, againSuffix) {
 		return nil
 	}
 	all, err := p.all(ctx)

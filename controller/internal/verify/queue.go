@@ -29,7 +29,7 @@ func keptOf(o *metav1.PartialObjectMetadata) (kept, bool) {
 	k := kept{
 		uid: o.UID, key: client.ObjectKeyFromObject(o), application: client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]},
 		created: o.CreationTimestamp.Time, proof: o.Labels[backupsv1alpha1.LabelProof],
-		imported: metav1.HasLabel(o.ObjectMeta, backupsv1alpha1.LabelImported),
+		imported: backupsv1alpha1.IsImported(o),
 	}
 	text, wanted := o.Annotations[backupsv1alpha1.AnnotationNextProof]
 	next, err := time.Parse(time.RFC3339, text)

@@ -31,6 +31,11 @@ func (w *world) withRecipient() age.Identity {
 	}
 	dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: w.namespace}}
 	dataStore.Spec.Driver, dataStore.Spec.Endpoints = "etcd", []string{"etcd." + w.namespace + ".svc:2379"}
+	pem := kamajiv1alpha1.ContentRef{Content: []byte("unused")}
+	dataStore.Spec.TLSConfig = &kamajiv1alpha1.TLSConfig{
+		CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: pem, PrivateKey: &pem},
+		ClientCertificate:    &kamajiv1alpha1.ClientCertificate{Certificate: pem, PrivateKey: pem},
+	}
 	for _, object := range []client.Object{strategy, dataStore} {
 		require.NoError(w.t, w.r.Create(w.t.Context(), object))
 		w.t.Cleanup(func() { require.NoError(w.t, w.r.Delete(context.Background(), object)) })
@@ -43,6 +48,7 @@ func (w *world) controlPlane(name string, secrets ...string) {
 	w.t.Helper()
 	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name}}
 	plane.Spec.DataStore, plane.Spec.Kubernetes.Version, plane.Spec.ControlPlane.Service.ServiceType = w.namespace, "v1.34.0", "ClusterIP"
+	plane.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
 	require.NoError(w.t, w.r.Create(w.t.Context(), plane))
 	plane.Status.Certificates.CA.SecretName, plane.Status.Certificates.SA.SecretName = name+"-ca", name+"-sa"
 	require.NoError(w.t, w.r.Status().Update(w.t.Context(), plane))
