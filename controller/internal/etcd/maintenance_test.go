@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,19 +14,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
 )
 
-func maintenance(t *testing.T, args ...string) (*clientv3.Client, *reader) {
+func maintenance(t *testing.T, args ...string) (*clientv3.Client, *reader, Target) {
 	t.Helper()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"), args...)
 	r, err := NetDialer{}.dial(target)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = r.Close() })
-	return c, r
+	return c, r, target
 }
 
 func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	const quota = 8 << 20
 	ctx := t.Context()
-	c, r := maintenance(t, fmt.Sprintf("--quota-backend-bytes=%d", quota))
+	c, r, target := maintenance(t, fmt.Sprintf("--quota-backend-bytes=%d", quota))
 	var err error
 	for i := 0; err == nil; i++ {
 		require.Less(t, i, 1000)
@@ -35,7 +36,11 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	s, err := r.Status(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []seen.Alarm{{Type: seen.AlarmNoSpace, MemberID: s.MemberID}}, seen.Answer{Alarms: s.Errors}.ActiveAlarms())
-	require.NoError(t, r.AwaitCompaction(ctx, s.Revision))
+	_, err = c.Compact(ctx, s.Revision) // like an automatic compaction, it does not commit when it has finished
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		return !strings.Contains(metrics(t, target), "\netcd_debugging_mvcc_db_compaction_keys_total 0\n")
+	}, time.Minute, time.Second)
 	s, err = r.Status(ctx)
 	require.NoError(t, err)
 	t.Logf("%d of %d bytes are reported in use after the compaction", s.DBInUse, s.DBSize)
@@ -56,7 +61,7 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 func TestCORRUPTIsClearedOnlyForARemovedMember(t *testing.T) {
 	const removed = 42
 	ctx := t.Context()
-	c, r := maintenance(t)
+	c, r, _ := maintenance(t)
 	s, err := r.Status(ctx)
 	require.NoError(t, err)
 	raise := func(member uint64) {
