@@ -31,7 +31,7 @@ func (s Seen) voters() int { return s.count(func(m Member) bool { return !m.Lear
 func (s Seen) remedy() string {
 	var first *Member
 	for i := range s.Members {
-		if m := &s.Members[i]; !m.Healthy && (first == nil || m.Ended) {
+		if m := &s.Members[i]; !m.Healthy && (first == nil || m.Ended || m.Down && !first.Down) {
 			first = m
 		}
 	}
@@ -40,8 +40,10 @@ func (s Seen) remedy() string {
 		return ""
 	case first.Ended:
 		return ". Delete the ended Pods, or create a Restart request: the operator recreates them on their volumes"
-	case s.healthy() < quorum.Of(s.voters()):
+	case s.count(func(m Member) bool { return !m.Down }) < quorum.Of(s.voters()):
 		return ". Bring back enough members for a quorum; if they are lost permanently, create a RecoverFromQuorumLoss request"
+	case s.healthy() < quorum.Of(s.voters()):
+		return ". Enough members are running. If this persists, check their logs and the network between them and the controller"
 	case s.Full:
 		return fmt.Sprintf(". Bring member %s back: it cannot be replaced while the database is full", first.Name)
 	}

@@ -177,15 +177,43 @@ func TestAnAlarmThatOutlivedItsCauseIsCleared(t *testing.T) {
 	p.requireHealthy()
 }
 
-func TestCorruptionWithoutAnIntactQuorumDeletesNothing(t *testing.T) {
-	for _, named := range [][]string{{affected, "etcd-02"}, {"unidentified"}} {
+func TestCorruptionThatNoReplacementRemovesIsLeftAlone(t *testing.T) {
+	for _, named := range [][]string{{affected, "etcd-02"}, {"unidentified"}, {"etcd-99"}} {
 		p := play(t, 3)
 		for _, name := range named {
 			p.raise("CORRUPT", name)
 		}
-		require.Contains(t, p.expect("MemberCorrupt", opsv1alpha1.ReplaceMember), "Restore a Backup")
+		require.Contains(t, p.expect("MemberCorrupt", opsv1alpha1.ReplaceMember), "a Backup from before the alarm")
+		require.NotEmpty(t, p.alarms)
 		require.Zero(t, p.disrupted)
 	}
+}
+
+func TestTheAlarmStaysWhileASilentMemberMayBeFull(t *testing.T) {
+	p := play(t, 3)
+	noSpace(p)
+	p.onto = func(int) {
+		upgraded := func(name string) bool { return p.pod(name) != nil && len(p.pod(name).Spec.Containers[0].Command) > 1 }
+		if upgraded(affected) && upgraded("etcd-02") && p.away["etcd-03"].IsZero() {
+			p.away["etcd-03"] = p.now.Add(5 * time.Second)
+		}
+		require.True(t, len(p.alarms) > 0 || upgraded("etcd-03"), "the alarm is cleared while a member has the old quota")
+	}
+	p.expect(succeeded, opsv1alpha1.Reconfigure)
+}
+
+// Under load, calls time out. That neither makes a member with old restarts a crashing one, nor calls for a recovery.
+func TestRunningMembersThatDoNotRespondAreNotGivenUp(t *testing.T) {
+	p := play(t, 3)
+	for _, m := range p.members() {
+		running := &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(p.now.Add(-time.Hour))}
+		p.away[m.Name] = p.now.Add(time.Hour)
+		p.setStatus(m.Name, corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
+			{Name: "etcd", RestartCount: maxCrashes, State: corev1.ContainerState{Running: running}},
+		}})
+	}
+	require.NotContains(t, p.expect("OthersNotHealthy", opsv1alpha1.Restart), "RecoverFromQuorumLoss")
+	require.Zero(t, p.disrupted)
 }
 
 func TestTwoOfFiveMembersAreReplacedInTurn(t *testing.T) {

@@ -263,13 +263,12 @@ func noteOn(m *etcdv1alpha2.EtcdMember, request types.UID) *note {
 }
 
 func (p *pass) factsOf(m *operation.Member) Member {
-	f := Member{Name: m.Name, Leads: m.Answer.Leads, Trouble: p.Trouble(m)}
+	f := Member{Name: m.Name, Leads: m.Answer.Leads, Trouble: p.Trouble(m), Down: m.Down()}
 	f.Healthy, f.Learner, f.Ended, f.Broken = f.Trouble == "", !m.Status.IsVoter, m.PodEnded(), p.broken(m)
 	if m.Pod != nil {
 		f.Pod, f.Going = string(m.Pod.UID), !m.Pod.DeletionTimestamp.IsZero()
 		// A Pod counts its restarts for life, and is not ready without a quorum or with a full database either.
-		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized &&
-			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready && c.RestartCount >= maxCrashes })
+		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, p.crashLoops)
 	}
 	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going && !f.Ended) && p.operation.Current(&p.World, m)
 	if r := p.seen.Restore; r != nil && r.Succeeded {
@@ -306,6 +305,14 @@ func (p *pass) broken(m *operation.Member) bool {
 		since = ready.LastTransitionTime
 	}
 	return !m.Ready() && !since.After(p.seen.Started) && (!m.Answer.Responded() || p.IsCorrupt(m))
+}
+
+// stableAfter is how long a container has to run for the kubelet to forget its crashes.
+const stableAfter = 10 * time.Minute
+
+func (p *pass) crashLoops(c corev1.ContainerStatus) bool {
+	stable := c.State.Running != nil && p.Now.Sub(c.State.Running.StartedAt.Time) > stableAfter
+	return !c.Ready && c.RestartCount >= maxCrashes && !stable
 }
 
 // maxCrashes is how often etcd may crash with new values. After five times the operator replaces the member, and makes the next one with the same values.

@@ -88,6 +88,8 @@ type Member struct {
 	UnderWay *UnderWay
 	// Learner reports that it has no vote, and Ended that its Pod is in a final phase. An ended member also counts as Crashing.
 	Learner, Ended bool
+	// Down reports that its Pod is not running etcd.
+	Down bool
 	// Broken reports that it is down or corrupt, and has not been ready since before the request started.
 	Broken bool
 	// NeedsRestart reports that a change in place takes effect only after a restart.

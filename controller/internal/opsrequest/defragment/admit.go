@@ -24,8 +24,12 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 		if err := w.Maintain(ctx, m, func(ctx context.Context, c etcd.Maintenance) error { return c.RefreshUsage(ctx) }); err != nil {
 			return nil, err
 		}
+		answer, err := status(ctx, w, m)
+		if err != nil {
+			return nil, err
+		}
+		m.Answer.DBInUse = answer.DBInUse
 	}
-	w.AskMembers(ctx)
 	return futile(w), nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
 )
 
 // Operation defragments one member at a time, and verifies that its file has shrunk.
@@ -46,9 +47,9 @@ func one(ctx context.Context, w *operation.World, m *operation.Member) error {
 			return err
 		}
 	}
-	after := w.Ask.AskRevisions(ctx, w.Whole, []string{m.Host()})[0]
-	if after.Error != "" {
-		return fmt.Errorf("read the database size of member %s: %s", m.Name, after.Error)
+	after, err := status(ctx, w, m)
+	if err != nil {
+		return err
 	}
 	if free := after.DBSize - after.DBInUse; after.DBSize >= m.SizeBefore && free > max(minFree, after.DBSize/freeShare) {
 		return fault.Terminalf(opsv1alpha1.ReasonNotDefragmented, "the database of member %s has not shrunk: it has %d bytes, of which %d "+
@@ -57,6 +58,14 @@ func one(ctx context.Context, w *operation.World, m *operation.Member) error {
 	}
 	m.Done = true
 	return nil
+}
+
+func status(ctx context.Context, w *operation.World, m *operation.Member) (seen.Answer, error) {
+	answer := w.Ask.AskRevisions(ctx, w.Whole, []string{m.Host()})[0]
+	if answer.Error != "" {
+		return answer, fmt.Errorf("read the database size of member %s: %s", m.Name, answer.Error)
+	}
+	return answer, nil
 }
 
 func start(ctx context.Context, w *operation.World, m *operation.Member) error {
@@ -101,6 +110,6 @@ func awaitIdle(ctx context.Context, w *operation.World) error {
 }
 
 func busy(m *operation.Member) error {
-	err := fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is still defragmenting", m.Name)
+	err := fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is busy, or still defragmenting", m.Name)
 	return engine.PauseOf(err, time.Now().Add(recheckBusy))
 }

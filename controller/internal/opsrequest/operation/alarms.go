@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,7 +47,7 @@ func (w *World) IsCorrupt(m *Member) bool {
 	return slices.ContainsFunc(w.alarms(seen.AlarmCorrupt), func(a seen.Alarm) bool { return m.hasID(a.MemberID) })
 }
 
-// Corruption refuses a request while a CORRUPT alarm concerns the current members.
+// Corruption refuses a request while a CORRUPT alarm is active.
 func (w *World) Corruption() *Refusal {
 	var names []string
 	for _, m := range w.Members {
@@ -56,9 +57,12 @@ func (w *World) Corruption() *Refusal {
 	}
 	const cause = "etcd has raised the CORRUPT alarm %s and rejects all reads and writes. %s"
 	switch {
-	case w.Unrepairable():
+	case w.lacksIntactQuorum():
 		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "without a quorum of members that are known to be intact",
 			"Restore a Backup from before the alarm")
+	case w.orphanedAlarm() != nil:
+		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for a former member", "If the data is correct (compare the members with "+
+			"etcdctl endpoint hashkv), clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
 	case len(names) > 0:
 		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for member "+strings.Join(names, ", "),
 			"Create a ReplaceMember request with spec.member: "+names[0]+", which also clears the alarm")
@@ -66,8 +70,20 @@ func (w *World) Corruption() *Refusal {
 	return nil
 }
 
-// Unrepairable reports whether replacing members cannot remove a corruption, because too few are known to be intact.
-func (w *World) Unrepairable() bool {
+// Unrepairable reports whether a corruption is active that replacing members would not remove.
+func (w *World) Unrepairable() bool { return w.lacksIntactQuorum() || w.orphanedAlarm() != nil }
+
+// orphanedAlarm returns a CORRUPT alarm that names no current member, or nil.
+func (w *World) orphanedAlarm() *seen.Alarm {
+	for _, a := range w.alarms(seen.AlarmCorrupt) {
+		if a.MemberID != 0 && !slices.ContainsFunc(w.Members, func(m *Member) bool { return m.hasID(a.MemberID) }) {
+			return &a
+		}
+	}
+	return nil
+}
+
+func (w *World) lacksIntactQuorum() bool {
 	intact := slices.DeleteFunc(slices.Clone(w.Members), w.IsCorrupt)
 	unidentified := slices.Contains(w.alarms(seen.AlarmCorrupt), seen.Alarm{Type: seen.AlarmCorrupt})
 	return unidentified || len(intact) < len(w.Members) && len(intact) < quorum.Of(len(w.Members))
@@ -85,11 +101,16 @@ const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quota
 	"or delete keys, then create a Compact and a Defragment request"
 
 // DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that it runs with.
+// A member that does not respond is assumed to have the largest size that any other reports.
 func (w *World) DatabaseFull() *Refusal {
+	var largest int64
 	for _, m := range w.Members {
-		if w.NoSpace() && !Fits(m.Answer.DBSize, m.RunningQuota()) {
+		largest = max(largest, m.Answer.DBSize)
+	}
+	for _, m := range w.Members {
+		if size := cmp.Or(m.Answer.DBSize, largest); w.NoSpace() && !Fits(size, m.RunningQuota()) {
 			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
-				"the database of member %s has %d bytes, with a quota of %d. %s", m.Name, m.Answer.DBSize, m.RunningQuota(), FreeSpaceRemedy)
+				"the database of member %s has %d bytes, with a quota of %d. %s", m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
 		}
 	}
 	return nil
@@ -100,10 +121,9 @@ func (w *World) ResolvedAlarm() *seen.Alarm {
 	if w.healthyMember() == nil {
 		return nil
 	}
-	for _, a := range w.alarms(seen.AlarmCorrupt) {
-		if a.MemberID != 0 && !slices.ContainsFunc(w.Members, func(m *Member) bool { return m.hasID(a.MemberID) }) {
-			return &a
-		}
+	// Only the request that removed the member knows that the corruption left with it. The alarm may also come from a restored snapshot.
+	if a := w.orphanedAlarm(); a != nil && w.Request.Spec.Type == opsv1alpha1.ReplaceMember && w.Request.Status.StartedAt != nil {
+		return a
 	}
 	if w.NoSpace() && w.DatabaseFull() == nil {
 		return &seen.Alarm{Type: seen.AlarmNoSpace}

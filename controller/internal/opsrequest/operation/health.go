@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -32,7 +33,7 @@ func (w *World) Trouble(m *Member) string {
 	case w.IsCorrupt(m):
 		return "etcd has raised the CORRUPT alarm for it"
 	case !a.Responded() && !m.Ready():
-		return cmp.Or(pods.Trouble(m.Pod, w.Now), "it is not ready yet")
+		return cmp.Or(pods.Trouble(m.Pod, w.Now), "it is not ready, and does not respond")
 	case a.Error != "":
 		return a.Error
 	case a.Learner || !m.Status.IsVoter:
@@ -60,6 +61,11 @@ func (m *Member) Ready() bool {
 
 // PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
 func (m *Member) PodEnded() bool { return drift.PodEnded(m.Pod) }
+
+// Down reports whether the member's Pod shows that its etcd is not running. A call that timed out does not show that.
+func (m *Member) Down() bool {
+	return !m.Answer.Responded() && (m.Pod == nil || m.Pod.Status.Phase == corev1.PodPending || m.PodEnded() || m.Crashed() || m.Stranded != "")
+}
 
 // healthyMember returns any healthy member, or nil.
 func (w *World) healthyMember() *Member {
