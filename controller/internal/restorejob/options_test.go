@@ -27,12 +27,13 @@ func TestOptions(t *testing.T) {
 		`{"restoreTimeoutSecond":60}`:                        "spec.options.restoreTimeoutSecond is unknown",
 		`{"restoreTimeoutSeconds":9}`:                        "is 9: give a whole number",
 		`{"restoreTimeoutSeconds":604801}`:                   "is 604801",
-		`{"restoreTimeoutSeconds":"60"}`:                     `is "60"`,
+		`{"restoreTimeoutSeconds":"soon"}`:                   `is "soon"`,
+		`{"dryrun":true}`:                                    "dryrun is unknown: write dryRun",
 		`{"restoreTimeoutSeconds":1.5}`:                      "is 1.5",
 		`{"restoreTimeoutSeconds":99999999999999999999}`:     "is 9999",
 		`{"restoreTimeoutSeconds":60,"safetysnapshot":true}`: "safetysnapshot is unknown",
 		`{"dryRun":null}`:                                    "spec.options.dryRun is null: give true or false",
-		`{"dryRun":"true"}`:                                  `is "true": give true or false`,
+		`{"dryRun":"maybe"}`:                                 `is "maybe": give true or false`,
 		`{"safetySnapshot":null}`:                            "is null: give true or false",
 		`[]`:                                                 "no object", `7`: "no object",
 	} {
@@ -44,11 +45,42 @@ func TestOptions(t *testing.T) {
 	allowed, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":true}`)}, "")
 	require.Nil(t, problem)
 	require.True(t, allowed.AllowOtherMinor)
-	_, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":"yes"}`)}, "")
+	_, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":"3.5"}`)}, "")
 	require.Contains(t, problem.Message, "give true or false")
 	o, problem := state.ParseOptions(nil, "")
 	require.Nil(t, problem)
 	require.Equal(t, state.DefaultTimeout, world.Seconds(o.TimeoutSeconds))
+}
+
+func TestOptionsInAnotherSpellingGiveTheSameResult(t *testing.T) {
+	for other, clean := range map[string]string{
+		`{"keepOldVolumes":"30d"}`:        `{"keepOldVolumes":"720h"}`,
+		`{"keepOldVolumes":" 2 Weeks"}`:   `{"keepOldVolumes":"336h"}`,
+		`{"keepOldVolumes":"1d12h30m"}`:   `{"keepOldVolumes":"36h30m"}`,
+		`{"restoreTimeoutSeconds":"60"}`:  `{"restoreTimeoutSeconds":60}`,
+		`{"restoreTimeoutSeconds":"45m"}`: `{"restoreTimeoutSeconds":2700}`,
+		`{"dryRun":"True"}`:               `{"dryRun":true}`,
+		`{"safetySnapshot":"no"}`:         `{"safetySnapshot":false}`,
+		`{"storageSize":"2 Gi"}`:          `{"storageSize":"2Gi"}`,
+		`{"storageSize":2147483648}`:      `{"storageSize":"2147483648"}`,
+	} {
+		want, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(clean)}, "")
+		require.Nil(t, problem, clean)
+		got, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(other)}, "")
+		require.Nil(t, problem, other)
+		require.Equal(t, want, got, other)
+	}
+}
+
+func TestOptionsThatChangeTheClusterAreValidated(t *testing.T) {
+	for _, in := range []string{
+		`{"storageSize":"2GB"}`, `{"storageSize":"-1Gi"}`, `{"storageSize":"0"}`, `{"storageSize":2}`, `{"storageSize":"1e999999999"}`,
+		`{"storageClassName":"a/b"}`, `{"storageClassName":["a"]}`, `{"tls":{"client":"secret"}}`, `{"tls":{"peer":{"secretRef":{"name":1}}}}`,
+	} {
+		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
+		require.NotNil(t, problem, in)
+		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason, in)
+	}
 }
 
 func TestBusyRelease(t *testing.T) {

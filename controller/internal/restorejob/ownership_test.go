@@ -224,7 +224,7 @@ func TestANewClusterMayHaveWhatNobodyCanChange(t *testing.T) {
 	require.Equal(t, was, back)
 
 	for in, say := range map[string]string{
-		`{"storageClassName":""}`: "spec.options.storageClassName is \"\": give a text",
+		`{"storageClassName":""}`: "spec.options.storageClassName is \"\": give the name",
 		`{"tls":{}}`:              "spec.options.tls is {}: give what spec.tls",
 		`{"method":"Live","storageClassName":"fast"}`: "spec.options.storageClassName is about a cluster that is replaced",
 	} {

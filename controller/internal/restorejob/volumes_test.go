@@ -139,22 +139,11 @@ func TestOptionsOfTheWayBack(t *testing.T) {
 	require.Nil(t, problem)
 	require.Equal(t, [2]any{false, int64(0)}, [2]any{o.NoSafety, o.KeepVolumesSeconds}, "as without options")
 	for _, bad := range []string{
-		`{"safetySnapshot":"no"}`, `{"safetySnapshot":null}`, `{"keepOldVolumes":72}`, `{"keepOldVolumes":"3d"}`, `{"keepOldVolumes":"59m"}`, `{"keepOldVolumes":"2161h"}`,
+		`{"safetySnapshot":"never"}`, `{"safetySnapshot":null}`, `{"keepOldVolumes":72}`, `{"keepOldVolumes":"91d"}`, `{"keepOldVolumes":"59m"}`, `{"keepOldVolumes":"2161h"}`,
 	} {
 		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(bad)}, "")
 		require.NotNil(t, problem, bad)
 		require.Contains(t, problem.Message, ": give ")
-	}
-}
-
-// C79: whoever writes days is told the same time in hours.
-func TestC79DaysAreRefusedWithTheHoursToWrite(t *testing.T) {
-	for text, want := range map[string]string{
-		"30d": "720h", "2 weeks": "336h", "1d12h30m": "36h30m", "1.5 days": "36h", "3 months": "2160h", "1y": "72h", "100d": "72h", "30 apples": "72h", "": "72h", "12h0m5s ": "12h0m5s",
-	} {
-		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"keepOldVolumes":"` + text + `"}`)}, "")
-		require.NotNil(t, problem, text)
-		require.Contains(t, problem.Message, `such as "`+want+`"`, text)
 	}
 }
 

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
 )
@@ -78,9 +80,14 @@ func fieldsOf(raw *runtime.RawExtension) (map[string]json.RawMessage, *seen.Prob
 		return nil, optionProblem("spec.options is no object of named options")
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if !slices.Contains(knownOptions, name) {
-			return nil, optionProblem("spec.options.%s is unknown: remove it; the known options are: %s", name, strings.Join(knownOptions, ", "))
+		// Names must be exact: an admission policy looks for some of them.
+		if slices.Contains(knownOptions, name) {
+			continue
 		}
+		if meant := spelling.Closest(name, knownOptions); meant != "" {
+			return nil, optionProblem("spec.options.%s is unknown: write %s", name, meant)
+		}
+		return nil, optionProblem("spec.options.%s is unknown: remove it; the known options are: %s", name, strings.Join(knownOptions, ", "))
 	}
 	return fields, nil
 }
@@ -98,7 +105,7 @@ func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *se
 		OptionAllowUnknownEncryptionKeys: &o.AllowUnknownEncryptionKeys,
 	} {
 		if value, ok := fields[name]; ok {
-			if err := json.Unmarshal(value, to); err != nil || string(value) == "null" { // a dry run that somebody forgot to spell out must not delete anything
+			if *to, ok = spelling.Bool(scalar(value)); !ok { // a dry run that somebody forgot to spell out must not delete anything
 				return o, optionProblem("spec.options.%s is %s: give true or false", name, shorten(string(value)))
 			}
 		}
@@ -112,8 +119,8 @@ func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *se
 		o.KeepVolumesSeconds = int64(keep / time.Second)
 	}
 	if value, ok := fields[optionTimeout]; ok {
-		var seconds int64
-		if err := json.Unmarshal(value, &seconds); err != nil || seconds < minTimeoutSeconds || seconds > maxTimeoutSeconds {
+		seconds := secondsOf(scalar(value))
+		if seconds < minTimeoutSeconds || seconds > maxTimeoutSeconds {
 			return o, optionProblem("spec.options.%s is %s: give a whole number of seconds from %d to %d", optionTimeout, shorten(string(value)), minTimeoutSeconds, maxTimeoutSeconds)
 		}
 		o.TimeoutSeconds = seconds
@@ -125,6 +132,17 @@ func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *se
 		return o, problem
 	}
 	return o, liveOptions(&o, fields, method)
+}
+
+// secondsOf reads a whole number of seconds, or a duration with a unit. It returns 0 for anything else.
+func secondsOf(text string) int64 {
+	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return seconds
+	}
+	if d, ok := spelling.Duration(text); ok && d%time.Second == 0 {
+		return int64(d / time.Second)
+	}
+	return 0
 }
 
 func optionProblem(format string, args ...any) *seen.Problem {
