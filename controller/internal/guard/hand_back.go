@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,11 +100,25 @@ func (h HandBack) changing(ctx context.Context) ([]string, error) {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	for i := range requests.Items {
-		if r := &requests.Items[i]; r.Spec.Type == opsv1alpha1.RotateAuth && r.Status.Phase == opsv1alpha1.Progressing {
+		switch r := &requests.Items[i]; {
+		case r.Spec.Type == opsv1alpha1.RotateAuth && r.Status.Phase == opsv1alpha1.Progressing:
 			away = append(away, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (etcd and its Secret must have the same password)")
+		case migrating(r):
+			away = append(away, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (it has to scale its control planes back up)")
 		}
 	}
 	return away, nil
+}
+
+// migrating reports whether a request may have control planes scaled down. It keeps its finalizer until they are scaled back up,
+// and pauses for a hand-back only before it has scaled any down.
+func migrating(r *opsv1alpha1.EtcdOpsRequest) bool {
+	if r.Spec.Type != opsv1alpha1.StorageMigration && r.Spec.Type != opsv1alpha1.ReconfigureTLS {
+		return false
+	}
+	ready := meta.FindStatusCondition(r.Status.Conditions, backupsv1alpha1.ConditionReady)
+	paused := ready != nil && ready.Reason == opsv1alpha1.ReasonControllerLeaves
+	return r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer) && !paused
 }
 
 // underWay names what this controller has begun and not ended, restores past their deletion first: without it, their tenants have no etcd.
