@@ -1,6 +1,10 @@
-# What a tenant's people need in their namespace. Backups, every status, and the objects below an application stay with
-# administrators and the controller: who may write them can lead a restore to other data. Who may create a RestoreJob can
-# replace the etcd of this namespace: take it out of the list for those who shall only back up.
+# Permissions for a tenant's users in their namespace. It grants more than it appears to:
+# - A RestoreJob replaces the etcd's data with that of any Backup here, and stops the control planes that use it.
+#   Remove restorejobs for users who should only take backups.
+# - An EtcdOpsRequest restarts, replaces or scales members, rotates the root password, or recreates the cluster on other volumes.
+# It does not grant a change of TLS (spec.options.tls, type ReconfigureTLS) or a RestoreJob's storageClassName and storageSize:
+# an admission policy requires permission to update the EtcdCluster for those.
+# Do not add write access to Backups or to any status: it lets a user point a restore at other data.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -12,11 +16,11 @@ rules:
   - apiGroups: [backups.cozystack.io]
     resources: [backups]
     verbs: [get, list, watch]
-  # Restarts of the members, one by one.
+  # Every type of request but ReconfigureTLS.
   - apiGroups: [ops.cozy-etcd.io]
     resources: [etcdopsrequests]
     verbs: [get, list, watch, create, delete]
   # The reports of RestoreJobs: NAME-report.
   - apiGroups: [""]
-    resources: [configmaps]
+    resources: [configmaps] # every ConfigMap in the namespace, by name
     verbs: [get]

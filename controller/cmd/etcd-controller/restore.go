@@ -21,35 +21,40 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/writeback"
 )
 
-// setupRestores adds the reconciler of RestoreJobs and the look-out for records that no job belongs to.
-func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+// restoreTools returns what restores and their prechecks work with.
+func restoreTools(mgr ctrl.Manager, o options, prover *proof.Prover) world.Tools {
 	records := &record.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
 	abilities := operator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+	return world.Tools{
+		Client:           mgr.GetClient(),
+		Reader:           members.Whole{Reader: mgr.GetAPIReader()},
+		Records:          records,
+		Sources:          source.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
+		Artifacts:        prover,
+		Background:       world.NewBackground(),
+		Dialer:           etcd.NetDialer{Resolve: o.resolve},
+		Keys:             etcd.NetDialer{Resolve: o.resolve},
+		Changes:          etcd.NetDialer{Resolve: o.resolve},
+		Alarms:           etcd.NetDialer{Resolve: o.resolve},
+		Upkeep:           etcd.NetDialer{Resolve: o.resolve},
+		Logins:           etcd.NetDialer{Resolve: o.resolve},
+		WriteBacks:       &writeback.Desk{Openings: prover, Spaces: etcd.NetDialer{Resolve: o.resolve}},
+		TLS:              members.FromSecrets(mgr.GetAPIReader()),
+		Events:           mgr.GetEventRecorder("etcd-controller"),
+		Now:              time.Now,
+		RestoreMinors:    abilities.Minors,
+		OperatorRuns:     abilities.Runs,
+		Locks:            &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
+		QueueLimit:       o.queueLimit,
+		MissingFence:     o.missingFence,
+		MendCertificates: o.mend,
+	}
+}
+
+// setupRestores adds the reconciler of RestoreJobs and the look-out for records that no job belongs to.
+func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	r := &restorejob.Reconciler{
-		Tools: world.Tools{
-			Client:           mgr.GetClient(),
-			Reader:           members.Whole{Reader: mgr.GetAPIReader()},
-			Records:          records,
-			Sources:          source.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-			Artifacts:        prover,
-			Background:       world.NewBackground(),
-			Dialer:           etcd.NetDialer{Resolve: o.resolve},
-			Keys:             etcd.NetDialer{Resolve: o.resolve},
-			Changes:          etcd.NetDialer{Resolve: o.resolve},
-			Alarms:           etcd.NetDialer{Resolve: o.resolve},
-			Upkeep:           etcd.NetDialer{Resolve: o.resolve},
-			Logins:           etcd.NetDialer{Resolve: o.resolve},
-			WriteBacks:       &writeback.Desk{Openings: prover, Spaces: etcd.NetDialer{Resolve: o.resolve}},
-			TLS:              members.FromSecrets(mgr.GetAPIReader()),
-			Events:           mgr.GetEventRecorder("etcd-controller"),
-			Now:              time.Now,
-			RestoreMinors:    abilities.Minors,
-			OperatorRuns:     abilities.Runs,
-			Locks:            &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
-			QueueLimit:       o.queueLimit,
-			MissingFence:     o.missingFence,
-			MendCertificates: o.mend,
-		},
+		Tools:       restoreTools(mgr, o, prover),
 		Leases:      leases,
 		Wrap:        wrap,
 		Concurrency: o.concurrency,
@@ -66,7 +71,7 @@ func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *proo
 	if err := (&restorejob.Seeds{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the release of restored members from their snapshots: %w", err)
 	}
-	if err := mgr.Add(&record.Sweeper{Store: records, Jobs: mgr.GetAPIReader()}); err != nil {
+	if err := mgr.Add(&record.Sweeper{Store: r.Records, Jobs: mgr.GetAPIReader()}); err != nil {
 		return fmt.Errorf("set up the look-out for left-over records: %w", err)
 	}
 	if err := mgr.Add(r.Copies()); err != nil {

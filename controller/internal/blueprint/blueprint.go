@@ -96,6 +96,9 @@ func Recreated(r *record.Record) *unstructured.Unstructured {
 		annotations = map[string]string{}
 	}
 	annotations[backupsv1alpha1.AnnotationRestoredBy] = string(r.Job.UID)
+	if r.TLS != "" {
+		delete(annotations, backupsv1alpha1.AnnotationAllowTLSDowngrade) // it confirms one change
+	}
 	u.SetAnnotations(annotations)
 	spec, ok := u.Object["spec"].(map[string]any)
 	if !ok {

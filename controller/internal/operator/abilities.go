@@ -92,7 +92,7 @@ func (a Abilities) Runs(ctx context.Context) error {
 	if d == nil || err != nil || d.Status.ObservedGeneration == 0 || d.Status.AvailableReplicas > 0 {
 		return err
 	}
-	return fault.Transientf(backupsv1alpha1.ReasonRetrying, "the etcd-operator does not run, so nothing is deleted: it has to recreate the cluster. Deployment %s has no available replica", a.Deployment)
+	return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the etcd-operator does not run, so nothing is deleted: it has to recreate the cluster. Deployment %s has no available replica", a.Deployment)
 }
 
 // tag is that of the operator's own container: the one whose image is called so, else the first. Others are side-cars.

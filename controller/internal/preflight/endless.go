@@ -39,8 +39,9 @@ func (c *Checks) CheckEnds(ctx context.Context, namespace, cluster string, now t
 			return err
 		}
 		if why != "" {
-			return fault.Transientf(backupsv1alpha1.ReasonWaitingForDeletion,
-				"Pod %s would keep the cluster from being recreated, as %s: make sure that the node is off, then delete the Pod by force, or the Node", pod.Name, why)
+			return fault.Transientf(backupsv1alpha1.ReasonMemberPodStuck,
+				"Pod %s would keep the cluster from being recreated, as %s. Bring the node back, or make sure that it is off and run "+
+					"\"kubectl -n %s delete pod %s --force\"", pod.Name, why, namespace, pod.Name)
 		}
 	}
 	return nil

@@ -221,6 +221,9 @@ func reversibleCases() []decideCase {
 		at("AbortRelease", "release goes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Seen) { s.Release.Deleting = true }),
 		at("AbortRelease", "release is gone", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Seen) { s.Release = nil }),
 		at("AbortCluster", "somebody else deletes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonClusterDeleting, func(s *state.Seen) { s.Cluster.Deleting = true }),
+		at("ScratchBusy", "clients are stopped", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonWaitingForSlot, func(s *state.Seen) {
+			s.Record.Unwritten, s.Record.Waited = true, prepare.MaxUnwrittenWait
+		}),
 		at("ExpiredReversible", "too late", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, func(s *state.Seen) { s.Now = now.Add(2 * time.Hour) }),
 		at("Recapture", "C25 edited since", engine.Intend, prepare.ActionCapture.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Seen) { s.Cluster.Captured = false }),
 		at("Recapture", "another cluster", engine.Intend, prepare.ActionCapture.Name, "", func(s *state.Seen) { s.Cluster.UID = "other" }),

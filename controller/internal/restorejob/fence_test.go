@@ -42,15 +42,17 @@ func installFence(ctx context.Context, c client.Client, chart string) error {
 	}
 	for name, content := range files {
 		kind, of, _ := strings.Cut(strings.TrimSuffix(path.Base(name), ".yaml"), "-")
-		if !strings.HasPrefix(kind, "validatingadmissionpolicy") || (of != "" && of != "restored-pods") {
+		if !strings.HasPrefix(kind, "validatingadmissionpolicy") || (of != "" && of != "restored-pods" && of != "authority") {
 			continue
 		}
-		u := &unstructured.Unstructured{}
-		if err := yaml.Unmarshal([]byte(content), &u.Object); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		if err := c.Create(ctx, u); err != nil {
-			return err
+		for document := range strings.SplitSeq(content, "\n---\n") {
+			u := &unstructured.Unstructured{}
+			if err := yaml.Unmarshal([]byte(document), &u.Object); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if err := c.Create(ctx, u); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

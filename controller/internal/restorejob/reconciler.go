@@ -58,7 +58,8 @@ func (r *Reconciler) assemble() {
 			Gone: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			Before: r.lookAgain, Unread: r.unread, Overcome: overcome, Show: show, Text: r.text, Told: r.tell,
+			Before: r.lookAgain, Overcome: overcome, Show: show, Text: r.text, Told: r.tell,
+			Unread: unread, UnreadDeadline: unreadDeadline, Abandon: abandon,
 			Deadline: func(s state.Seen) time.Time {
 				if s.Job.StartedAt.IsZero() {
 					return time.Time{}
@@ -73,24 +74,10 @@ func (r *Reconciler) assemble() {
 func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Seen, *world.World, error) {
 	w, err := r.Observe(ctx, job)
 	if err != nil {
-		w = &world.World{Tools: &r.Tools, Job: job, Seen: state.Seen{Now: r.Now(), Job: world.JobFacts(job)}}
+		w = r.ObservePartial(ctx, job)
 	}
 	w.Saved = w.KeepRecord()
 	return w.Seen, w, err
-}
-
-// unread shows why nothing happens where the world cannot be read. It ends a job at the queue limit if that has never held anything: its finalizer comes
-// before all that it does. Any other goes on asking, as what it left behind cannot be seen.
-func (r *Reconciler) unread(s state.Seen, err error) (step.Decision, bool) {
-	if state.Terminal(s) || s.Job.Ran { // what its conditions tell of its end stays
-		return step.Decision{}, false
-	}
-	const cannot = "the state of the restore cannot be read"
-	begun := s.Job.Finalizer || !s.Job.StartedAt.IsZero()
-	if limit := r.WaitLimit(); !begun && !s.Now.Before(s.Job.CreatedAt.Add(limit)) {
-		return step.Fail(backupsv1alpha1.ReasonDeadlineExceeded, "the restore could not start within %s: %s: %v; nothing was touched", limit, cannot, err), true
-	}
-	return step.Wait(0, backupsv1alpha1.ReasonRetrying, "%s: %v", cannot, err), true
 }
 
 func overcome(_ state.Seen, w *world.World, d step.Decision, err error) (step.Decision, bool) {

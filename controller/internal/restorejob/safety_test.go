@@ -22,6 +22,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
@@ -341,6 +342,7 @@ func TestRollbackOfASeedThatFails(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	g.tenant("again")
+	previous := lineage.OfCluster(g.cluster())
 	g.seedFails(false)
 	job := g.finish("again")
 	require.Equal(t, badPhase, job.Status.Phase)
@@ -350,6 +352,7 @@ func TestRollbackOfASeedThatFails(t *testing.T) {
 		require.Contains(t, job.Status.Message, text)
 	}
 	require.True(t, g.startsFromSafety())
+	require.Equal(t, previous, lineage.OfCluster(g.cluster()))
 	require.Nil(t, g.suspended())
 	require.Equal(t, []string{"tests/helm"}, g.helmRelease().GetFinalizers())
 	require.Empty(t, g.records())

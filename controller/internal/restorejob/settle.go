@@ -28,6 +28,9 @@ func show(after *backupsv1alpha1.RestoreJob, _ state.Seen, w *world.World, d ste
 		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
 		meta.RemoveStatusCondition(c.List, "TargetPurged")
 	}
+	if d.Unread {
+		return
+	}
 	telling{w}.domainConditions(c)
 	if d.Verb == engine.Succeed || d.Verb == engine.Fail {
 		telling{w}.leftBehind(c)

@@ -86,3 +86,17 @@ const (
 	// AnnotationConsumers on a report is how far the restart of the consumers is that it shows.
 	AnnotationConsumers = "cozy-etcd.io/consumers"
 )
+
+// AnnotationAllowTLSDowngrade set to "true" on an EtcdCluster confirms that the next restore may drop its client authentication,
+// client TLS or peer TLS. The recreated cluster does not have it.
+const AnnotationAllowTLSDowngrade = "cozy-etcd.io/allow-tls-downgrade"
+
+// Reasons for refusing a restore before it changes anything.
+const (
+	// ReasonTLSDowngrade means that the new spec.tls protects less than the current one, and that this was not confirmed.
+	ReasonTLSDowngrade = "TLSDowngrade"
+	// ReasonAuthorityPolicyMissing means that the API server does not check who may change spec.tls through a restore.
+	ReasonAuthorityPolicyMissing = "AuthorityPolicyMissing"
+	// ReasonMemberPodStuck means that a member's Pod would not terminate, so the cluster could not be recreated.
+	ReasonMemberPodStuck = "MemberPodStuck"
+)

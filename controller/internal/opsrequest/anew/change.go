@@ -55,15 +55,23 @@ func (c Change) Operation() operation.Operation {
 }
 
 func (c Change) do(ctx context.Context, w *operation.World) error {
+	if err := readyFirst(ctx, w); err != nil {
+		return inTime(w, err)
+	}
 	if err := sleepFirst(ctx, w); err != nil {
 		return inTime(w, err)
 	}
 	if made, err := copied(ctx, w, source(w)); err != nil || made {
 		return inTime(w, err)
 	}
+	// No time limit: if the RestoreJob was created despite an error, its control planes must stay scaled down.
+	return leave(ctx, w, c.options(w))
+}
+
+func (c Change) options(w *operation.World) map[string]any {
 	options := c.Options(&w.Request.Spec)
 	options["unwritten"] = true
-	return leave(ctx, w, options) // without a limit: a RestoreJob that was made after all must not meet control planes that are awake
+	return options
 }
 
 // inTime gives up on what does not get ready: control planes must not stay away for that.
@@ -71,7 +79,7 @@ func inTime(w *operation.World, err error) error {
 	if err == nil || fault.ClassOf(err) == fault.Terminal || w.Now.Before(w.Request.Status.StartedAt.Add(w.Patience)) {
 		return err
 	}
-	return fault.Terminalf(opsv1alpha1.ReasonNotInTime, "there was no copy of the data after %s, and nothing was deleted: %w", w.Patience, err)
+	return fault.Terminalf(opsv1alpha1.ReasonNotInTime, "the restore could not begin within %s, and nothing was deleted: %w", w.Patience, err)
 }
 
 // source is a healthy member that has all data: the leader, where that can be.
@@ -109,10 +117,11 @@ func (c Change) admit(ctx context.Context, w *operation.World) (*operation.Refus
 	if refusal, err := rehearse(ctx, w, changed); refusal != nil || err != nil {
 		return refusal, err
 	}
-	if _, err := Place(ctx, w); err != nil {
+	place, err := Place(ctx, w)
+	if err != nil {
 		return operation.Terminal(err, "spec.backupClassName: ")
 	}
-	return operation.Terminal(w.Preflight.CheckLimits(ctx, changed, true, largest(w)), "")
+	return operation.Terminal(precheck(ctx, w, place.Destination, c.options(w)), "the cluster could not be recreated: ")
 }
 
 // againstGit refuses what the Etcd in Git does not say, or says no longer: it would ask for the way back, and so for a second outage.

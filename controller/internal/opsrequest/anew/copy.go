@@ -24,7 +24,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/safekeep"
 )
 
@@ -64,21 +63,31 @@ func copied(ctx context.Context, w *operation.World, member *operation.Member) (
 // leave creates the RestoreJob. From then on, only that one ends the request.
 func leave(ctx context.Context, w *operation.World, options map[string]any) error {
 	name := backupstrategy.SnapshotName(w.Request)
-	options = maps.Clone(options)
-	options["keepOldVolumes"], options["method"] = keepVolumes, "Replace" // whatever the platform's default is
-	options["allowUnknownEncryptionKeys"] = true                          // these are the data that the cluster had a moment ago
-	raw, err := json.Marshal(options)
+	if err := unblocked(ctx, w); err != nil {
+		return inTime(w, err)
+	}
+	raw, err := restoreOptions(options)
 	if err != nil {
 		return err
 	}
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: w.Request.Namespace, Name: name}, Spec: backupsv1alpha1.RestoreJobSpec{
-		BackupRef: corev1.LocalObjectReference{Name: name}, Options: &runtime.RawExtension{Raw: raw},
-	}}
+	job := &backupsv1alpha1.RestoreJob{
+		// With the finalizer, the job counts as begun by this controller: an uninstall waits for it, and Cozystack's driver may not take it.
+		ObjectMeta: metav1.ObjectMeta{Namespace: w.Request.Namespace, Name: name, Finalizers: []string{backupsv1alpha1.RestoreFinalizer}},
+		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: name}, Options: raw},
+	}
 	err = w.Client.Create(ctx, job)
 	if apierrors.IsAlreadyExists(err) {
 		return nil
 	}
 	return engine.Refused(err, opsv1alpha1.ReasonRestoreFailed, "create RestoreJob "+name)
+}
+
+func restoreOptions(options map[string]any) (*runtime.RawExtension, error) {
+	options = maps.Clone(options)
+	options["keepOldVolumes"], options["method"] = keepVolumes, "Replace" // whatever the platform's default is
+	options["allowUnknownEncryptionKeys"] = true                          // these are the data that the cluster had a moment ago
+	raw, err := json.Marshal(options)
+	return &runtime.RawExtension{Raw: raw}, err
 }
 
 // keep streams the member's database to the store, proves it on the way, and makes a Backup of it.
@@ -94,10 +103,7 @@ func keep(ctx context.Context, w *operation.World, from *operation.Member, name 
 		return err
 	}
 	d := request.Destination
-	proven, err := w.Objects.Store(ctx, w.Request.Namespace, string(w.Request.UID), record.Source{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.ObjectKey(name), Region: d.Region, ForcePathStyle: d.ForcePathStyle, CredentialsSecretName: d.CredentialsSecretName,
-		SizeBytes: from.Answer.DBSize,
-	}, func(ctx context.Context, to io.Writer) error {
+	proven, err := w.Objects.Store(ctx, w.Request.Namespace, string(w.Request.UID), objectIn(d, name, from.Answer.DBSize), func(ctx context.Context, to io.Writer) error {
 		s, err := w.Snapshots.DialSnapshot(members.MemberTarget(from.Host(), clients))
 		if err != nil {
 			return err

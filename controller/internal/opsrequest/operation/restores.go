@@ -16,6 +16,6 @@ type Restores interface {
 	Precheck(ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source record.Source, expected record.Proof) error
 	// Blocked reports why no RestoreJob may be created now; empty if one may.
 	Blocked(ctx context.Context) string
-	// AwaitScratch returns once the scratch folder has a free slot and space for a snapshot of this size.
-	AwaitScratch(ctx context.Context, size int64) error
+	// Ready checks that a snapshot can be stored at source right now, and that scratch space for it is free.
+	Ready(ctx context.Context, namespace string, source record.Source) error
 }

@@ -2,6 +2,7 @@ package prepare
 
 import (
 	"fmt"
+	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
@@ -51,4 +52,12 @@ func unfit(s state.Seen) step.Decision {
 
 func unfenced(s state.Seen) step.Decision {
 	return step.Undone(backupsv1alpha1.ReasonFenceMissing, "%s. %s", s.FenceMissing(), state.Sentence(s.AsItWas()))
+}
+
+// MaxUnwrittenWait bounds the total wait for scratch space of a restore with the option unwritten, whose clients are stopped meanwhile.
+const MaxUnwrittenWait = 2 * time.Minute
+
+func scratchBusy(s state.Seen) step.Decision {
+	return step.Undone(backupsv1alpha1.ReasonWaitingForSlot, "other restores used the controller's scratch space for %s while clients were stopped: "+
+		"%s. Try again when they have ended", MaxUnwrittenWait, s.AsItWas())
 }

@@ -38,7 +38,7 @@ func (w Preparing) prove(ctx context.Context) error {
 		return w.proveLive(ctx)
 	}
 	namespace, source, version := w.Job.Namespace, w.Record.Source, w.Record.EtcdVersion
-	login := loginOf(w.Record.Cluster)
+	login := LoginOf(blueprint.Changed(w.Record))
 	cluster := w.Cluster
 	return w.inBackground(ctx, "Prove", func(ctx context.Context) (func(*record.Record), error) {
 		live := w.openListing(ctx, cluster)
@@ -52,8 +52,8 @@ func (w Preparing) prove(ctx context.Context) error {
 	})
 }
 
-// loginOf is how the operator will log in to an EtcdCluster.
-func loginOf(cluster map[string]any) proof.Login {
+// LoginOf is how the operator will log in to an EtcdCluster.
+func LoginOf(cluster map[string]any) proof.Login {
 	certificate, _, _ := unstructured.NestedString(cluster, "spec", "tls", "client", "operatorClientSecretRef", "name")
 	_, own, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "tls", "client", "certManager")
 	return proof.Login{SecretName: members.RootSecret(cluster), CertificateSecretName: certificate, OwnCertificate: own}

@@ -4,19 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/copies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/world"
 )
 
 func intendSuspend(s state.Seen) step.Decision {
@@ -25,7 +20,7 @@ func intendSuspend(s state.Seen) step.Decision {
 
 // intendSuspend remembers how the release was. A suspension that an earlier restore left behind is not an administrator's.
 func (w Preparing) intendSuspend(ctx context.Context) error {
-	if err := w.rehearse(ctx); err != nil {
+	if err := w.Rehearse(ctx); err != nil {
 		return err
 	}
 	prior := priorSuspend(w.Release.Object)
@@ -62,7 +57,7 @@ func intendDelete(state.Seen) step.Decision {
 }
 
 func (w Preparing) intendDelete(ctx context.Context) error {
-	if err := w.rehearse(ctx); err != nil {
+	if err := w.Rehearse(ctx); err != nil {
 		return err
 	}
 	if again, err := w.overtaken(ctx); again || err != nil {
@@ -76,31 +71,6 @@ func (w Preparing) intendDelete(ctx context.Context) error {
 	}
 	w.Record.Intend(record.StepDelete, w.Now())
 	return w.Records.Save(ctx, w.Record)
-}
-
-// rehearse tries what can be tried of the deletion and the recreation while nothing is changed.
-func (w Preparing) rehearse(ctx context.Context) error {
-	if w.OperatorRuns != nil {
-		if err := w.OperatorRuns(ctx); err != nil {
-			return err
-		}
-	}
-	if w.Cluster != nil {
-		if err := w.Preflight().CheckEnds(ctx, w.Job.Namespace, w.Application(), w.Seen.Now); err != nil {
-			return err
-		}
-	}
-	return w.dryRun(ctx)
-}
-
-// dryRun asks the API server whether it would take the recreated cluster. That one is there already is the pass: everything else was checked before.
-func (w Preparing) dryRun(ctx context.Context) error {
-	err := w.Client.Create(ctx, blueprint.Recreated(w.Record), client.DryRunAll, client.FieldOwner(record.FieldManager))
-	// The fence of an earlier restore stands until this one sets up its own. A quota that counts EtcdClusters comes last, and the live one makes room.
-	if apierrors.IsAlreadyExists(err) || (world.RefusedByFence(err) && !w.Seen.Lock.Fenced) || (w.Cluster != nil && preflight.RefusedByQuota(err)) {
-		return nil
-	}
-	return world.RefusedCreation(err, "the API server would not take the recreated EtcdCluster")
 }
 
 // confirmCopies looks at the prepared copies once more: since they were stored, a lifecycle rule or a person may have removed them, or the credentials.

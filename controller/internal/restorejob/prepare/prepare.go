@@ -31,6 +31,7 @@ var ReversibleRows = []step.Row{
 	engine.On("AbortParked", func(s state.Seen) bool { return s.Record.Parked }, leftAsItIs(refuseParked)),
 	engine.On("Unfenced", func(s state.Seen) bool { return s.Expired() && s.Lock.Fenced && !s.Gates.Fenced }, unfenced),
 	engine.On("ExpiredReversible", func(s state.Seen) bool { return s.Expired() }, expiredReversible),
+	engine.On("ScratchBusy", func(s state.Seen) bool { return s.Record.Unwritten && s.Record.Waited >= MaxUnwrittenWait }, scratchBusy),
 	engine.On("AwaitLock", func(s state.Seen) bool { return s.Behind() }, queue),
 	engine.On("LockAgain", func(s state.Seen) bool { return !s.Lock.Mine }, step.TakeLock),
 	engine.On("Recapture", func(s state.Seen) bool { return s.Stale() }, recapture),

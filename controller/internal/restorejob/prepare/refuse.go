@@ -41,7 +41,7 @@ var UntouchedRows = []step.Row{
 	}, queueLimit),
 	engine.On("ExpiredUntouched", func(s state.Seen) bool { return s.Expired() }, expiredUntouched),
 	engine.On("Queue", func(s state.Seen) bool { return s.Behind() }, queue),
-	engine.On("HoldJob", func(s state.Seen) bool { return !s.Job.Finalizer }, holdJob),
+	engine.On("HoldJob", func(s state.Seen) bool { return !s.Job.Finalizer || s.Request.Unmarked }, holdJob),
 	engine.On("Lock", func(s state.Seen) bool { return !s.Lock.Mine }, step.TakeLock),
 	engine.On("Start", func(s state.Seen) bool { return s.Job.StartedAt.IsZero() }, start),
 	engine.On("Capture", step.Always, capture),
@@ -127,8 +127,9 @@ func refuseNotRunning(state.Seen) step.Decision {
 }
 
 // notRunning ends a restore that would write into an etcd which takes no writes.
-const notRunning = "the restore is to write into the running etcd, and that cannot be written to. Bring its members back first, or set spec.options.method to Replace, without controlPlane and prefix: " +
-	"then the whole cluster is made anew from the Backup, and all control planes on it go back to that state"
+const notRunning = "a live restore writes into the running etcd, which accepts no writes. Bring its members back first. " +
+	"Only if their data are lost, set spec.options.method to Replace, without controlPlane and prefix: " +
+	"that recreates the cluster from the Backup, for all control planes on it"
 
 func refuseNoSpec(state.Seen) step.Decision {
 	return step.Fail(backupsv1alpha1.ReasonSpecUnavailable,

@@ -63,8 +63,13 @@ func (w Preparing) skipSafety(ctx context.Context) error {
 	if full, err := w.full(ctx); err != nil {
 		return err
 	} else if full {
-		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "the database of the live cluster is full (alarm NOSPACE), so its members are not ready and no safety snapshot "+
-			"can be taken, but they have all data: make room and lift the alarm. Or, if you can lose what the Backup does not have, set spec.options.safetySnapshot to false. Then create a new RestoreJob")
+		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
+			"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
+			"Raise the quota (quotaBackendBytes) and wait until the alarm is cleared; or, to discard what the Backup does not have, "+
+			"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
+	}
+	if err := w.awaitIntactMembers(ctx); err != nil {
+		return err
 	}
 	w.Record.Safety = &record.Safety{ClusterUID: w.LiveUID(), Skipped: w.Seen.WhySkipped()}
 	return w.Records.Save(ctx, w.Record)
@@ -78,7 +83,7 @@ func intendSafety(state.Seen) step.Decision {
 // restore that the API server would not let come to its end leaves no Backup behind.
 func (w Preparing) intendSafety(ctx context.Context) error {
 	if replaces(w.Seen) {
-		if err := w.rehearse(ctx); err != nil {
+		if err := w.Rehearse(ctx); err != nil {
 			return err
 		}
 	}

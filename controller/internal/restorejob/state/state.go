@@ -27,6 +27,8 @@ type Seen struct {
 	Quorum quorum.Verdict
 	// Volumes of the live cluster that are to outlive it.
 	Volumes VolumeFacts
+	// Partial reports that only the job, its checkpoint and its lock could be read.
+	Partial bool
 	// Working tells that a step of the job is under way in the background.
 	Working bool
 	// Unfit tells why the proven snapshot cannot be restored into the captured cluster, or why members of it could not start.
@@ -97,6 +99,8 @@ type RequestFacts struct {
 	Backup     *BackupFacts
 	Target     string // spec.targetApplicationRef as group/kind/name; empty when absent
 	Source     *seen.Problem
+	// Unmarked reports that the job still lacks the annotation by which a copy of it is recognized.
+	Unmarked bool
 	// RestoredAt is when the live cluster was restored for a job of this name from the same Backup; zero where it was not.
 	RestoredAt time.Time
 	// SpecFrom tells where the spec to recreate comes from; empty when it was found nowhere.

@@ -21,7 +21,7 @@ import (
 func Misfit(rec *record.Record, minors []string) (*seen.Problem, error) {
 	t, err := FitTarget(rec, minors)
 	if err != nil {
-		return nil, err
+		return refusalOf(err)
 	}
 	p := rec.Proof
 	facts := artifact.Facts{InUseBytes: p.InUseBytes, StorageVersion: p.Minor, Auth: artifact.Auth{Enabled: p.AuthEnabled}}
@@ -46,7 +46,7 @@ func FitTarget(rec *record.Record, minors []string) (artifact.Target, error) {
 	}
 	volume, err := resource.ParseQuantity(fmt.Sprint(size)) // a whole number of bytes may stand there without quotes
 	if err != nil {
-		return t, fmt.Errorf("spec.storage.size %v of the captured cluster: %w", size, err)
+		return t, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid, "the storage size %v is not a quantity such as 2Gi: %w", size, err)
 	}
 	t.VolumeBytes = volume.Value()
 	return t, nil
@@ -66,7 +66,7 @@ func largestCopy(rec *record.Record) int64 {
 func (w *World) unstartable(ctx context.Context) (*seen.Problem, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: blueprint.Changed(w.Record)})
 	if err != nil {
-		return nil, err
+		return &seen.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil
 	}
 	cluster.Namespace = w.Job.Namespace
 	err = etcd.CheckMemberSecrets(ctx, w.Reader, cluster, w.Seen.Now)
@@ -79,6 +79,11 @@ func (w *World) unstartable(ctx context.Context) (*seen.Problem, error) {
 	if err == nil {
 		err = w.Preflight().CheckLimits(ctx, cluster, w.Cluster != nil, largestCopy(w.Record))
 	}
+	return refusalOf(err)
+}
+
+// refusalOf turns a terminal error into a refusal. Any other stays an error.
+func refusalOf(err error) (*seen.Problem, error) {
 	if fault.ClassOf(err) == fault.Terminal {
 		return &seen.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonInternalError), Message: err.Error()}, nil
 	}

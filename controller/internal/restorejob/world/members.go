@@ -33,7 +33,11 @@ func (w *World) observeRemains(ctx context.Context) error {
 	}
 	left, err := application.Leftovers(ctx, w.Reader, client.ObjectKey{Namespace: w.Job.Namespace, Name: w.Application()})
 	for _, o := range left {
-		w.Seen.Leftovers = append(w.Seen.Leftovers, o.Kind+" "+o.Name+state.HeldBy(o.Finalizers))
+		text := o.Kind + " " + o.Name + state.HeldBy(o.Finalizers)
+		if o.Kind == "Pod" && w.Seen.Now.Sub(w.Seen.Record.DeleteAt) > StuckPodGrace {
+			text += " (if its node is down, make sure that it is off and delete the Pod with --force)"
+		}
+		w.Seen.Leftovers = append(w.Seen.Leftovers, text)
 	}
 	return err
 }

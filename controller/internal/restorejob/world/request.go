@@ -36,6 +36,7 @@ func (w *World) observeRequest(ctx context.Context) error {
 	options, problem := state.ParseOptions(w.Job.Spec.Options, "")
 	f := &state.RequestFacts{BackupName: w.Job.Spec.BackupRef.Name, Timeout: Seconds(options.TimeoutSeconds), Options: problem}
 	w.Request, w.Seen.Request, f.Live = &request{Options: options}, f, options.Live()
+	f.Unmarked = !options.DryRun && w.Job.Annotations[backupsv1alpha1.AnnotationRunAs] == ""
 	if ref := w.Job.Spec.TargetApplicationRef; ref != nil {
 		f.Target = applicationName(*ref)
 	}
@@ -143,5 +144,8 @@ func (w *World) observeSpec(ctx context.Context) error {
 	if f.Replicas = replicas; !set {
 		f.Replicas = blueprint.DefaultReplicas
 	}
-	return nil
+	if f.Options == nil && !w.Seen.Job.Deleting && !state.Terminal(w.Seen) {
+		f.Options, err = w.tlsRefusal(ctx, object, w.Request.Options)
+	}
+	return err
 }

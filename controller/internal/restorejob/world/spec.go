@@ -40,7 +40,12 @@ func (w *World) findSpec(ctx context.Context) (map[string]any, string, *record.R
 	}
 	switch spec := blueprint.SpecOf(w.Request.Backup); {
 	case spec != nil:
-		return assemble(w, manifest, spec), record.FromBackup, nil, nil
+		object := assemble(w, manifest, spec)
+		keepTLS(object, manifest)
+		if older != nil {
+			keepTLS(object, older.Cluster)
+		}
+		return object, record.FromBackup, nil, nil
 	case manifest != nil:
 		manifestSpec, _ := manifest["spec"].(map[string]any)
 		return assemble(w, manifest, manifestSpec), record.FromRelease, nil, nil
@@ -48,6 +53,15 @@ func (w *World) findSpec(ctx context.Context) (map[string]any, string, *record.R
 		return runtime.DeepCopyJSON(older.Cluster), record.FromRecord, older, nil
 	}
 	return nil, "", nil, errNoSpec
+}
+
+// keepTLS gives a cluster the spec.tls of another description of it, if its own protects less.
+// A user who may write Backups must not be able to turn TLS off through the spec in one.
+func keepTLS(cluster, known map[string]any) {
+	if len(blueprint.DroppedTLS(known, cluster)) > 0 {
+		tls, _, _ := unstructured.NestedFieldNoCopy(known, "spec", "tls")
+		_ = unstructured.SetNestedField(cluster, tls, "spec", "tls") // spec is a map: assemble made it
+	}
 }
 
 // livedOn tells that the application had a cluster again after a record of it was left: the Backup was taken of that one. It may have been brought back by hand, or

@@ -218,14 +218,8 @@ func (w *World) observeArtifact(ctx context.Context) error {
 		w.Seen.Unfit = unwritable(rec)
 		return nil
 	}
-	minors, err := w.RestoreMinors(ctx)
-	if err != nil {
-		return err
-	}
-	if w.Seen.Unfit, err = Misfit(rec, minors); w.Seen.Unfit != nil || err != nil {
-		return err
-	}
-	w.Seen.Unfit, err = w.unstartable(ctx)
+	var err error
+	w.Seen.Unfit, err = w.unfit(ctx)
 	return err
 }
 
