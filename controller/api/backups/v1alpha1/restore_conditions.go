@@ -97,6 +97,8 @@ const (
 	ReasonTLSDowngrade = "TLSDowngrade"
 	// ReasonAuthorityPolicyMissing means that the API server does not check who may change spec.tls through a restore.
 	ReasonAuthorityPolicyMissing = "AuthorityPolicyMissing"
+	// ReasonMembersUnschedulable means that the nodes could not run all members of the recreated cluster.
+	ReasonMembersUnschedulable = "MembersUnschedulable"
 	// ReasonMemberPodStuck means that a member's Pod would not terminate, so the cluster could not be recreated.
 	ReasonMemberPodStuck = "MemberPodStuck"
 )

@@ -26,7 +26,7 @@ func precheck(ctx context.Context, w *operation.World, d backupstrategy.Destinat
 	}
 	expected := record.Proof{Minor: blueprint.MinorOf(w.Cluster.Spec.Version), AuthEnabled: w.Cluster.Spec.Auth != nil && w.Cluster.Spec.Auth.Enabled}
 	if m := source(w); m != nil {
-		expected.Minor, expected.DatabaseBytes, expected.InUseBytes = blueprint.MinorOf(m.Answer.Version), m.Answer.DBSize, m.Answer.DBSize
+		expected.Minor, expected.DatabaseBytes, expected.InUseBytes = blueprint.MinorOf(m.Answer.Version), m.Answer.DBSize, m.Answer.DBInUse
 	}
 	object := objectIn(d, backupstrategy.SnapshotName(w.Request), expected.DatabaseBytes)
 	return w.Restores.Precheck(ctx, client.ObjectKeyFromObject(w.Cluster), raw, object, expected)

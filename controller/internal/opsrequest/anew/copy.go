@@ -22,7 +22,6 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/safekeep"
 )
@@ -98,13 +97,13 @@ func keep(ctx context.Context, w *operation.World, from *operation.Member, name 
 	if err != nil {
 		return err
 	}
-	clients, err := w.Ask.TLS(ctx, w.Whole)
+	target, err := w.Target(ctx, from)
 	if err != nil {
 		return err
 	}
 	d := request.Destination
 	proven, err := w.Objects.Store(ctx, w.Request.Namespace, string(w.Request.UID), objectIn(d, name, from.Answer.DBSize), func(ctx context.Context, to io.Writer) error {
-		s, err := w.Snapshots.DialSnapshot(members.MemberTarget(from.Host(), clients))
+		s, err := w.Snapshots.DialSnapshot(target)
 		if err != nil {
 			return err
 		}

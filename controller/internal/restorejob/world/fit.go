@@ -79,6 +79,9 @@ func (w *World) unstartable(ctx context.Context) (*seen.Problem, error) {
 	if err == nil {
 		err = w.Preflight().CheckLimits(ctx, cluster, w.Cluster != nil, largestCopy(w.Record))
 	}
+	if err == nil && w.Cluster != nil {
+		err = w.Preflight().CheckNodes(ctx, cluster, w.Seen.Cluster.ReadyMembers)
+	}
 	return refusalOf(err)
 }
 

@@ -1,0 +1,42 @@
+package preflight
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+func TestAServingClusterIsNotReplacedIfANewMemberWouldStayPending(t *testing.T) {
+	labels := map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
+	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(&corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd-0", Labels: labels, OwnerReferences: []metav1.OwnerReference{
+			{Kind: "EtcdMember", Name: "etcd-0", Controller: new(true)},
+		}},
+		Spec: corev1.PodSpec{NodeName: "a"},
+	})
+	for _, name := range []string{"a", "b", "c"} {
+		objects.WithObjects(&corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
+			Spec:       corev1.NodeSpec{Unschedulable: name == "c"},
+		})
+	}
+	checks := &Checks{Reader: objects.Build()}
+	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd"}}
+	require.NoError(t, checks.CheckNodes(t.Context(), cluster, 3), "members may share a node")
+
+	cluster.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+		RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
+			{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: labels}},
+		},
+	}}
+	err := checks.CheckNodes(t.Context(), cluster, 3)
+	require.ErrorContains(t, err, "only 2 of 3 new members could be scheduled")
+	require.ErrorContains(t, err, `node "c" is cordoned`)
+	require.NoError(t, checks.CheckNodes(t.Context(), cluster, 1), "a cluster without quorum is restored as far as possible")
+}
