@@ -233,7 +233,7 @@ func TestOptionsOfOneControlPlane(t *testing.T) {
 		`{"method":"Replace","controlPlane":"a/kube"}`:       "leave it out to restore one of them alone",
 		`{"controlPlane":"a/kube","keepOldVolumes":"1h"}`:    "spec.options.keepOldVolumes is about a cluster that is replaced",
 		`{"controlPlane":"a/kube","restartConsumers":true}`:  "spec.options.restartConsumers is about",
-		`{"controlPlane":"a/kube","pauseControlPlane":"no"}`: `is "no": give true or false`,
+		`{"controlPlane":"a/kube","pauseControlPlane":"na"}`: `is "na": give true or false`,
 		`{"pauseControlPlane":false}`:                        "spec.options.pauseControlPlane is about one control plane",
 	} {
 		_, problem := parse(in)

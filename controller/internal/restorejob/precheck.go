@@ -48,6 +48,9 @@ func (p *Planner) Precheck(
 	if problem != nil {
 		return fault.Terminalf(problem.Reason, "%s", problem.Message)
 	}
+	if _, err := p.Prover.Tools.Etcdutl(expected.Minor); err != nil {
+		return err
+	}
 	if expected.AuthEnabled {
 		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, prepare.LoginOf(blueprint.Changed(w.Record))); err != nil {
 			return err

@@ -2,6 +2,8 @@ package restorejob
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
@@ -39,7 +42,9 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			}
 			folder, err := scratch.New(t.TempDir(), c.scratchLimit, 1)
 			require.NoError(t, err)
-			p := &Planner{Tools: g.reconciler().Tools, Prover: &proof.Prover{Scratch: folder}}
+			tools := artifact.Tools{Dir: t.TempDir()}
+			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
+			p := &Planner{Tools: g.reconciler().Tools, Prover: &proof.Prover{Scratch: folder, Tools: tools}}
 			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(g.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, g.source,
 				record.Proof{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
 			require.Empty(t, g.writes)
