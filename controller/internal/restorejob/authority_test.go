@@ -120,7 +120,7 @@ func TestTLSDowngradeIsRefusedWithoutConfirmation(t *testing.T) {
 func TestConfirmedTLSDowngradeIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	g.withTLS(`{"tls":{` + withPeer + `}}`)
+	g.withTLS(`{"safetySnapshot":false,"tls":{` + withPeer + `}}`)
 	g.patchCluster(`{"metadata":{"annotations":{"cozy-etcd.io/allow-tls-downgrade":"true"}}}`)
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)

@@ -27,7 +27,9 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 	}{
 		{name: "nothing"},
 		{name: "version", reason: "VersionUnsupported", prepare: func(g *rig) { g.patchCluster(`{"spec":{"version":"3.5.21"}}`) }},
-		{name: "release", reason: "ReleaseUnsafe", prepare: func(g *rig) { g.patchRelease(`{"spec":{"upgrade":{"force":true}}}`) }},
+		{name: "release", reason: "ReleaseUnsafe", prepare: func(g *rig) {
+			g.patchRelease(`{"spec":{"upgrade":{"remediation":{"retries":3,"strategy":"uninstall"}}}}`)
+		}},
 		{name: "dead node", reason: "MemberPodStuck", prepare: func(g *rig) { g.killNode() }},
 		{name: "volume", reason: "VolumeTooSmall", options: `{"storageSize":"64Mi"}`},
 		{name: "class", reason: "StorageClassNotFound", options: `{"storageClassName":"none"}`},

@@ -65,7 +65,8 @@ func (w Preparing) skipSafety(ctx context.Context) error {
 	} else if full {
 		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
 			"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
-			"Raise the quota (quotaBackendBytes) and wait until the alarm is cleared; or, to discard what the Backup does not have, "+
+			"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes), which also clears the alarm; "+
+			"or, to discard what the Backup does not have, "+
 			"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
 	}
 	if err := w.awaitIntactMembers(ctx); err != nil {

@@ -79,7 +79,8 @@ func (w *World) unstartable(ctx context.Context) (*seen.Problem, error) {
 	if err == nil {
 		err = w.Preflight().CheckLimits(ctx, cluster, w.Cluster != nil, largestCopy(w.Record))
 	}
-	if err == nil && w.Cluster != nil {
+	// A Pod that would not terminate is reported first, and its node may still come back.
+	if err == nil && w.Cluster != nil && w.checkPodsEnd(ctx) == nil {
 		err = w.Preflight().CheckNodes(ctx, cluster, w.Seen.Cluster.ReadyMembers)
 	}
 	return refusalOf(err)
