@@ -101,7 +101,7 @@ func TestAnotherStorageClass(t *testing.T) {
 	r := request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name))
 	confirmed(t, tenant, r)
 	await(t, tenant, r, opsv1alpha1.Failed)
-	require.Contains(t, r.Status.Message, "somebody has written to etcd since")
+	require.Contains(t, r.Status.Message, "etcd was modified after the backup")
 	require.Equal(t, before.UID, mustCluster(t, tenant).UID, "nothing was deleted")
 	awake(t, plane)
 	close(stop)

@@ -2,7 +2,9 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -12,11 +14,22 @@ type ChangeDialer interface {
 	DialChanges(target Target) (Changes, error)
 }
 
+// Baseline describes the keys at one revision.
+type Baseline struct {
+	Revision int64
+	// UnleasedKeys is the number of keys without a lease; nil if unknown.
+	UnleasedKeys *int64
+}
+
+// historyTimeout bounds one read of the history.
+const historyTimeout = 10 * time.Second
+
 // Changes tells what was written to a server's cluster.
 type Changes interface {
-	// WrittenSince tells at which revision the first key was written or deleted after another revision; 0 where nobody has. Keys that went with their lease do not count:
-	// they go although all clients are away. It needs quorum. Where etcd has forgotten what was written, that counts.
-	WrittenSince(ctx context.Context, revision int64) (int64, error)
+	// WrittenSince returns a revision after the baseline at or before which a client wrote or deleted a key; 0 if none did.
+	// Keys that expired with their lease do not count, as that happens while all clients are stopped. It needs quorum.
+	// ErrCompacted means that the history is gone and the baseline has no key count to compare with.
+	WrittenSince(ctx context.Context, since Baseline) (int64, error)
 	Close() error
 }
 
@@ -29,11 +42,36 @@ func (d NetDialer) DialChanges(t Target) (Changes, error) {
 	return r, nil
 }
 
-// WrittenSince reads the events up to the revision of now: each revision has one at least.
-func (r *reader) WrittenSince(ctx context.Context, revision int64) (int64, error) {
-	ctx, cancel := context.WithCancel(ctx)
+// WrittenSince reads the history. If that is compacted, it compares the current keys with the baseline.
+func (r *reader) WrittenSince(ctx context.Context, since Baseline) (int64, error) {
+	at, err := r.firstWrite(ctx, since.Revision)
+	if !errors.Is(err, ErrCompacted) || since.UnleasedKeys == nil {
+		return at, err
+	}
+	current, unleased := &keys{reader: r}, int64(0)
+	for kv, err := range current.entries(ctx) {
+		if err != nil {
+			return 0, err
+		}
+		if kv.ModRevision > since.Revision {
+			return kv.ModRevision, nil
+		}
+		if kv.Lease == 0 {
+			unleased++
+		}
+	}
+	// No key was created or changed, so an equal count means that no key without a lease was deleted.
+	if unleased != *since.UnleasedKeys {
+		return current.revision, nil
+	}
+	return r.firstWrite(ctx, current.revision) // what was written during the comparison
+}
+
+// firstWrite reads the events after a revision, up to the current one. Each revision has at least one event.
+func (r *reader) firstWrite(ctx context.Context, revision int64) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	now, err := r.c.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
+	now, err := r.c.Get(ctx, "\x00", clientv3.WithCountOnly())
 	if err != nil {
 		return 0, r.wrap("read of the revision", err)
 	}
@@ -41,15 +79,18 @@ func (r *reader) WrittenSince(ctx context.Context, revision int64) (int64, error
 		return 0, nil
 	}
 	for response := range r.c.Watch(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithRev(revision+1), clientv3.WithPrevKV()) {
-		if response.CompactRevision > 0 { // what is forgotten by now may have been a key without a lease
-			return response.CompactRevision, nil
+		if response.CompactRevision > 0 {
+			return 0, r.wrap("read of the history", ErrCompacted)
 		}
 		if err := response.Err(); err != nil {
 			return 0, r.wrap("look at what was written", err)
 		}
 		last := int64(0)
 		for _, e := range response.Events {
-			if last = e.Kv.ModRevision; e.Type != clientv3.EventTypeDelete || e.PrevKv == nil || e.PrevKv.Lease == 0 {
+			switch last = e.Kv.ModRevision; {
+			case e.Type == clientv3.EventTypeDelete && e.PrevKv == nil: // compacted at exactly this revision
+				return 0, r.wrap("read of the history", ErrCompacted)
+			case e.Type != clientv3.EventTypeDelete || e.PrevKv.Lease == 0:
 				return last, nil
 			}
 		}

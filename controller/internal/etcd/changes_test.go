@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ func TestWhatWasWrittenSince(t *testing.T) {
 	since := func(revision int64) int64 {
 		bounded, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		at, err := changes.WrittenSince(bounded, revision)
+		at, err := changes.WrittenSince(bounded, Baseline{Revision: revision})
 		require.NoError(t, err)
 		return at
 	}
@@ -40,6 +41,50 @@ func TestWhatWasWrittenSince(t *testing.T) {
 	require.Equal(t, deleted.Header.Revision, since(put.Header.Revision))
 	_, err = c.Compact(t.Context(), deleted.Header.Revision)
 	require.NoError(t, err)
-	require.Equal(t, deleted.Header.Revision, since(put.Header.Revision-1), "what etcd has forgotten counts")
+	_, err = changes.WrittenSince(t.Context(), Baseline{Revision: put.Header.Revision - 1})
+	require.ErrorIs(t, err, ErrCompacted)
 	require.Zero(t, since(deleted.Header.Revision))
+}
+
+func TestCompactionIsNotMistakenForAWrite(t *testing.T) {
+	ctx := t.Context()
+	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
+	changes, err := NetDialer{}.DialChanges(target)
+	require.NoError(t, err)
+	defer func() { _ = changes.Close() }()
+	must := func(_ any, err error) { require.NoError(t, err) }
+	revision := func() int64 {
+		r, err := c.Get(ctx, "/kept")
+		require.NoError(t, err)
+		return r.Header.Revision
+	}
+	for _, step := range []struct {
+		name    string
+		do      func()
+		written bool
+	}{
+		{"only leases expire", func() {}, false},
+		{"a key is changed", func() { must(c.Put(ctx, "/kept", "other")) }, true},
+		{"a key is deleted", func() { must(c.Delete(ctx, "/kept")) }, true},
+	} {
+		for _, expiring := range []int{1, 3} {
+			must(c.Put(ctx, "/kept", "v"))
+			var leases []clientv3.LeaseID
+			for i := range expiring {
+				lease, err := c.Grant(ctx, 600)
+				require.NoError(t, err)
+				must(c.Put(ctx, "/events/"+strconv.Itoa(i), "v", clientv3.WithLease(lease.ID)))
+				leases = append(leases, lease.ID)
+			}
+			since := Baseline{Revision: revision(), UnleasedKeys: new(int64(1))}
+			step.do()
+			for _, lease := range leases {
+				must(c.Revoke(ctx, lease))
+			}
+			must(c.Compact(ctx, revision(), clientv3.WithCompactPhysical()))
+			at, err := changes.WrittenSince(ctx, since)
+			require.NoError(t, err, step.name)
+			require.Equal(t, step.written, at > 0, step.name)
+		}
+	}
 }

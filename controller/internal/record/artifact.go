@@ -14,11 +14,13 @@ type Proof struct {
 	DatabaseBytes int64 `json:"databaseBytes"` // without the trailing sha256
 	InUseBytes    int64 `json:"inUseBytes"`    // in pages that are not free
 	// Minor of the etcd that it is of, such as 3.6; empty where neither the database nor the Backup says.
-	Minor       string `json:"minor,omitempty"`
-	Revision    int64  `json:"revision"`
-	Revisions   int64  `json:"revisions"` // entries, history included
-	Keys        int64  `json:"keys"`      // live ones
-	AuthEnabled bool   `json:"authEnabled,omitempty"`
+	Minor     string `json:"minor,omitempty"`
+	Revision  int64  `json:"revision"`
+	Revisions int64  `json:"revisions"` // entries, history included
+	Keys      int64  `json:"keys"`      // live ones
+	// UnleasedKeys counts the live keys without a lease. It is recorded only for the option unwritten.
+	UnleasedKeys *int64 `json:"unleasedKeys,omitempty"`
+	AuthEnabled  bool   `json:"authEnabled,omitempty"`
 	// CorruptMember has a CORRUPT alarm in the snapshot, in hex; empty where none has.
 	CorruptMember string `json:"corruptMember,omitempty"`
 }

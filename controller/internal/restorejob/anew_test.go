@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 )
 
 // writers is a double of etcd that tells when somebody wrote last.
@@ -17,8 +18,11 @@ type writers struct{ at int64 }
 
 func (w writers) DialChanges(etcd.Target) (etcd.Changes, error) { return w, nil }
 func (writers) Close() error                                    { return nil }
-func (w writers) WrittenSince(_ context.Context, revision int64) (int64, error) {
-	if w.at > revision {
+func (w writers) WrittenSince(_ context.Context, since etcd.Baseline) (int64, error) {
+	if since.UnleasedKeys == nil {
+		return 0, etcd.ErrCompacted
+	}
+	if w.at > since.Revision {
 		return w.at, nil
 	}
 	return 0, nil
@@ -34,7 +38,8 @@ func TestARestoreOntoOtherVolumes(t *testing.T) {
 			g.storageClass(g.ns)
 			job := newJob("again")
 			job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"unwritten":true,"storageClassName":"` + g.ns + `","storageSize":"3Gi"}`)}
-			g.create(newBackup(), job)
+			backup := newBackup()
+			g.create(backup, job)
 			require.NoError(t, g.admin.Create(t.Context(), chartCluster(g.ns, true)))
 			g.ops.up()
 			before := g.cluster()
@@ -47,6 +52,7 @@ func TestARestoreOntoOtherVolumes(t *testing.T) {
 				return
 			}
 			require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+			require.Equal(t, lineage.OfBackup(backup, before), lineage.OfCluster(g.cluster()))
 			require.Equal(t, []any{g.ns, "3Gi"}, []any{storage["storageClassName"], storage["size"]})
 		})
 	}

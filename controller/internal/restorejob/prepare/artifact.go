@@ -39,13 +39,16 @@ func (w Preparing) prove(ctx context.Context) error {
 	}
 	namespace, source, version := w.Job.Namespace, w.Record.Source, w.Record.EtcdVersion
 	login := LoginOf(blueprint.Changed(w.Record))
-	cluster := w.Cluster
+	cluster, unwritten := w.Cluster, w.Record.Unwritten
 	return w.inBackground(ctx, "Prove", func(ctx context.Context) (func(*record.Record), error) {
 		live := w.openListing(ctx, cluster)
 		defer live.close()
 		p, facts, err := w.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx))
 		if p.Minor == "" {
 			p.Minor = blueprint.MinorOf(version)
+		}
+		if unwritten {
+			p.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
 		}
 		found := restorereport.Find(facts, live.Live)
 		return func(rec *record.Record) { rec.Proof, rec.Findings = &p, found }, err

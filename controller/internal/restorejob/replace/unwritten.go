@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 )
+
+// compareTimeout bounds the check of one member, which may have to list all keys.
+const compareTimeout = 3 * time.Minute
 
 // unwritten keeps the cluster where somebody has written since the Backup, and the restore must lose nothing. It is the last look: what is written from here on is lost.
 func (w replacing) unwritten(ctx context.Context) error {
@@ -31,11 +35,16 @@ func (w replacing) unwritten(ctx context.Context) error {
 			continue // another one may know
 		}
 		if at > 0 {
-			return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince, "somebody has written to etcd since the Backup was taken, at revision %d, which would be lost: stop who writes there, and take another Backup. Nothing was deleted", at)
+			return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince,
+				"etcd was modified after the backup (revision %d). Nothing was deleted. Stop all writers and take a new backup", at)
 		}
 		return nil
 	}
-	return fmt.Errorf("nobody tells whether something was written since the Backup: %w", problem)
+	if errors.Is(problem, etcd.ErrCompacted) {
+		return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince,
+			"etcd has compacted the history that shows whether it was modified after the backup. Nothing was deleted. Take a new backup")
+	}
+	return fmt.Errorf("check whether etcd was modified after the backup: %w", problem)
 }
 
 func (w replacing) writtenSince(ctx context.Context, member etcd.Target) (int64, error) {
@@ -44,7 +53,7 @@ func (w replacing) writtenSince(ctx context.Context, member etcd.Target) (int64,
 		return 0, err
 	}
 	defer func() { _ = changes.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	return changes.WrittenSince(ctx, w.Record.Proof.Revision)
+	return changes.WrittenSince(ctx, etcd.Baseline{Revision: w.Record.Proof.Revision, UnleasedKeys: w.Record.Proof.UnleasedKeys})
 }
