@@ -69,6 +69,15 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 	@test -n "$(KUBECONFIG)" || { echo "name the cluster: make contract KUBECONFIG=…"; exit 1; }
 	CONTRACT_KUBECONFIG=$(abspath $(KUBECONFIG)) $(GO) test $(LINK) -count=1 -timeout 120m -run TestRealOperator -v ./tests/contract/...
 
+# The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
+CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP
+.PHONY: test-cluster
+test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
+	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
+	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
+	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
+	  -run '$(if $(ROW),$(if $(filter main,$(ROW)),TestMainJob,TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestMatrix)'
+
 ##@ Build
 .PHONY: build
 build: ## Build the controller into bin/

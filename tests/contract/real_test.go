@@ -2,11 +2,8 @@ package contract
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -14,15 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/portforward"
-	"k8s.io/client-go/transport/spdy"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
 )
 
 // TestRealOperator runs the suite against the cluster of CONTRACT_KUBECONFIG, which must have the operator and reach the S3 server. It makes namespaces contract-… and
@@ -39,14 +34,12 @@ func TestRealOperator(t *testing.T) {
 	config.QPS = -1
 	c, err := client.NewWithWatch(config, client.Options{Scheme: api.NewScheme()})
 	require.NoError(t, err)
-	clients, err := kubernetes.NewForConfig(config)
-	require.NoError(t, err)
 	latch, err := time.ParseDuration(setting("AUTH_LATCH", "0"))
 	require.NoError(t, err)
 	bin, err := env.Bin()
 	require.NoError(t, err)
 	check(t, &Target{
-		Client: c, Dial: forwarder{config, clients, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
+		Client: c, Dial: forwarder{config, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
 		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""), RestoresItsMinorOnly: setting("LATER_OPERATOR", "") != "true",
 		AuthLatch: latch, Bin: bin,
 		Store: Store{
@@ -74,9 +67,8 @@ func required(t *testing.T, name string) string {
 
 // forwarder reaches Pods through the API server.
 type forwarder struct {
-	config  *rest.Config
-	clients kubernetes.Interface
-	reader  client.Reader
+	config *rest.Config
+	reader client.Reader
 }
 
 func (f forwarder) dial(ctx context.Context, host string) (net.Conn, error) {
@@ -84,53 +76,7 @@ func (f forwarder) dial(ctx context.Context, host string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport, upgrader, err := spdy.RoundTripperFor(f.config)
-	if err != nil {
-		return nil, err
-	}
-	url := f.clients.CoreV1().RESTClient().Post().Resource("pods").Namespace(pod.Namespace).Name(pod.Name).SubResource("portforward").URL()
-	dialer := spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
-	stop, up := make(chan struct{}), make(chan struct{})
-	forward, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{"0:2379"}, stop, up, io.Discard, io.Discard)
-	if err != nil {
-		return nil, err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- forward.ForwardPorts() }()
-	select {
-	case <-up:
-	case err := <-ended:
-		return nil, errors.Join(errors.New("the port-forward ended"), err)
-	case <-ctx.Done():
-		close(stop)
-		return nil, ctx.Err()
-	}
-	ports, err := forward.GetPorts()
-	if err != nil {
-		close(stop)
-		return nil, err
-	}
-	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", ports[0].Local))
-	if err != nil {
-		close(stop)
-		return nil, err
-	}
-	return &forwarded{Conn: conn, stop: stop}, nil
-}
-
-// forwarded ends its port-forward with the connection.
-type forwarded struct {
-	net.Conn
-	stop chan struct{}
-}
-
-func (f *forwarded) Close() error {
-	select {
-	case <-f.stop:
-	default:
-		close(f.stop)
-	}
-	return f.Conn.Close()
+	return portforward.Dial(ctx, f.config, client.ObjectKeyFromObject(pod), 2379)
 }
 
 // pod finds the member of <member>.<service>.<namespace>.svc, or a ready Pod behind the Service of <service>.<namespace>.svc.

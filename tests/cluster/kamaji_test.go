@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
+)
+
+const controlPlaneName = "kubernetes"
+
+var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}
+
+// controlPlane is a TenantControlPlane on the tenant's DataStore. As a store, it keeps ConfigMaps.
+type controlPlane struct{ *tenant }
+
+func (c *cluster) needKamaji(t *testing.T) {
+	t.Helper()
+	if !c.serves(t, "kamaji.clastix.io", "TenantControlPlane") {
+		t.Skip("needs Kamaji: the cluster does not serve TenantControlPlanes")
+	}
+}
+
+func (tn *tenant) startControlPlane() controlPlane {
+	tn.t.Helper()
+	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
+	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
+		return client.IgnoreAlreadyExists(tn.Create(ctx, &kamajiv1alpha1.TenantControlPlane{
+			ObjectMeta: tn.meta(controlPlaneName),
+			Spec: kamajiv1alpha1.TenantControlPlaneSpec{
+				DataStore:      tn.namespace,
+				Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: setting("KUBERNETES_VERSION", "v1.34.3")},
+				NetworkProfile: &kamajiv1alpha1.NetworkProfile{Port: 6443},
+				ControlPlane: kamajiv1alpha1.ControlPlane{
+					Deployment: kamajiv1alpha1.Deployment{Replicas: ptr.To[int32](1)},
+					Service:    kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"},
+				},
+			},
+		}))
+	})
+	return controlPlane{tn}
+}
+
+// configMaps calls a ready API server with the administrator's kubeconfig, until the call succeeds.
+func (p controlPlane) configMaps(what string, call func(context.Context, corev1client.ConfigMapInterface) error) {
+	p.t.Helper()
+	eventually(p.t, what, func(ctx context.Context) error {
+		pods, err := p.pods(ctx, apiServerLabels)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(pods, ready)
+		if i < 0 {
+			return errors.New("no API server is ready")
+		}
+		secret := &corev1.Secret{}
+		if err := p.Get(ctx, p.key(controlPlaneName+"-admin-kubeconfig"), secret); err != nil {
+			return err
+		}
+		config, err := clientcmd.RESTConfigFromKubeConfig(secret.Data["admin.conf"])
+		if err != nil {
+			return err
+		}
+		config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return portforward.Dial(ctx, p.config, p.key(pods[i].Name), 6443)
+		}
+		httpClient, err := rest.HTTPClientFor(config)
+		if err != nil {
+			return err
+		}
+		defer httpClient.CloseIdleConnections()
+		core, err := corev1client.NewForConfigAndClient(config, httpClient)
+		if err != nil {
+			return err
+		}
+		return call(ctx, core.ConfigMaps(metav1.NamespaceDefault))
+	})
+}
+
+func (p controlPlane) put(name, value string) {
+	p.t.Helper()
+	p.configMaps("a write to the control plane", func(ctx context.Context, c corev1client.ConfigMapInterface) error {
+		entry := corev1apply.ConfigMap(name, metav1.NamespaceDefault).WithData(map[string]string{"value": value})
+		_, err := c.Apply(ctx, entry, metav1.ApplyOptions{FieldManager: "test-cluster"})
+		return err
+	})
+}
+
+func (p controlPlane) get(name string) (value string) {
+	p.t.Helper()
+	p.configMaps("a read from the control plane", func(ctx context.Context, c corev1client.ConfigMapInterface) error {
+		entry, err := c.Get(ctx, name, metav1.GetOptions{})
+		if err == nil {
+			value = entry.Data["value"]
+		}
+		return client.IgnoreNotFound(err)
+	})
+	return value
+}
+
+var removeFinalizers = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))
+
+// removeControlPlane removes Kamaji's finalizers after a failed test, because Kamaji cannot delete the keys in a broken etcd.
+func (tn *tenant) removeControlPlane() {
+	if !tn.hasKamaji() {
+		return
+	}
+	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(controlPlaneName)}
+	eventually(tn.t, "the control plane to be deleted", func(ctx context.Context) error {
+		if err := tn.Delete(ctx, plane); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		if tn.t.Failed() {
+			config := &corev1.Secret{ObjectMeta: tn.meta(controlPlaneName + "-datastore-config")}
+			return errors.Join(errors.New("it still exists"), tn.Patch(ctx, config, removeFinalizers), tn.Patch(ctx, plane, removeFinalizers))
+		}
+		return errors.New("it still exists")
+	})
+}
+
+// awaitUnusedDataStore waits until Kamaji has noticed that the control planes are gone. Until then, an uninstall is refused.
+func (tn *tenant) awaitUnusedDataStore() {
+	if !tn.hasKamaji() {
+		return
+	}
+	eventually(tn.t, "the DataStore to be unused", func(ctx context.Context) error {
+		dataStore := &kamajiv1alpha1.DataStore{}
+		if err := tn.Get(ctx, types.NamespacedName{Name: tn.namespace}, dataStore); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		return unless(len(dataStore.Status.UsedBy) == 0, "it is used by %v", dataStore.Status.UsedBy)
+	})
+}
+
+// removeDataStore finishes the deletion that Kamaji before 26.4.4-edge leaves half done; see docs/maintenance.md.
+func (tn *tenant) removeDataStore() {
+	if !tn.hasKamaji() {
+		return
+	}
+	dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	require.NoError(tn.t, client.IgnoreNotFound(tn.Patch(context.Background(), dataStore, removeFinalizers)))
+}

@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"regexp"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// remedy is advice in a message, and what a user who follows it does.
+type remedy struct {
+	name   string
+	advice string // a regular expression
+	follow func(*cell)
+}
+
+var remedies = []remedy{
+	{"raise the quota", `(?i)raise [^.]*quota`, func(c *cell) { c.mustSucceed(raiseQuota(c)) }},
+	{"replace the member", `ReplaceMember`, func(c *cell) {
+		c.mustSucceed(c.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReplaceMember, Member: c.member}))
+	}},
+	{"uncordon the node", `(?i)uncordon`, func(c *cell) { c.node.leave() }},
+	{"start the node", `(?i)bring (the node|node \S+|it) back`, func(c *cell) { c.node.leave() }},
+	{"allow downtime", `allowDowntime`, func(c *cell) { c.upgrade("allowDowntime", true) }},
+	{"scale to three", `(?i)scale (it )?to (three|3)`, func(c *cell) {
+		c.upgrade("replicas", 3)
+		c.awaitHealthy()
+	}},
+	{"skip the safety snapshot", `safetySnapshot(:| to) false`, func(c *cell) { c.options["safetySnapshot"] = false }},
+}
+
+// remedyIn returns the remedy that a message names first, or nil.
+func (c *cell) remedyIn(message string) (first *remedy) {
+	position := len(message)
+	for i, r := range remedies {
+		if at := regexp.MustCompile(r.advice).FindStringIndex(message); at != nil && at[0] < position {
+			first, position = &remedies[i], at[0]
+		}
+	}
+	return first
+}

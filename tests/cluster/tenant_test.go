@@ -1,0 +1,184 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+const (
+	chart = "../../charts/etcd"
+	// release is the name of the Helm release, the application and the EtcdCluster.
+	release = "etcd"
+	// suiteLabel marks the namespaces of this suite.
+	suiteLabel = "cozy-etcd.io/test-cluster"
+)
+
+// tenant is a namespace of its own with one release of charts/etcd.
+type tenant struct {
+	*cluster
+	t         *testing.T
+	namespace string
+	values    map[string]any
+}
+
+// install creates a tenant, waits for its members, and removes it when the test ends.
+func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
+	t.Helper()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}}}
+	require.NoError(t, c.Create(t.Context(), namespace))
+	tn := &tenant{cluster: c, t: t, namespace: namespace.Name, values: map[string]any{}}
+	t.Logf("namespace %s", tn.namespace)
+	t.Cleanup(tn.remove)
+	tn.copyCredentials()
+	maps.Copy(tn.values, values)
+	if domain := setting("CLUSTER_DOMAIN", ""); domain != "" {
+		tn.values["clusterDomain"] = domain
+	}
+	if !tn.hasKamaji() {
+		tn.values["dataStore"] = map[string]any{"enabled": false}
+	}
+	_, err := c.helm.Install(t.Context(), tn.namespace, release, chart, tn.values)
+	require.NoError(t, err)
+	tn.awaitHealthy()
+	return tn
+}
+
+func (tn *tenant) hasKamaji() bool { return tn.serves(tn.t, "kamaji.clastix.io", "DataStore") }
+
+func (tn *tenant) copyCredentials() {
+	source := setting("CREDENTIALS", "")
+	if source == "" {
+		return
+	}
+	namespace, name, ok := strings.Cut(source, "/")
+	require.True(tn.t, ok, "CREDENTIALS=%s: write NAMESPACE/NAME of a Secret", source)
+	secret := &corev1.Secret{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Namespace: namespace, Name: name}, secret))
+	require.NoError(tn.t, tn.Create(tn.t.Context(), &corev1.Secret{ObjectMeta: tn.meta(name), Data: secret.Data}))
+}
+
+// upgrade changes one value of the release.
+func (tn *tenant) upgrade(name string, value any) {
+	tn.t.Helper()
+	tn.values[name] = value
+	_, err := tn.helm.Upgrade(tn.t.Context(), tn.namespace, release, chart, tn.values)
+	require.NoError(tn.t, err)
+}
+
+func (tn *tenant) meta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: tn.namespace, Name: name}
+}
+
+func (tn *tenant) key(name string) types.NamespacedName {
+	return types.NamespacedName{Namespace: tn.namespace, Name: name}
+}
+
+func (tn *tenant) patch(object client.Object, patch string) {
+	tn.t.Helper()
+	require.NoError(tn.t, tn.Patch(tn.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
+}
+
+func (tn *tenant) pods(ctx context.Context, labels client.MatchingLabels) ([]corev1.Pod, error) {
+	pods := &corev1.PodList{}
+	err := tn.List(ctx, pods, client.InNamespace(tn.namespace), labels)
+	return pods.Items, err
+}
+
+// memberPods leaves out the Pods of snapshots, which carry the same labels.
+func (tn *tenant) memberPods(ctx context.Context) ([]corev1.Pod, error) {
+	pods, err := tn.pods(ctx, client.MatchingLabels{etcdv1alpha2.LabelCluster: release})
+	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.Spec.Containers[0].Name != "etcd" }), err
+}
+
+func (tn *tenant) members() []corev1.Pod {
+	tn.t.Helper()
+	pods, err := tn.memberPods(tn.t.Context())
+	require.NoError(tn.t, err)
+	return pods
+}
+
+func ready(pod corev1.Pod) bool {
+	return pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// awaitHealthy waits until the cluster has as many ready voters as its spec asks for.
+func (tn *tenant) awaitHealthy() {
+	tn.t.Helper()
+	eventually(tn.t, "all members to be ready", func(ctx context.Context) error {
+		etcd := &etcdv1alpha2.EtcdCluster{}
+		if err := tn.Get(ctx, tn.key(release), etcd); err != nil {
+			return err
+		}
+		pods, err := tn.memberPods(ctx)
+		if err != nil {
+			return err
+		}
+		voters := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !ready(p) || p.Labels[etcdv1alpha2.LabelRole] == "" })
+		want := *etcd.Spec.Replicas
+		return unless(len(voters) == int(want) && etcd.Status.ReadyMembers == want, "%d of %d voters are ready", len(voters), want)
+	})
+}
+
+// remove deletes all that the tenant has: jobs, control planes, Backups with their objects, the release and the namespace.
+func (tn *tenant) remove() {
+	if tn.t.Failed() && setting("KEEP", "") != "" {
+		tn.t.Logf("keeping namespace %s", tn.namespace)
+		return
+	}
+	tn.removeAll(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.BackupJobList{})
+	tn.removeAll(&backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{})
+	tn.removeControlPlane()
+	eventually(tn.t, "the Backups to be removed", func(ctx context.Context) error {
+		backups := &backupsv1alpha1.BackupList{}
+		if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
+			return err
+		}
+		mark := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
+		for i := range backups.Items {
+			if err := client.IgnoreNotFound(tn.Patch(ctx, &backups.Items[i], mark)); err != nil {
+				return err
+			}
+		}
+		return unless(len(backups.Items) == 0, "%d are left", len(backups.Items))
+	})
+	if _, err := tn.helm.Get(tn.namespace, release); err == nil {
+		tn.awaitUnusedDataStore()
+		require.NoError(tn.t, tn.helm.Uninstall(tn.namespace, release))
+	}
+	tn.removeAll(&opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{})
+	tn.removeDataStore()
+	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
+		err := tn.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+}
+
+func (tn *tenant) removeAll(kind client.Object, list client.ObjectList) {
+	eventually(tn.t, fmt.Sprintf("each %T to be deleted", kind), func(ctx context.Context) error {
+		if err := tn.DeleteAllOf(ctx, kind, client.InNamespace(tn.namespace)); err != nil {
+			return err
+		}
+		if err := tn.List(ctx, list, client.InNamespace(tn.namespace)); err != nil {
+			return err
+		}
+		return unless(meta.LenList(list) == 0, "%d are left", meta.LenList(list))
+	})
+}
