@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -98,7 +99,7 @@ func (tn *tenant) await(j job, stop func(progress) bool) (last progress) {
 			return err
 		}
 		if now != last {
-			tn.t.Logf("%s: %s", j.name, now)
+			tn.t.Logf("%s %s %s: %s", time.Now().Format(time.TimeOnly), tn.t.Name(), j.name, now)
 		}
 		last = now
 		return unless(now.ended || stop(now), "%s", now)

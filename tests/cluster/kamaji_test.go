@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -10,19 +11,36 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
 )
 
 const controlPlaneName = "kubernetes"
+
+// The CPU request lets the API server start in time on a busy node.
+const controlPlaneManifest = `
+apiVersion: kamaji.clastix.io/v1alpha1
+kind: TenantControlPlane
+metadata: {name: %[1]s, namespace: %[2]s}
+spec:
+  dataStore: %[2]s
+  kubernetes: {version: %[3]s, kubelet: {}}
+  networkProfile: {port: 6443}
+  controlPlane:
+    service: {serviceType: ClusterIP}
+    deployment:
+      replicas: 1
+      resources: {apiServer: {requests: {cpu: 400m}}}
+`
 
 var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}
 
@@ -38,20 +56,12 @@ func (c *cluster) needKamaji(t *testing.T) {
 
 func (tn *tenant) startControlPlane() controlPlane {
 	tn.t.Helper()
+	plane := &unstructured.Unstructured{}
+	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, controlPlaneName, tn.namespace,
+		setting("KUBERNETES_VERSION", "v1.34.3")), plane))
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
-		return client.IgnoreAlreadyExists(tn.Create(ctx, &kamajiv1alpha1.TenantControlPlane{
-			ObjectMeta: tn.meta(controlPlaneName),
-			Spec: kamajiv1alpha1.TenantControlPlaneSpec{
-				DataStore:      tn.namespace,
-				Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: setting("KUBERNETES_VERSION", "v1.34.3")},
-				NetworkProfile: &kamajiv1alpha1.NetworkProfile{Port: 6443},
-				ControlPlane: kamajiv1alpha1.ControlPlane{
-					Deployment: kamajiv1alpha1.Deployment{Replicas: ptr.To[int32](1)},
-					Service:    kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"},
-				},
-			},
-		}))
+		return client.IgnoreAlreadyExists(tn.Create(ctx, plane))
 	})
 	return controlPlane{tn}
 }

@@ -13,13 +13,16 @@ type remedy struct {
 	follow func(*cell)
 }
 
+// bringBack is advice that the suite can follow only where it has stopped a node.
+const bringBack = `(?i)bring (the node|(node|member) \S+|it) back`
+
 var remedies = []remedy{
-	{"raise the quota", `(?i)raise [^.]*quota`, func(c *cell) { c.mustSucceed(raiseQuota(c)) }},
+	{"raise the quota", `(?i)raise (the |\S*)quota`, func(c *cell) { c.mustSucceed(raiseQuota(c)) }},
 	{"replace the member", `ReplaceMember`, func(c *cell) {
 		c.mustSucceed(c.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReplaceMember, Member: c.member}))
 	}},
 	{"uncordon the node", `(?i)uncordon`, func(c *cell) { c.node.leave() }},
-	{"start the node", `(?i)bring (the node|node \S+|it) back`, func(c *cell) { c.node.leave() }},
+	{"start the node", bringBack, func(c *cell) { c.node.leave() }},
 	{"allow downtime", `allowDowntime`, func(c *cell) { c.upgrade("allowDowntime", true) }},
 	{"scale to three", `(?i)scale (it )?to (three|3)`, func(c *cell) {
 		c.upgrade("replicas", 3)
@@ -32,6 +35,9 @@ var remedies = []remedy{
 func (c *cell) remedyIn(message string) (first *remedy) {
 	position := len(message)
 	for i, r := range remedies {
+		if r.advice == bringBack && c.state.node == nil {
+			continue
+		}
 		if at := regexp.MustCompile(r.advice).FindStringIndex(message); at != nil && at[0] < position {
 			first, position = &remedies[i], at[0]
 		}
