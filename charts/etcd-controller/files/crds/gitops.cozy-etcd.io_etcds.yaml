@@ -1688,6 +1688,10 @@ spec:
                               phase:
                                 description: Phase is how far it is.
                                 type: string
+                              reason:
+                                description: Reason is the reason of the request's
+                                  Ready condition, if it failed or was denied.
+                                type: string
                               type:
                                 description: Type is what it brings to the members.
                                 enum:
