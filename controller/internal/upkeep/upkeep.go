@@ -103,7 +103,7 @@ func (r *Reconciler) look(ctx context.Context, cluster *unstructured.Unstructure
 			return nil
 		}
 	}
-	if worth, err := r.worth(ctx, cluster, rule, drift.Quota(c.Spec.Options)); err != nil || !worth {
+	if worth, err := r.worth(ctx, cluster, c, rule); err != nil || !worth {
 		return err
 	}
 	for i := range made.Items { // the last one is enough to read
@@ -117,41 +117,27 @@ func (r *Reconciler) look(ctx context.Context, cluster *unstructured.Unstructure
 	return nil
 }
 
-// worth asks the members for their files. Those that do not answer do not count, unless none does.
-func (r *Reconciler) worth(ctx context.Context, cluster *unstructured.Unstructured, rule *rule, quota int64) (bool, error) {
-	hosts, err := r.Ask.MemberHosts(ctx, cluster)
+// worth asks the members for their files, and judges each by the quota that it runs with. Members that do not answer are ignored,
+// unless none answers.
+func (r *Reconciler) worth(ctx context.Context, whole *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, rule *rule) (bool, error) {
+	found, err := drift.Members(ctx, r.Reader, cluster)
 	if err != nil {
 		return false, err
 	}
-	config, err := r.Ask.TLS(ctx, cluster)
-	if err != nil {
-		return false, err
+	hosts := make([]string, len(found))
+	for i, m := range found {
+		hosts[i] = m.Host()
 	}
-	var silent error
-	answered := false
-	for _, host := range hosts {
-		status, err := r.status(ctx, members.MemberTarget(host, config))
-		if err != nil {
-			silent = errors.Join(silent, fmt.Errorf("ask member %s: %w", host, err))
-			continue
-		}
-		if answered = true; rule.worth(status, quota) {
+	var errs []error
+	for i, answer := range r.Ask.AskRevisions(ctx, whole, hosts) {
+		if answer.Error != "" {
+			errs = append(errs, fmt.Errorf("ask member %s: %s", hosts[i], answer.Error))
+		} else if rule.worth(etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}, found[i].RunningQuota()) {
 			return true, nil
 		}
 	}
-	if answered {
-		silent = nil
+	if len(errs) < len(hosts) {
+		return false, nil
 	}
-	return false, silent
-}
-
-func (r *Reconciler) status(ctx context.Context, member etcd.Target) (etcd.Status, error) {
-	reader, err := r.Ask.Dialer.Dial(member)
-	if err != nil {
-		return etcd.Status{}, err
-	}
-	defer func() { _ = reader.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
-	defer cancel()
-	return reader.Status(ctx)
+	return false, errors.Join(errs...)
 }

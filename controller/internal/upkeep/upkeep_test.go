@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -104,7 +105,7 @@ func (d *double) Close() error                                { return nil }
 
 func TestOneRequestForATick(t *testing.T) {
 	scheme := runtime.NewScheme()
-	require.NoError(t, errors.Join(etcdv1alpha2.AddToScheme(scheme), opsv1alpha1.AddToScheme(scheme)))
+	require.NoError(t, errors.Join(corev1.AddToScheme(scheme), etcdv1alpha2.AddToScheme(scheme), opsv1alpha1.AddToScheme(scheme)))
 	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "u", Annotations: schedule("0 * * * *")}}
 	c.Status.ClusterID = "1"
 	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{
