@@ -118,7 +118,7 @@ func setup(mgr ctrl.Manager, o options, w *watches) error {
 		return err
 	}
 	prover.Credentials = copier(mgr, o)
-	if err := errors.Join(setupOps(mgr, o, leases, prover, g.HandingBack), setupGitOps(mgr), setupEndedPods(mgr, o)); err != nil {
+	if err := errors.Join(setupOps(mgr, o, leases, prover, g), setupGitOps(mgr), setupEndedPods(mgr, o)); err != nil {
 		return err
 	}
 	if err := setupProofs(mgr, o, prover, g.Wrap); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/changes"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/operator"
@@ -19,12 +20,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/upkeep"
 )
 
 // setupOps adds the reconciler of EtcdOpsRequests, where the API server has them.
-func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, leaving func(context.Context) string) error {
+func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, g *guard.Guard) error {
 	if len(absent(mgr.GetRESTMapper(), opsKinds)) > 0 {
 		return nil
 	}
@@ -34,10 +36,10 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Pro
 		Tools: operation.Tools{
 			Client: mgr.GetClient(), Reader: live, Leaders: dialer, Alarms: dialer, Trust: dialer, Passwords: dialer, Preflight: &preflight.Checks{Reader: live},
 			Snapshots: dialer, Places: source.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: prover,
-			Ask: ask,
+			Ask: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, prover), Prover: prover, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
-		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Leaving: leaving,
+		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Leaving: g.HandingBack,
 	}
 	if err := r.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up EtcdOpsRequests: %w", err)
