@@ -26,7 +26,7 @@ import (
 
 const controlPlaneName = "kubernetes"
 
-// The CPU request lets the API server start in time on a busy node.
+// The CPU request and the patient probes let the API server start in time on a busy node.
 const controlPlaneManifest = `
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: TenantControlPlane
@@ -40,6 +40,7 @@ spec:
     deployment:
       replicas: 1
       resources: {apiServer: {requests: {cpu: 400m}}}
+      probes: {startup: {failureThreshold: 30, timeoutSeconds: 10}, liveness: {timeoutSeconds: 10}, readiness: {timeoutSeconds: 10}}
 `
 
 var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}

@@ -40,7 +40,7 @@ func states() []state {
 	return []state{
 		{name: "nospace", enter: fill, cause: func(*cell) string { return "NOSPACE" }},
 		{name: "node-dead", needs: []string{"NODE", "STOP_NODE", "START_NODE"}, node: stopNode, enter: awaitMemberDown, cause: node},
-		{name: "member-pending", enter: makePending, cause: func(c *cell) string { return c.member + ".*(Pending|Unschedulable|be scheduled)" }},
+		{name: "member-pending", enter: makePending, cause: func(c *cell) string { return c.member + ".*(be scheduled|nodes are available)" }},
 		{name: "pods-ended", enter: endPods, cause: func(*cell) string { return "ended" }},
 		{
 			name: "node-cordoned", needs: []string{"NODE", "LOCAL_CLASS"}, values: map[string]any{"storageClass": setting("LOCAL_CLASS", "")},
