@@ -109,7 +109,7 @@ func (r *Reconciler) create(ctx context.Context, requests []*opsv1alpha1.EtcdOps
 		if request.UID != "" {
 			continue
 		}
-		if err := r.Client.Create(ctx, request, client.FieldOwner(fieldManager)); err != nil {
+		if err := r.Client.Create(ctx, request, client.FieldOwner(fieldManager)); client.IgnoreAlreadyExists(err) != nil {
 			return fmt.Errorf("create EtcdOpsRequest %q: %w", request.Name, err)
 		}
 	}

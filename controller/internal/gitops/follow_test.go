@@ -129,6 +129,17 @@ func TestADeniedCommitIsRetriedWhenTheMembersRecover(t *testing.T) {
 	require.Equal(t, "3.6.16", p.cluster().Spec.Version)
 }
 
+func TestAVersionIsRevertedWhileItKeepsAMemberDown(t *testing.T) {
+	p := running(t, newEtcd(3, nil))
+	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.7.0" })
+	member := &etcdv1alpha2.EtcdMember{}
+	require.NoError(t, p.Get(t.Context(), client.ObjectKey{Namespace: "tenant", Name: "etcd-0"}, member))
+	member.Spec.Version, member.Status = "3.7.0", etcdv1alpha2.EtcdMemberStatus{}
+	require.NoError(t, p.Update(t.Context(), member))
+	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.6.11" })
+	require.Equal(t, "3.6.11", p.cluster().Spec.Version)
+}
+
 func TestASingleMemberIsScaledOutBeforeItIsRestarted(t *testing.T) {
 	p := running(t, newEtcd(1, nil))
 	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Replicas, e.Spec.Resources.Limits = new(int32(3)), memory("1Gi") })

@@ -22,8 +22,11 @@ func (p *pass) observeStep(ctx context.Context) error {
 		return err
 	}
 	edits := p.edits(want)
+	// A new version waits for all members. A revert does not: the version that it takes back may be why a member is down.
+	upgrades := p.seen.Cluster.Started &&
+		!slices.ContainsFunc(p.members, func(m drift.Member) bool { return m.RunningVersion() == want.Spec.Version })
 	for i, one := range parts {
-		step := &Step{Part: one.String(), Written: one.same(want.Spec, p.cluster.Spec), Last: i == len(parts)-1 && p.seen.Cluster.Started}
+		step := &Step{Part: one.String(), Written: one.same(want.Spec, p.cluster.Spec), Last: i == len(parts)-1 && upgrades}
 		at, err := p.editOf(ctx, one.what, edits)
 		if err != nil {
 			return err
