@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorereport"
 )
 
@@ -89,15 +90,37 @@ func (f *Finder) ControlPlanes(ctx context.Context, namespace, application strin
 	if err != nil || len(stores) == 0 {
 		return nil, nil, err
 	}
-	names := make([]string, 0, len(stores))
+	all, err := f.all(ctx)
+	return namesOf(stores), restorereport.UsersOf(all, namesOf(stores)), err
+}
+
+// Survey matches the prefixes in a restore's snapshot with the control planes that exist now.
+func (f *Finder) Survey(ctx context.Context, rec *record.Record, found *record.Findings) (restorereport.Survey, error) {
+	stores, err := f.DataStores(ctx, rec.Job.Namespace, rec.Application)
+	var all []kamajiv1alpha1.TenantControlPlane
+	if err == nil && len(stores)+len(rec.Origin.ControlPlanes) > 0 {
+		all, err = f.all(ctx)
+	}
+	if err != nil {
+		return restorereport.Survey{}, err
+	}
+	return restorereport.NewSurvey(rec, found, namesOf(stores), all), nil
+}
+
+// all lists the control planes of all DataStores. Without Kamaji there are none.
+func (f *Finder) all(ctx context.Context) ([]kamajiv1alpha1.TenantControlPlane, error) {
+	planes := &kamajiv1alpha1.TenantControlPlaneList{}
+	if err := f.list(ctx, planes); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) {
+		return nil, fmt.Errorf("list TenantControlPlanes: %w", err)
+	}
+	return planes.Items, nil
+}
+
+func namesOf(stores []kamajiv1alpha1.DataStore) (names []string) {
 	for i := range stores {
 		names = append(names, stores[i].Name)
 	}
-	planes := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := f.list(ctx, planes); err != nil {
-		return nil, nil, fmt.Errorf("list TenantControlPlanes: %w", err)
-	}
-	return names, restorereport.UsersOf(planes.Items, names), nil
+	return names
 }
 
 // DataStores are those whose endpoints are this cluster's. Without Kamaji there are none.

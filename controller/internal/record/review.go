@@ -41,8 +41,6 @@ type Review struct {
 	Skipped []string `json:"skipped,omitempty"`
 	// ControlPlaneUID identifies the control plane that the options name.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
-	// KeepStopped are the control planes, as namespace/name, that get half-restored data from a Replace restore.
-	KeepStopped []string `json:"keepStopped,omitempty"`
 
 	// RemovedNodes joined after the backup, and ReturningNodes were deleted after it. Both are set only for Replace.
 	RemovedNodes   Names `json:"removedNodes,omitzero"`
@@ -63,8 +61,3 @@ type Names struct {
 
 // Skips reports whether a live restore leaves the keys below a prefix unchanged. Findings may be nil.
 func (f *Findings) Skips(prefix string) bool { return f != nil && slices.Contains(f.Skipped, prefix) }
-
-// KeepsStopped reports whether a control plane gets half-restored data from a Replace restore. Findings may be nil.
-func (f *Findings) KeepsStopped(name string) bool {
-	return f != nil && slices.Contains(f.KeepStopped, name)
-}

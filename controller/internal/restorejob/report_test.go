@@ -51,7 +51,7 @@ func (g *rig) dryTenant(job string) {
 	g.ops.up()
 	g.liveKeys = []string{"/registry/pods/a/new1", "/registry/pods/a/new2", "/late/configmaps/x", "/kept/configmaps/x"}
 	g.facts = artifact.Facts{
-		Keys: artifact.Count{Keys: 7, Bytes: 70}, Roots: map[string]int64{"kept": 3, "dropped": 4},
+		Keys: artifact.Count{Keys: 7, Bytes: 70}, Roots: map[string]int64{"kept": 3, "dropped": 4}, Kubernetes: []string{"dropped", "kept"},
 		Prefixes: map[string]artifact.Count{"/kept/configmaps": {Keys: 3}, "/dropped/secrets": {Keys: 4}},
 	}
 }

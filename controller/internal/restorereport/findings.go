@@ -34,6 +34,9 @@ func Find(f artifact.Facts, live Live) *record.Findings {
 			continue
 		}
 		found.Tenants = append(found.Tenants, root)
+		if !slices.Contains(f.Kubernetes, root) {
+			found.OtherRoots = append(found.OtherRoots, root)
+		}
 	}
 	return found
 }

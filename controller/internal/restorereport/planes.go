@@ -5,10 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"time"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
 
 // DataStoresOf gives the DataStores whose endpoints are a cluster's Services, by their names.
@@ -69,35 +67,4 @@ func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) string {
 		return p.Spec.DataStoreSchema
 	}
 	return strings.ReplaceAll(p.Namespace+"_"+p.Name, "-", "_")
-}
-
-// Sort tells what happens to each control plane. The users refer to one of the stores.
-func Sort(stores []string, users []kamajiv1alpha1.TenantControlPlane, f *record.Findings, takenAt time.Time) ControlPlanes {
-	c := ControlPlanes{DataStores: stores}
-	schemas := map[string]bool{}
-	for i := range users {
-		p := &users[i]
-		schema := SchemaOf(p)
-		schemas[schema] = true
-		c.Affected.Add(name(p))
-		_, there := slices.BinarySearch(f.Tenants, schema)
-		switch {
-		case there && !takenAt.IsZero() && p.CreationTimestamp.After(takenAt):
-			c.Replaced.Add(name(p))
-		case there:
-		case f.MoreTenants:
-			c.Unknown.Add(name(p))
-		default:
-			c.Lost.Add(name(p))
-		}
-	}
-	if len(stores) == 0 {
-		return c
-	}
-	for _, t := range f.Tenants {
-		if !schemas[t] {
-			c.Deleted.Add(t)
-		}
-	}
-	return c
 }

@@ -1,8 +1,10 @@
 // Package restorereport is the report of a RestoreJob: what a restore changes, for machines and for people. It is bounded, since a ConfigMap is, and holds
-// prefixes of keys but neither keys nor values.
+// prefixes of keys and names of Nodes, but no other keys and no values. The package also decides which control planes a restore may touch.
 package restorereport
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,7 +36,7 @@ type Report struct {
 
 	Snapshot Snapshot `json:"snapshot"`
 	Live     Live     `json:"live"`
-	// RevisionDistance is how many revisions the live cluster is ahead; absent where nothing answered.
+	// RevisionDistance is how many revisions the live cluster is ahead; absent if no member answered, or if it is another cluster.
 	RevisionDistance *int64 `json:"revisionDistance,omitempty"`
 	// Vanish and Appear are the changes in the set of keys; absent where nothing was compared.
 	Vanish *record.Change `json:"vanish,omitempty"`
@@ -44,6 +46,8 @@ type Report struct {
 	Scope *Scope `json:"scope,omitempty"`
 
 	ControlPlanes ControlPlanes `json:"controlPlanes"`
+	Nodes         Nodes         `json:"nodes,omitzero"`
+	Warnings      []string      `json:"warnings,omitempty"`
 	Fit           Fit           `json:"fit"`
 	Downtime      Downtime      `json:"downtime"`
 	// Consumers is absent until their restart has begun.
@@ -66,6 +70,8 @@ type Live struct {
 	Revision int64  `json:"revision,omitempty"`
 	Keys     int64  `json:"keys,omitempty"`
 	Error    string `json:"error,omitempty"` // why nothing was compared
+	// OtherCluster is true if the cluster was created after the backup. A restore raises the revision by a million or more.
+	OtherCluster bool `json:"otherCluster,omitempty"`
 }
 
 // ControlPlanes are the TenantControlPlanes that refer to a DataStore on this etcd.
@@ -76,12 +82,37 @@ type ControlPlanes struct {
 	Affected Names  `json:"affected"` // all of them
 	// Lost have no key in the snapshot: they are empty after the restore.
 	Lost Names `json:"lost"`
-	// Replaced were created after the snapshot, in the place of an older one whose data come back.
+	// Replaced use the prefix of another control plane, usually a predecessor of the same name, whose data are in the snapshot.
 	Replaced Names `json:"replaced"`
 	// Unknown could not be told, as the snapshot has more tenants than are listed.
 	Unknown Names `json:"unknown"`
-	// Deleted are first path segments of the snapshot's keys that belong to no TenantControlPlane now.
+	// Deleted are the first path segments of Kubernetes clusters in the snapshot that belong to no TenantControlPlane now.
 	Deleted Names `json:"deleted"`
+	// Moved are moving to or from another DataStore, or have moved to one.
+	Moved Names `json:"moved,omitzero"`
+	// HalfRestored were half restored when the snapshot was taken.
+	HalfRestored Names `json:"halfRestored,omitzero"`
+	// Skipped are left unchanged by a live restore of all control planes.
+	Skipped Names `json:"skipped,omitzero"`
+	// VersionChanged run another Kubernetes version than at the backup. Each entry has both versions.
+	VersionChanged Names `json:"versionChanged,omitzero"`
+	// VersionUnknown have no Kubernetes version in the Backup.
+	VersionUnknown Names `json:"versionUnknown,omitzero"`
+}
+
+// lists returns all lists of names.
+func (c *ControlPlanes) lists() []*Names {
+	return []*Names{
+		&c.Affected, &c.Lost, &c.Replaced, &c.Unknown, &c.Deleted, &c.Moved, &c.HalfRestored, &c.Skipped, &c.VersionChanged, &c.VersionUnknown,
+	}
+}
+
+// Nodes are the Kubernetes Nodes that a Replace restore adds or removes, as "node (control plane)".
+type Nodes struct {
+	// Removed joined after the backup.
+	Removed Names `json:"removed"`
+	// Returning were deleted after the backup.
+	Returning Names `json:"returning"`
 }
 
 // Names is a bounded list with the whole number.
@@ -96,6 +127,15 @@ func (n *Names) Add(name string) {
 	if len(n.Names) < maxList {
 		n.Names = append(n.Names, printable(name))
 	}
+}
+
+// Join returns at most limit names, and the number of the others.
+func (n Names) Join(limit int) string {
+	listed := n.Names[:min(len(n.Names), limit)]
+	if n.Count > len(listed) {
+		return fmt.Sprintf("%s and %d more", strings.Join(listed, ", "), n.Count-len(listed))
+	}
+	return strings.Join(listed, ", ")
 }
 
 // Fit tells whether the snapshot can be restored into the captured cluster.

@@ -18,7 +18,7 @@ import (
 
 var taken = time.Unix(1_800_000_000, 0)
 
-func plane(ns, name string, created time.Time, change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
+func tenantPlane(ns, name string, created time.Time, change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
 	p := kamajiv1alpha1.TenantControlPlane{}
 	p.Namespace, p.Name, p.CreationTimestamp = ns, name, metav1.NewTime(created)
 	change(&p)
@@ -42,23 +42,26 @@ func TestControlPlanesAreSorted(t *testing.T) {
 	old, young := taken.Add(-time.Hour), taken.Add(time.Hour)
 	bySpec := func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "ds" }
 	planes := []kamajiv1alpha1.TenantControlPlane{
-		plane("a", "kept", old, bySpec),
-		plane("a", "by-status", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = "ds" }),
-		plane("a", "by-override", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+		tenantPlane("a", "kept", old, bySpec),
+		tenantPlane("a", "by-status", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = "ds" }),
+		tenantPlane("a", "by-override", old, func(p *kamajiv1alpha1.TenantControlPlane) {
 			p.Spec.DataStore, p.Spec.DataStoreOverrides = "other", []kamajiv1alpha1.DataStoreOverride{{Resource: "/events", DataStore: "ds"}}
 		}),
-		plane("b", "own-schema", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore, p.Spec.DataStoreSchema = "ds", "mine" }),
-		plane("b", "reported", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+		tenantPlane("b", "own-schema", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+			p.Spec.DataStore, p.Spec.DataStoreSchema = "ds", "mine"
+		}),
+		tenantPlane("b", "reported", old, func(p *kamajiv1alpha1.TenantControlPlane) {
 			p.Spec.DataStore, p.Spec.DataStoreSchema, p.Status.Storage.Setup.Schema = "ds", "wrong", "right"
 		}),
-		plane("b", "young", young, bySpec),
-		plane("b", "again", young, bySpec),
-		plane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
+		tenantPlane("b", "young", young, bySpec),
+		tenantPlane("b", "again", young, bySpec),
+		tenantPlane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
 	}
 	users := UsersOf(planes, []string{"ds"})
 	require.Len(t, users, 7)
 	f := &record.Findings{Tenants: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
-	c := Sort([]string{"ds"}, users, f, taken)
+	rec := &record.Record{TakenAt: metav1.NewTime(taken)}
+	c := NewSurvey(rec, f, []string{"ds"}, planes).ControlPlanes()
 	require.Equal(t, 7, c.Affected.Count)
 	require.Equal(t, []string{"b/young"}, c.Lost.Names)
 	require.Equal(t, []string{"b/again"}, c.Replaced.Names)
@@ -66,10 +69,10 @@ func TestControlPlanesAreSorted(t *testing.T) {
 	require.Zero(t, c.Unknown.Count)
 
 	f.MoreTenants = true
-	c = Sort([]string{"ds"}, users, f, taken)
+	c = NewSurvey(rec, f, []string{"ds"}, planes).ControlPlanes()
 	require.Equal(t, []string{"b/young"}, c.Unknown.Names)
 	require.Zero(t, c.Lost.Count, "nobody is called lost who may be among the unlisted")
-	require.Zero(t, Sort(nil, nil, f, taken).Deleted.Count, "without a DataStore nobody knows whose the keys are")
+	require.Zero(t, NewSurvey(rec, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore nobody knows whose the keys are")
 }
 
 func TestFindingsAreBounded(t *testing.T) {
@@ -107,7 +110,7 @@ func TestTheLargestReportFits(t *testing.T) {
 	}
 	c := &record.Consumers{LeftOut: 7}
 	for i := range 1000 {
-		for _, n := range []*Names{&r.ControlPlanes.Affected, &r.ControlPlanes.Lost, &r.ControlPlanes.Replaced, &r.ControlPlanes.Unknown, &r.ControlPlanes.Deleted} {
+		for _, n := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
 			n.Add(long + "/" + long)
 		}
 		c.Trouble = append(c.Trouble, strings.Repeat("t", 400))

@@ -1,6 +1,7 @@
 package restorereport
 
 import (
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
 
@@ -40,7 +41,9 @@ func (r Report) scope(line printer) {
 		return
 	}
 	o := record.Options{ControlPlane: s.ControlPlane, Prefix: s.Prefix}
-	line("Scope:     %s, below %s: %d objects vanish, %d appear, %d change", o.Subject(), s.Prefix, s.Vanish, s.Appear, s.Change)
+	line("Scope:     %s, below %s: %s %s, %d %s, %d %s", o.Subject(), s.Prefix,
+		plural.Count(s.Vanish, "object"), plural.Form(s.Vanish, "vanishes", "vanish"),
+		s.Appear, plural.Form(s.Appear, "appears", "appear"), s.Change, plural.Form(s.Change, "changes", "change"))
 	rest := s.Rest
 	for i, g := range s.Groups {
 		if i >= textPrefixes {
@@ -54,7 +57,7 @@ func (r Report) scope(line printer) {
 		line("  %6d vanish %6d appear %6d change  %s%s%s", g.Vanish, g.Appear, g.Change, g.Prefix, g.Resource, in)
 	}
 	if rest > 0 {
-		line("  %d others", rest)
+		line("  %s", plural.Count(rest, "other"))
 	}
 	switch {
 	case s.SleptSeconds > 0:

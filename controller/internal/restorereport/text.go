@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 )
 
@@ -33,7 +34,7 @@ func (r Report) Data() (map[string]string, error) {
 }
 
 func (r *Report) shrink() {
-	for _, n := range []*Names{&r.ControlPlanes.Affected, &r.ControlPlanes.Lost, &r.ControlPlanes.Replaced, &r.ControlPlanes.Unknown, &r.ControlPlanes.Deleted} {
+	for _, n := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
 		n.Names = n.Names[:min(len(n.Names), textNames)]
 	}
 	if r.Consumers != nil {
@@ -53,29 +54,32 @@ func (r Report) Text() string {
 		what = "Dry run of a restore"
 	}
 	line("%s of %s/%s from Backup %s (RestoreJob %s), written %s", what, r.Namespace, r.Application, r.Backup, r.RestoreJob, r.WrittenAt.UTC().Format("2006-01-02 15:04:05 UTC"))
+	for _, warning := range r.Warnings {
+		line("Warning:   %s.", warning)
+	}
 	taken := "at an unknown time"
 	if !r.Snapshot.TakenAt.IsZero() {
 		taken = r.Snapshot.TakenAt.UTC().Format("2006-01-02 15:04:05 UTC")
 	}
-	line("Snapshot:  taken %s, etcd %s, revision %d, %d keys, %d bytes in them, %d bytes in S3", taken, or(r.Snapshot.EtcdVersion, "of unknown version"),
-		r.Snapshot.Revision, r.Snapshot.Keys, r.Snapshot.Bytes, r.Snapshot.ObjectBytes)
+	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %d bytes of data, %d bytes in S3", taken,
+		or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision, plural.Count(r.Snapshot.Keys, "key"), r.Snapshot.Bytes, r.Snapshot.ObjectBytes)
 	switch {
 	case r.Live.Error != "":
 		line("Live:      not compared: %s", r.Live.Error)
 	case r.Scope != nil: // the keys of others were not counted
 		line("Live:      member %s is at revision %d", r.Live.Member, r.Live.Revision)
 	default:
-		line("Live:      member %s is at revision %d with %d keys", r.Live.Member, r.Live.Revision, r.Live.Keys)
+		line("Live:      member %s is at revision %d with %s", r.Live.Member, r.Live.Revision, plural.Count(r.Live.Keys, "key"))
 	}
 	if r.RevisionDistance != nil {
-		line("Distance:  %d revisions", *r.RevisionDistance)
+		line("Distance:  %s", plural.Count(*r.RevisionDistance, "revision"))
+	} else if r.Live.OtherCluster {
+		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
 	}
 	change(line, "Vanish:   ", r.Vanish)
 	change(line, "Appear:   ", r.Appear)
 	r.scope(line)
-	if r.Scope == nil {
-		r.planes(line)
-	}
+	r.planes(line)
 	r.fit(line)
 	if r.Scope != nil {
 		return b.String()
@@ -92,7 +96,7 @@ func (r Report) Text() string {
 			line("  trouble: %s", t)
 		}
 		if c.LeftOut > 0 {
-			line("  %d beyond the limit were left alone", c.LeftOut)
+			line("  not restarted, beyond the limit: %d", c.LeftOut)
 		}
 	}
 	return b.String()
@@ -104,7 +108,7 @@ func change(line printer, title string, c *record.Change) {
 	if c == nil {
 		return
 	}
-	line("%s %d keys", title, c.Keys)
+	line("%s %s", title, plural.Count(c.Keys, "key"))
 	rest := c.Rest
 	for i, p := range c.Prefixes {
 		if i < textPrefixes {
@@ -123,29 +127,32 @@ func (r Report) planes(line printer) {
 	switch {
 	case c.Error != "":
 		line("Control planes: unknown: %s", c.Error)
-		return
-	case len(c.DataStores) == 0:
+	case len(c.DataStores) > 0:
+		line("Control planes on DataStore %s:", strings.Join(c.DataStores, ", "))
+	case r.Scope == nil:
 		line("Control planes: none, as no DataStore points here")
-		return
 	}
-	line("Control planes on DataStore %s:", strings.Join(c.DataStores, ", "))
 	names(line, "  affected", c.Affected)
+	names(line, "  left unchanged", c.Skipped)
 	names(line, "  lost, as the snapshot holds nothing of them", c.Lost)
-	names(line, "  created since under a name whose older data come back", c.Replaced)
+	names(line, "  recreated since the backup", c.Replaced)
 	names(line, "  unknown", c.Unknown)
-	names(line, "  deleted since; their keys come back", c.Deleted)
+	names(line, "  in the snapshot, but without a TenantControlPlane", c.Deleted)
+	names(line, "  moving or moved between DataStores", c.Moved)
+	names(line, "  half restored in the Backup", c.HalfRestored)
+	names(line, "  Kubernetes version changed", c.VersionChanged)
+	names(line, "  Kubernetes version not recorded in the Backup", c.VersionUnknown)
+	names(line, "Nodes that are removed", r.Nodes.Removed)
+	names(line, "Nodes that come back", r.Nodes.Returning)
+	if r.Scope == nil && r.Live.Error != "" && c.Affected.Count > 0 {
+		line("Nodes:     not compared. Any Node that joined after the backup is removed. %s.", removedNodesRemedy)
+	}
 }
 
 func names(line printer, title string, n Names) {
-	if n.Count == 0 {
-		return
+	if n.Count > 0 {
+		line("%s: %d: %s", title, n.Count, n.Join(textNames))
 	}
-	listed := n.Names[:min(len(n.Names), textNames)]
-	more := ""
-	if n.Count > len(listed) {
-		more = fmt.Sprintf(" and %d more", n.Count-len(listed))
-	}
-	line("%s: %d: %s%s", title, n.Count, strings.Join(listed, ", "), more)
 }
 
 func (r Report) fit(line printer) {

@@ -65,6 +65,9 @@ func (w finishing) listConsumers(ctx context.Context) error {
 			consumers.Trouble = append(consumers.Trouble, status.Brief(fmt.Sprintf("%s/%s: %v", users[i].Namespace, users[i].Name, err)))
 		}
 		for j := range pods {
+			if phase := pods[j].Status.Phase; phase == corev1.PodSucceeded || phase == corev1.PodFailed {
+				continue // it has no cache to lose, and evicting it starts no replacement
+			}
 			if len(consumers.Pods) == maxConsumers {
 				consumers.LeftOut++
 				continue

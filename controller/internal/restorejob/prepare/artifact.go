@@ -39,7 +39,7 @@ func (w Preparing) prove(ctx context.Context) error {
 	}
 	namespace, source, version := w.Job.Namespace, w.Record.Source, w.Record.EtcdVersion
 	login := LoginOf(blueprint.Changed(w.Record))
-	cluster, unwritten := w.Cluster, w.Record.Unwritten
+	cluster, unwritten, reviewer := w.Cluster, w.Record.Unwritten, w.newReviewer()
 	return w.inBackground(ctx, "Prove", func(ctx context.Context) (func(*record.Record), error) {
 		live := w.openListing(ctx, cluster)
 		defer live.close()
@@ -51,6 +51,9 @@ func (w Preparing) prove(ctx context.Context) error {
 			p.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
 		}
 		found := restorereport.Find(facts, live.Live)
+		if err == nil {
+			err = reviewer.review(ctx, facts, found)
+		}
 		return func(rec *record.Record) { rec.Proof, rec.Findings = &p, found }, err
 	})
 }
@@ -64,7 +67,8 @@ func LoginOf(cluster map[string]any) proof.Login {
 
 // proveLive also compares the values below the prefix.
 func (w Preparing) proveLive(ctx context.Context) error {
-	order, version := w.Order(), w.Record.EtcdVersion
+	order, version, reviewer := w.Order(), w.Record.EtcdVersion, w.newReviewer()
+	order.Skip = reviewer.skip
 	return w.inBackground(ctx, "Prove", func(ctx context.Context) (func(*record.Record), error) {
 		e, err := w.WriteBacks.Examine(ctx, order)
 		if err != nil {
@@ -75,7 +79,7 @@ func (w Preparing) proveLive(ctx context.Context) error {
 		}
 		found := restorereport.Find(e.Facts, restorereport.Live{Member: e.Member, Revision: e.Revision})
 		found.Scope = &e.Scope
-		return func(rec *record.Record) { rec.Proof, rec.Findings = &e.Proof, found }, nil
+		return func(rec *record.Record) { rec.Proof, rec.Findings = &e.Proof, found }, reviewer.review(ctx, e.Facts, found)
 	})
 }
 

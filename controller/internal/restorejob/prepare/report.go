@@ -3,7 +3,6 @@ package prepare
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -14,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step"
@@ -78,15 +78,8 @@ func lostText(c restorereport.ControlPlanes) string {
 	if c.Lost.Count == 0 {
 		return ""
 	}
-	names := c.Lost.Names
-	if len(names) > most {
-		names = names[:most]
-	}
-	text := fmt.Sprintf("; %d TenantControlPlanes are not in the snapshot and are empty after the restore: %s", c.Lost.Count, strings.Join(names, ", "))
-	if c.Lost.Count > len(names) {
-		text += fmt.Sprintf(" and %d more", c.Lost.Count-len(names))
-	}
-	return text
+	return fmt.Sprintf("; %s %s not in the snapshot and %[2]s empty after the restore: %s",
+		plural.Count(c.Lost.Count, "TenantControlPlane"), plural.Form(c.Lost.Count, "is", "are"), c.Lost.Join(most))
 }
 
 // buildReport gathers what the record, the captured cluster, Kamaji's objects and past restores tell.
@@ -98,13 +91,16 @@ func (w Preparing) buildReport(ctx context.Context) (restorereport.Report, error
 		Snapshot: restorereport.Snapshot{
 			TakenAt: rec.TakenAt, EtcdVersion: rec.EtcdVersion, Revision: rec.Proof.Revision, Keys: rec.Proof.Keys, Bytes: f.DatabaseBytes, ObjectBytes: rec.Proof.SizeBytes,
 		},
-		Live:   restorereport.Live{Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError},
-		Vanish: f.Vanish, Appear: f.Appear,
+		Live: restorereport.Live{
+			Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError, OtherCluster: rec.Origin.OtherCluster,
+		},
+		Vanish: f.Vanish, Appear: f.Appear, ControlPlanes: w.reportPlanes(ctx), Warnings: f.Warnings,
+		Nodes: restorereport.Nodes{Removed: restorereport.Names(f.RemovedNodes), Returning: restorereport.Names(f.ReturningNodes)},
 	}
 	if report.Snapshot.EtcdVersion == "" {
 		report.Snapshot.EtcdVersion = rec.Proof.Minor
 	}
-	if f.LiveRevision > 0 {
+	if f.LiveRevision > 0 && !rec.Origin.OtherCluster {
 		distance := f.LiveRevision - rec.Proof.Revision
 		report.RevisionDistance = &distance
 	}
@@ -121,15 +117,8 @@ func (w Preparing) buildReport(ctx context.Context) (restorereport.Report, error
 	}
 	if rec.Live() {
 		report.Scope = restorereport.ScopeOf(rec)
-		for _, p := range w.Sleepers {
-			report.ControlPlanes.Affected.Add(p.Seen.Name)
-		}
-		if rec.ControlPlane != "" && len(w.Sleepers) == 0 { // it is not paused
-			report.ControlPlanes.Affected.Add(rec.ControlPlane)
-		}
 		return report, nil
 	}
-	report.ControlPlanes = w.reportPlanes(ctx)
 	past, err := w.pastRestores(ctx)
 	report.Downtime = restorereport.Measure(past)
 	return report, err
@@ -137,11 +126,11 @@ func (w Preparing) buildReport(ctx context.Context) (restorereport.Report, error
 
 // reportPlanes sorts the control planes. What cannot be read is said in the report.
 func (w Preparing) reportPlanes(ctx context.Context) restorereport.ControlPlanes {
-	stores, users, err := w.Planes().ControlPlanes(ctx, w.Job.Namespace, w.Record.Application)
+	survey, err := w.Planes().Survey(ctx, w.Record, w.Record.Findings)
 	if err != nil {
 		return restorereport.ControlPlanes{Error: status.Brief(err.Error())}
 	}
-	return restorereport.Sort(stores, users, w.Record.Findings, w.Record.TakenAt.Time)
+	return survey.ControlPlanes()
 }
 
 // pastRestores measures the restores of the application that succeeded, by the times of their conditions.

@@ -214,6 +214,10 @@ func (w *World) observeArtifact(ctx context.Context) error {
 	if rec.Proof == nil || !state.Reversible(w.Seen) {
 		return nil
 	}
+	if problem, err := w.refusal(ctx); problem != nil || err != nil {
+		w.Seen.Unfit = problem
+		return err
+	}
 	if rec.Live() {
 		w.Seen.Unfit = unwritable(rec)
 		return nil
