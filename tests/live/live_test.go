@@ -98,6 +98,8 @@ type traffic struct {
 	latencies     []time.Duration
 	errs          []error
 	written, seen []string // one a write, one an event
+	// beforeFirstError is the number of writes that were acknowledged before any failed.
+	beforeFirstError int
 }
 
 // load writes ConfigMaps to a control plane, and watches all that are there, until stop.
@@ -119,6 +121,9 @@ func (p *plane) load() (stop func() traffic) {
 			return
 		}
 		t.written = append(t.written, fmt.Sprintf("%s %s", watch.Added, o.Name))
+		if len(t.errs) == 0 {
+			t.beforeFirstError++
+		}
 	}
 	watcher.Go(func() {
 		for e := range w.ResultChan() { // a watch that breaks misses the rest
@@ -228,6 +233,8 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	other, own := stop(), stopOwn()
 	require.NoError(t, err)
 	require.NotEmpty(t, own.written, "the restored one is in use, too")
+	require.NotEmpty(t, own.errs, "it was down for a while")
+	beforeStop := own.written[:own.beforeFirstError]
 	t.Log(job.Status.Message)
 	t.Log("\n" + reportOf(t, tenant, "r1"))
 	require.Empty(t, other.errs, "the other control plane sees no error")
@@ -266,6 +273,14 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	_, err = tenant.AwaitRestore(ctx, "undo", patience)
 	require.NoError(t, err)
 	eventually(t, "the state from before is back", func() bool { return len(a.podsOf("later")) == 2 && len(a.podsOf("web")) == 0 })
+	undone, err := a.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{})
+	require.NoError(t, err)
+	var kept []string
+	for _, o := range undone.Items {
+		kept = append(kept, fmt.Sprintf("%s %s", watch.Added, o.Name))
+	}
+	require.NotEmpty(t, beforeStop)
+	require.Subset(t, kept, beforeStop, "the undo has every write that was acknowledged before the control plane stopped")
 
 	// Without a name all go back, each asleep for that time, and the cluster is still the same.
 	_, err = tenant.Restore(ctx, "all", "b1", map[string]any{"method": "Live"})
