@@ -297,8 +297,9 @@ func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 		prepare     func(*incident)
 		reason, say string
 	}{
-		"NOSPACE": {alarm("memberID:7 alarm:NOSPACE "), backupsv1alpha1.ReasonQuotaTooSmall, "NOSPACE.*quotaBackendBytes"},
-		"CORRUPT": {alarm("memberID:7 alarm:CORRUPT "), backupsv1alpha1.ReasonCorruptAlarm, "CORRUPT alarm for member etcd-.*ReplaceMember"},
+		"NOSPACE":                               {alarm("memberID:7 alarm:NOSPACE "), backupsv1alpha1.ReasonQuotaTooSmall, "NOSPACE.*quotaBackendBytes"},
+		"CORRUPT":                               {alarm("memberID:7 alarm:CORRUPT "), backupsv1alpha1.ReasonCorruptAlarm, "CORRUPT alarm for member etcd-.*ReplaceMember"},
+		"a raised quota that is not rolled out": {(*incident).lowerMemberQuota, backupsv1alpha1.ReasonQuotaTooSmall, "members run with"},
 		"no member responds": {func(in *incident) {
 			in.writeBacks.Patience = time.Millisecond
 			in.answers = func(_ string, s etcd.Status) (etcd.Status, error) { return s, errors.New("connection refused") }
@@ -316,6 +317,13 @@ func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 			require.NotContains(t, in.writes, "patch TenantControlPlane")
 		})
 	}
+}
+
+func (in *incident) lowerMemberQuota() {
+	list := &etcdv1alpha2.EtcdMemberList{}
+	require.NoError(in.t, in.admin.List(in.t.Context(), list, client.InNamespace(in.ns)))
+	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"options":{"quotaBackendBytes":50000}}}`))
+	require.NoError(in.t, in.admin.Patch(in.t.Context(), &list.Items[0], patch))
 }
 
 func (in *incident) apiServerOnDeadNode() {

@@ -8,8 +8,13 @@ import (
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
@@ -97,6 +102,22 @@ func (c *connection) dial(ctx context.Context) error {
 	return err
 }
 
+// quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.
+func (c *connection) quota(ctx context.Context) (int64, error) {
+	cluster, list := c.order.Cluster, &etcdv1alpha2.EtcdMemberList{}
+	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
+	if err := c.order.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
+		return 0, fmt.Errorf("list EtcdMembers: %w", err)
+	}
+	quota := c.order.QuotaBytes
+	for i := range list.Items {
+		if m := &list.Items[i]; metav1.IsControlledBy(m, cluster) {
+			quota = min(quota, drift.Quota(m.Spec.Options))
+		}
+	}
+	return quota, nil
+}
+
 // choose prefers members that see a leader, then those that did not just fail, then the leader. It returns -1 if none is usable.
 func (c *connection) choose(hosts []string, answers []seen.Answer) int {
 	best, bestRank := -1, -1
@@ -157,11 +178,12 @@ func (h health) alarm() (reason, message string) {
 	switch {
 	case h.corrupt != "":
 		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the running etcd has a CORRUPT alarm for member %s and refuses all writes. "+
-			"Replace that member with an EtcdOpsRequest of type ReplaceMember, which clears the alarm, then create a new RestoreJob", h.corrupt)
+			"Create an EtcdOpsRequest of type ReplaceMember with spec.member: %[1]s, which also clears the alarm. "+
+			"Then create a new RestoreJob", h.corrupt)
 	case h.full:
 		return backupsv1alpha1.ReasonQuotaTooSmall, "the running etcd is full (alarm NOSPACE) and refuses all writes. " +
-			"Raise quotaBackendBytes or, if much of the database is unused, run an EtcdOpsRequest of type Defragment. " +
-			"Either clears the alarm. Then create a new RestoreJob"
+			"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes), which also clears the alarm. " +
+			"If much of the database is unused, an EtcdOpsRequest of type Defragment does too. Then create a new RestoreJob"
 	}
 	return "", ""
 }

@@ -199,9 +199,13 @@ func (c *connection) compare(ctx context.Context, space etcd.Space, opened *proo
 	if err != nil {
 		return nil, err
 	}
+	quota, err := c.quota(ctx)
+	if err != nil {
+		return nil, err
+	}
 	o := c.order
 	scope := scopeOf(found, limits{
-		prefix: o.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: o.QuotaBytes,
+		prefix: o.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
 		watched: o.Watched, paused: o.Paused,
 	})
 	if reason, message := c.health.alarm(); reason != "" {

@@ -64,8 +64,10 @@ func judge(f *Finding, l limits) (reason, message string) {
 	case corrupt >= 0:
 		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
 	case f.Sum() > 0 && grown > l.quota/100*quotaPart:
-		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, and the quota is %d, of which %d in a hundred may be filled: beyond it etcd refuses the writes of all control planes on it. "+
-			"Defragment the members, or raise spec.options.quotaBackendBytes", l.size, grown, l.quota, quotaPart)
+		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, more than %d%% of the "+
+			"quota that the members run with (%d). Beyond the quota etcd refuses the writes of all control planes. Raise the EtcdCluster's "+
+			"spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d and wait for the rollout, or defragment the members",
+			l.size, grown, quotaPart, l.quota, (grown/quotaPart+1)*100)
 	case l.watched:
 		return judgeWatched(f)
 	}
