@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // ChangeDialer opens connections that tell whether somebody writes.
@@ -78,25 +82,44 @@ func (r *reader) firstWrite(ctx context.Context, revision int64) (int64, error) 
 	if now.Header.Revision <= revision {
 		return 0, nil
 	}
-	for response := range r.c.Watch(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithRev(revision+1), clientv3.WithPrevKV()) {
-		if response.CompactRevision > 0 {
-			return 0, r.wrap("read of the history", ErrCompacted)
+	at, err := r.scanHistory(ctx, revision, now.Header.Revision)
+	if status.Code(err) == codes.ResourceExhausted { // more history than one page is as unreadable as none
+		err = ErrCompacted
+	}
+	if err != nil {
+		return 0, r.wrap("read of the history", err)
+	}
+	return at, nil
+}
+
+// scanHistory uses the gRPC API directly, because only there can the size of a watch response be limited.
+func (r *reader) scanHistory(ctx context.Context, after, until int64) (int64, error) {
+	stream, err := pb.NewWatchClient(r.c.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(pageBytes))
+	if err != nil {
+		return 0, err
+	}
+	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: openEnd, StartRevision: after + 1, PrevKv: true}
+	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+		return 0, err
+	}
+	for after < until {
+		response, err := stream.Recv()
+		switch {
+		case err != nil:
+			return 0, err
+		case response.CompactRevision > 0:
+			return 0, ErrCompacted
+		case response.Canceled:
+			return 0, fmt.Errorf("the watch was cancelled: %s", response.CancelReason)
 		}
-		if err := response.Err(); err != nil {
-			return 0, r.wrap("look at what was written", err)
-		}
-		last := int64(0)
 		for _, e := range response.Events {
-			switch last = e.Kv.ModRevision; {
+			switch after = e.Kv.ModRevision; {
 			case e.Type == clientv3.EventTypeDelete && e.PrevKv == nil: // compacted at exactly this revision
-				return 0, r.wrap("read of the history", ErrCompacted)
+				return 0, ErrCompacted
 			case e.Type != clientv3.EventTypeDelete || e.PrevKv.Lease == 0:
-				return last, nil
+				return after, nil
 			}
 		}
-		if last >= now.Header.Revision {
-			return 0, nil
-		}
 	}
-	return 0, r.wrap("look at what was written", fmt.Errorf("it broke off: %w", context.Cause(ctx)))
+	return 0, nil
 }

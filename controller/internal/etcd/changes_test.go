@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,4 +88,20 @@ func TestCompactionIsNotMistakenForAWrite(t *testing.T) {
 			require.Equal(t, step.written, at > 0, step.name)
 		}
 	}
+}
+
+func TestWrittenSinceDoesNotLoadALargeHistory(t *testing.T) {
+	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
+	changes, err := NetDialer{}.DialChanges(target)
+	require.NoError(t, err)
+	defer func() { _ = changes.Close() }()
+	for range pageBytes>>20 + 1 {
+		_, err := c.Put(t.Context(), "/large", strings.Repeat("x", 1<<20))
+		require.NoError(t, err)
+	}
+	_, err = changes.WrittenSince(t.Context(), Baseline{Revision: 1})
+	require.ErrorIs(t, err, ErrCompacted)
+	at, err := changes.WrittenSince(t.Context(), Baseline{Revision: 1, UnleasedKeys: new(int64(0))})
+	require.NoError(t, err)
+	require.Positive(t, at)
 }
