@@ -3,10 +3,13 @@ package anew
 import (
 	"context"
 	"slices"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
@@ -56,6 +59,25 @@ func unblocked(ctx context.Context, w *operation.World) error {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForRestore, "no restore can begin: %s", why)
 	}
 	return nil
+}
+
+// maxScratchWait bounds the snapshot's wait for scratch space while control planes are scaled down.
+const maxScratchWait = 2 * time.Minute
+
+// limitScratchWait returns a context that is cancelled with a terminal fault once a wait for scratch space has lasted too long.
+func limitScratchWait(ctx context.Context, limit time.Duration) (limited context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var timer *time.Timer
+	return artifact.OnWaiting(ctx, func(waiting bool) {
+		if !waiting {
+			timer.Stop()
+			return
+		}
+		timer = time.AfterFunc(limit, func() {
+			cancel(fault.Terminalf(backupsv1alpha1.ReasonWaitingForSlot,
+				"other restores used the controller's scratch space for %s. Nothing was deleted. Try again when they have ended", limit))
+		})
+	}), func() { cancel(nil) }
 }
 
 func objectIn(d backupstrategy.Destination, name string, size int64) record.Source {

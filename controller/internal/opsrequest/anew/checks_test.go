@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -66,4 +67,17 @@ func TestTheRestoreJobOfARequestIsNotHeldBackByAnUninstall(t *testing.T) {
 	w := startedRequest(t, "")
 	require.NoError(t, leave(t.Context(), w, map[string]any{}))
 	require.Equal(t, guard.Us, guard.RestoreJobBy(&restoreJobs(t, w.Reader)[0]))
+}
+
+func TestTheWaitForScratchSpaceEndsWhileControlPlanesAreDown(t *testing.T) {
+	folder, err := scratch.New(t.TempDir(), 0, 1)
+	require.NoError(t, err)
+	ctx, stop := limitScratchWait(t.Context(), time.Millisecond)
+	defer stop()
+	other, err := folder.Open(ctx, 1)
+	require.NoError(t, err)
+	_, err = folder.Open(ctx, 1)
+	require.Error(t, err)
+	require.Equal(t, fault.Terminal, fault.ClassOf(context.Cause(ctx)))
+	require.NoError(t, other.Close())
 }

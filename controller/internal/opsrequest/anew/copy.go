@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest/operation"
@@ -101,6 +102,11 @@ func keep(ctx context.Context, w *operation.World, from *operation.Member, name 
 	if err != nil {
 		return err
 	}
+	if w.Asleep() {
+		var stop func()
+		ctx, stop = limitScratchWait(ctx, maxScratchWait)
+		defer stop()
+	}
 	d := request.Destination
 	proven, err := w.Objects.Store(ctx, w.Request.Namespace, string(w.Request.UID), objectIn(d, name, from.Answer.DBSize), func(ctx context.Context, to io.Writer) error {
 		s, err := w.Snapshots.DialSnapshot(target)
@@ -110,6 +116,9 @@ func keep(ctx context.Context, w *operation.World, from *operation.Member, name 
 		defer func() { _ = s.Close() }()
 		return s.Snapshot(ctx, to)
 	})
+	if cause := context.Cause(ctx); err != nil && fault.ClassOf(cause) == fault.Terminal {
+		return cause
+	}
 	if err != nil {
 		return fmt.Errorf("copy what member %s has to %s: %w", from.Name, d, err)
 	}
