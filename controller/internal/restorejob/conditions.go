@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/world"
@@ -92,9 +93,10 @@ func (w telling) reportedCondition(c status.Conditions) {
 	}
 	text := "the live keys were not compared"
 	if s := f.Scope; s != nil {
-		text = fmt.Sprintf("below %s %d objects vanish, %d appear and %d change", w.Record.Prefix, s.Vanish, s.Appear, s.Change)
+		text = fmt.Sprintf("below %s %s, %d %s and %d %s", w.Record.Prefix, vanishing(s.Vanish, "object"),
+			s.Appear, plural.Form(s.Appear, "appears", "appear"), s.Change, plural.Form(s.Change, "changes", "change"))
 	} else if f.Vanish != nil && f.Appear != nil {
-		text = fmt.Sprintf("%d keys vanish and %d appear", f.Vanish.Keys, f.Appear.Keys)
+		text = fmt.Sprintf("%s and %d %s", vanishing(f.Vanish.Keys, "key"), f.Appear.Keys, plural.Form(f.Appear.Keys, "appears", "appear"))
 	}
 	switch {
 	case w.Record.Unreported != "" && w.Seen.Job.Reported:
@@ -111,6 +113,10 @@ func (w telling) reportedCondition(c status.Conditions) {
 		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
 			text, status.Brief(lost), w.Report.Name, w.Seen.Record.WarningsNote())
 	}
+}
+
+func vanishing(n int64, noun string) string {
+	return plural.Count(n, noun) + plural.Form(n, " vanishes", " vanish")
 }
 
 // wayBackConditions say what there is to go back to, and whether it came to that.

@@ -106,7 +106,7 @@ func TestRestoreWithoutALiveClusterFromTheHelmRelease(t *testing.T) {
 	u := g.cluster()
 	quota, _ := blueprint.Number(u.Object, "spec", "options", "quotaBackendBytes")
 	require.EqualValues(t, 3060164198, quota)
-	require.Contains(t, job.Status.Message, "all 1 members")
+	require.Contains(t, job.Status.Message, "the only member")
 	for _, leaf := range ownFields(t, u) {
 		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf, "Flux can take every other field away")
 	}

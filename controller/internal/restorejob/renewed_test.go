@@ -62,12 +62,12 @@ func TestASafetyCopyThatWaitedForFluxIsTakenAgain(t *testing.T) {
 			require.NotNil(t, g.backup("again"), "the first one stays, as any Backup does")
 			require.Empty(t, g.left())
 			if c.copies == 1 {
-				require.Contains(t, job.Status.Message, `hold the data of Backup "again"`)
+				require.Contains(t, job.Status.Message, ` the data of Backup "again"`)
 				return
 			}
 			second := g.snapshots()[slices.IndexFunc(g.snapshots(), func(s etcdv1alpha2.EtcdSnapshot) bool { return s.Name != first })].Name
 			require.NotNil(t, g.backup(second))
-			require.Contains(t, job.Status.Message, `hold the data of Backup "`+second+`"`)
+			require.Contains(t, job.Status.Message, ` the data of Backup "`+second+`"`)
 			asked := slices.Index(g.writes[slices.Index(g.writes, "patch HelmRelease"):], "create EtcdSnapshot")
 			require.Positive(t, asked, "after the release was suspended: %q", g.writes)
 		})

@@ -8,6 +8,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/plural"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step"
@@ -30,7 +31,14 @@ func bootstrapFailed(s state.Seen) step.Decision {
 
 func whole(s state.Seen) step.Decision {
 	return step.Conclude(state.OutcomeFacts{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
-		"all %d members of cluster %s hold the same data at revision %d%s", s.Cluster.Replicas, s.Cluster.ClusterID, s.Revision(), s.Keep())})
+		"%s the %s data at revision %d%s", membersHold(s), plural.Form(s.Cluster.Replicas, "restored", "same"), s.Revision(), s.Keep())})
+}
+
+func membersHold(s state.Seen) string {
+	if s.Cluster.Replicas == 1 {
+		return fmt.Sprintf("the only member of cluster %s holds", s.Cluster.ClusterID)
+	}
+	return fmt.Sprintf("all %d members of cluster %s hold", s.Cluster.Replicas, s.Cluster.ClusterID)
 }
 
 func verify(s state.Seen) step.Decision {

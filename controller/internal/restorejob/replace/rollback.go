@@ -34,8 +34,8 @@ func announceRollback(s state.Seen) step.Decision {
 
 func rolledBack(s state.Seen) step.Decision {
 	return step.Conclude(state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: fmt.Sprintf(
-		"the restore of Backup %q failed (%s), and the cluster was rolled back: all %d members of cluster %s hold the data of Backup %q, taken before the restore. "+
-			"Remove the cause and create a new RestoreJob", s.Record.Backup, s.Record.Cause, s.Cluster.Replicas, s.Cluster.ClusterID, s.Safety.Backup)})
+		"the restore of Backup %q failed (%s), and the cluster was rolled back: %s the data of Backup %q, taken before the restore. "+
+			"Remove the cause and create a new RestoreJob", s.Record.Backup, s.Record.Cause, membersHold(s), s.Safety.Backup)})
 }
 
 func rolledBackSlow(s state.Seen) step.Decision {
