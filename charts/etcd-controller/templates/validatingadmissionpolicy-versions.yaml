@@ -1,6 +1,7 @@
 {{- /*
-Keeps a version from an EtcdCluster that its members cannot go to. The operator makes every new or replaced member from what stands there, so such a step would otherwise arrive with the next
-scaling or the next lost member, whatever an EtcdOpsRequest says. It stands in nobody's way where it cannot be evaluated.
+Refuses a spec.version that the members cannot move to. The operator creates every new or replacement member with that version, whatever an
+EtcdOpsRequest says. The policy is evaluated once per EtcdMember, against the version that it runs, so an upgrade that has not reached all
+members can be reverted. The rules are those of drift.Misfit. If the policy cannot be evaluated, the change is admitted.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -10,6 +11,9 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 spec:
   failurePolicy: Ignore
+  paramKind:
+    apiVersion: etcd-operator.cozystack.io/v1alpha2
+    kind: EtcdMember
   matchConstraints:
     resourceRules:
       - apiGroups: [etcd-operator.cozystack.io]
@@ -19,17 +23,33 @@ spec:
   matchConditions:
     - name: another-version
       expression: object.spec.version != oldObject.spec.version && oldObject.?status.?clusterID.orValue('') != ''
+    - name: member-has-run
+      expression: >-
+        params.spec.clusterName == object.metadata.name && (params.?status.?version.orValue('') != '' || params.?status.?isVoter.orValue(false))
   variables:
+    - name: runs
+      expression: "params.?status.?version.orValue('') != '' ? params.status.version : params.spec.version"
     - name: from
-      expression: oldObject.spec.version.split('.').map(n, int(n))
+      expression: variables.runs.split('-')[0].split('.').map(n, int(n))
     - name: to
       expression: object.spec.version.split('.').map(n, int(n))
+    - name: step
+      expression: variables.to[1] - variables.from[1]
+    - name: mixed
+      expression: oldObject.status.?conditions.orValue([]).exists(c, c.type == 'MixedVersions' && c.status == 'True')
+    - name: leastPatch
+      expression: "variables.from[1] == 5 ? 26 : variables.from[1] == 6 ? 11 : 0"
+    - name: refusal
+      expression: "'spec.version: member ' + params.metadata.name + ' runs ' + variables.runs + ' and cannot move to ' + object.spec.version"
   validations:
-    - expression: variables.to[0] == variables.from[0] && variables.to[1] - variables.from[1] in [0, 1]
+    - expression: variables.to[0] == variables.from[0] && (variables.step in [0, 1] || variables.step == -1 && variables.mixed)
       reason: Invalid
       messageExpression: >-
-        'spec.version: the members of this etcd cannot go from ' + oldObject.spec.version + ' to ' + object.spec.version
-        + ': etcd takes one minor version at a time, and an earlier one takes a backup and a new etcd'
+        variables.refusal + ': etcd upgrades one minor version at a time, and a downgrade requires a restore into a new cluster'
+    - expression: variables.step != 1 || variables.from[2] >= variables.leastPatch
+      reason: Invalid
+      messageExpression: >-
+        variables.refusal + ': upgrade all members to 3.' + string(variables.from[1]) + '.' + string(variables.leastPatch) + ' or later first'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -39,4 +59,8 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 spec:
   policyName: etcd-versions.cozy-etcd.io
+  paramRef:
+    # Without a namespace, the members in the EtcdCluster's own namespace are used.
+    parameterNotFoundAction: Allow
+    selector: {}
   validationActions: [Deny]

@@ -1,0 +1,84 @@
+package gitops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+func mergePatch(format string, args ...any) client.Patch {
+	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
+}
+
+// warnings collects those of the API server.
+type warnings struct{ strings.Builder }
+
+func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _, text string) {
+	w.WriteString(text)
+}
+
+// The members are objects only: without spec.initialCluster, the operator starts no Pod for them.
+func TestTheVersionPolicyJudgesByWhatMembersRun(t *testing.T) {
+	const namespace = "version-policy"
+	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
+	warned, config := &warnings{}, rest.CopyConfig(platform.Config)
+	config.WarningHandlerWithContext = warned
+	user, err := client.New(config, client.Options{Scheme: platform.Client.Scheme(), Mapper: platform.Client.RESTMapper()})
+	require.NoError(t, err)
+	for i, c := range []struct {
+		spec    string
+		running []string // "" is a learner that has never started
+		to      string
+		refusal string
+		warns   bool
+	}{
+		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.5.26", refusal: "runs 3.6.11 and cannot move to 3.5.26"},
+		{spec: "3.7.0", running: []string{"3.6.11"}, to: "3.8.0", refusal: "one minor version at a time"},
+		{spec: "3.6.11", running: []string{"3.6.11", "3.6.5"}, to: "3.7.0", refusal: "3.6.11 or later first"},
+		{spec: "3.5.26", running: []string{"3.5.25"}, to: "3.6.11", refusal: "3.5.26 or later first"},
+		{spec: "3.7.0", running: []string{"3.7.0", "3.7.0"}, to: "3.6.11", refusal: "runs 3.7.0"},
+		{spec: "3.7.0", running: []string{"3.6.11", ""}, to: "3.6.11"},
+		{spec: "3.7.0", running: []string{"3.6.11", "3.7.0"}, to: "3.6.11"},
+		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.7.0", warns: true},
+	} {
+		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("etcd-", i)}}
+		cluster.Spec.Version, cluster.Spec.Replicas = c.spec, new(int32(0))
+		require.NoError(t, user.Create(t.Context(), cluster))
+		for j, version := range c.running {
+			m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(cluster.Name, "-", j)}}
+			m.Spec.ClusterName, m.Spec.Version = cluster.Name, c.spec
+			require.NoError(t, user.Create(t.Context(), m))
+			require.NoError(t, user.Status().Patch(t.Context(), m, mergePatch(`{"status":{"version":%q,"isVoter":%t}}`, version, version != "")))
+		}
+		require.NoError(t, user.Status().Patch(t.Context(), cluster, mergePatch(`{"status":{"clusterID":"1"}}`)))
+		if strings.Join(c.running, " ") == "3.6.11 3.7.0" {
+			require.NoError(t, user.Status().Patch(t.Context(), cluster, mergePatch(`{"status":{"conditions":[{"type":"MixedVersions",
+				"status":"True","reason":"UpgradeIncomplete","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)))
+		}
+		require.EventuallyWithT(t, func(ct *assert.CollectT) { // the API server reads the members from a cache
+			set := func(version string) error {
+				warned.Reset()
+				return user.Patch(t.Context(), cluster.DeepCopy(), mergePatch(`{"spec":{"version":%q}}`, version), client.DryRunAll)
+			}
+			require.Error(ct, set("4.0.0"))
+			if err := set(c.to); c.refusal != "" {
+				require.ErrorContains(ct, err, c.refusal)
+			} else {
+				require.NoError(ct, err)
+				require.Equal(ct, c.warns, strings.Contains(warned.String(), "may not be restorable"))
+			}
+		}, 30*time.Second, 50*time.Millisecond, "%+v", c)
+		require.NoError(t, user.Delete(t.Context(), cluster))
+	}
+}
