@@ -24,7 +24,7 @@ spec:
     - expression: >-
         params.?spec.?restore.?source.?s3.?credentialsSecretRef.?name.orValue('') != oldObject.metadata.name
         || has(params.metadata.deletionTimestamp) || has(namespaceObject.metadata.deletionTimestamp)
-        || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('') == 'true'
+        || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('').trim().lowerAscii() == 'true'
       reason: Forbidden
       messageExpression: >-
         'EtcdMember "' + params.metadata.name + '" starts from a snapshot, and its Pod does not start without this Secret. That ends by itself once the member is ready '

@@ -23,7 +23,7 @@ spec:
     - expression: >-
         !params.spec.?initContainers.orValue([]).exists(c, c.?env.orValue([]).exists(e, e.?valueFrom.?secretKeyRef.?name.orValue('') == oldObject.metadata.name))
         || has(params.metadata.deletionTimestamp) || has(namespaceObject.metadata.deletionTimestamp)
-        || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('') == 'true'
+        || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('').trim().lowerAscii() == 'true'
       reason: Forbidden
       messageExpression: >-
         'Pod "' + params.metadata.name + '" read its snapshot with this Secret, and cannot start again on its node without it. Delete that Pod first: the next one '
