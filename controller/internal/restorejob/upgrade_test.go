@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/writeback"
@@ -37,6 +41,9 @@ func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 			t.Parallel()
 			g := takeOverFrom(t, "f25a9c6", point)
 			k := g.dataStore()
+			// No Kamaji runs here that would scale the Deployment down.
+			deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: g.ns, Name: "kube"}}
+			require.NoError(t, g.admin.Patch(t.Context(), deployment, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))))
 			keys := &keysOf{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
 			keys.fill(t, "good")
 			keys.snapshot = snapshots.Of(t, keys.Server)
