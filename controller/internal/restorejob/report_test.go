@@ -111,6 +111,7 @@ func TestDryRunReportsAndTouchesNothing(t *testing.T) {
 		DataStores: []string{g.ns}, Affected: restorereport.Names{Count: 2, Names: []string{g.ns + "-a/kept", g.ns + "-b/late"}},
 		Lost:     restorereport.Names{Count: 1, Names: []string{g.ns + "-b/late"}},
 		Replaced: restorereport.Names{Count: 1, Names: []string{g.ns + "-a/kept"}}, Deleted: restorereport.Names{Count: 1, Names: []string{"dropped"}},
+		VersionUnknown: restorereport.Names{Count: 1, Names: []string{g.ns + "-a/kept"}},
 	}, r.ControlPlanes)
 	require.Equal(t, restorereport.Fit{
 		Fits: true, InUseBytes: 20480, QuotaBytes: 1 << 30, VolumeBytes: 1 << 30, SnapshotVersion: "3.6", ClusterVersion: "3.6.11",
