@@ -126,7 +126,8 @@ func (in *incident) replicas() int32 {
 }
 
 func (in *incident) patchPlane(manager, patch string) error {
-	return in.admin.Patch(in.t.Context(), in.read(in.planeNS), client.RawPatch(types.MergePatchType, []byte(patch)), client.FieldOwner(manager))
+	raw := client.RawPatch(types.MergePatchType, []byte(patch))
+	return in.admin.Patch(in.t.Context(), in.read(in.planeNS), raw, client.FieldOwner(manager))
 }
 
 func (in *incident) startAPIServer() {
@@ -297,9 +298,9 @@ func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 		prepare     func(*incident)
 		reason, say string
 	}{
-		"NOSPACE":                               {alarm("memberID:7 alarm:NOSPACE "), backupsv1alpha1.ReasonQuotaTooSmall, "NOSPACE.*quotaBackendBytes"},
-		"CORRUPT":                               {alarm("memberID:7 alarm:CORRUPT "), backupsv1alpha1.ReasonCorruptAlarm, "CORRUPT alarm for member etcd-.*ReplaceMember"},
-		"a raised quota that is not rolled out": {(*incident).lowerMemberQuota, backupsv1alpha1.ReasonQuotaTooSmall, "members run with"},
+		"NOSPACE":                {alarm("memberID:7 alarm:NOSPACE "), backupsv1alpha1.ReasonQuotaTooSmall, "NOSPACE.*quotaBackendBytes"},
+		"CORRUPT":                {alarm("memberID:7 alarm:CORRUPT "), backupsv1alpha1.ReasonCorruptAlarm, "CORRUPT alarm for member etcd-.*ReplaceMember"},
+		"a quota not rolled out": {(*incident).lowerMemberQuota, backupsv1alpha1.ReasonQuotaTooSmall, "members run with"},
 		"no member responds": {func(in *incident) {
 			in.writeBacks.Patience = time.Millisecond
 			in.answers = func(_ string, s etcd.Status) (etcd.Status, error) { return s, errors.New("connection refused") }

@@ -198,5 +198,6 @@ func (h health) explain(err error) error {
 			"Bring the members back: check their Pods and nodes, and delete member Pods that have ended. Then create a new RestoreJob",
 			h.responding, h.members, h.lastError)
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonNotRunning, "the running etcd cannot be used: %s. Fix that, then create a new RestoreJob", err.Error())
+	return fault.Terminalf(backupsv1alpha1.ReasonNotRunning,
+		"the running etcd cannot be used: %s. Fix that, then create a new RestoreJob", err.Error())
 }

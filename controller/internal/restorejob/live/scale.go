@@ -105,7 +105,8 @@ func stopHalfRestored(state.Seen) step.Decision {
 }
 
 func awaitSleep(s state.Seen) step.Decision {
-	return step.Wait(recheckPods, backupsv1alpha1.ReasonSleeping, "waiting until the API servers have stopped: %s%s", obstacle(s), s.ConflictNote())
+	return step.Wait(recheckPods, backupsv1alpha1.ReasonSleeping, "waiting until the API servers have stopped: %s%s",
+		obstacle(s), s.ConflictNote())
 }
 
 func markHalfRestored(state.Seen) step.Decision {

@@ -220,7 +220,9 @@ func (w *World) sleepersOfReplace(ctx context.Context) ([]string, error) {
 	return nil, nil
 }
 
-func (w *World) planeNames(ctx context.Context, finder *consumers.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool) ([]string, error) {
+func (w *World) planeNames(
+	ctx context.Context, finder *consumers.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool,
+) ([]string, error) {
 	_, planes, err := finder.ControlPlanes(ctx, w.Job.Namespace, w.Application())
 	var names []string
 	for i := range planes {
