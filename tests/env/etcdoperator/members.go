@@ -3,7 +3,6 @@ package etcdoperator
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 )
 
 // crashLimit is the number of restarts after which a member is replaced.
@@ -150,7 +150,7 @@ func (r members) labelRole(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod 
 
 // replaceBroken gives up a member whose etcd has crashed too often, if the others keep quorum without it. Pod and claim go with it, and the cluster grows anew.
 func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) (bool, error) {
-	if podReady(pod) || len(pod.Status.ContainerStatuses) == 0 || pod.Status.ContainerStatuses[0].RestartCount < crashLimit {
+	if node.PodReady(pod) || len(pod.Status.ContainerStatuses) == 0 || pod.Status.ContainerStatuses[0].RestartCount < crashLimit {
 		return false, nil
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
@@ -174,7 +174,7 @@ func (r members) report(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *co
 	s := &m.Status
 	s.PodName, s.PodUID, s.Replicas = pod.Name, string(pod.UID), 1
 	s.Selector = etcdv1alpha2.LabelCluster + "=" + m.Spec.ClusterName + "," + etcdv1alpha2.LabelComponent + "=" + m.Name
-	if !podReady(pod) {
+	if !node.PodReady(pod) {
 		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPodNotReady, "pod phase: "+string(pod.Status.Phase)))
 		return false
 	}
@@ -252,7 +252,7 @@ func (r members) ask(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 		if err != nil {
 			return err
 		}
-		m.Status.MemberID, m.Status.Version = strconv.FormatUint(status.Header.MemberId, 16), status.Version
+		m.Status.MemberID, m.Status.Version = fmt.Sprintf("%016x", status.Header.MemberId), status.Version
 		return nil
 	}) == nil
 }
@@ -300,15 +300,16 @@ func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.R
 	return ctrl.Result{}, client.IgnoreNotFound(r.client.Patch(ctx, m, client.MergeFrom(before)))
 }
 
-// quorumWithout is etcd's strict check of a removal: the voters that are up must still be a quorum of the rest, unless the one that goes is down itself.
-func quorumWithout(all []etcdv1alpha2.EtcdMember, leaving *etcdv1alpha2.EtcdMember) bool {
+// quorumWithout is etcd's strict check of a removal: the voters that are up must still be a quorum of the rest. A member that is unready
+// because of an alarm is up.
+func (r members) quorumWithout(ctx context.Context, all []etcdv1alpha2.EtcdMember, leaving *etcdv1alpha2.EtcdMember) bool {
 	voters, up := 0, 0
 	for i := range all {
 		if all[i].Name == leaving.Name || !all[i].Status.IsVoter {
 			continue
 		}
 		voters++
-		if ready(&all[i]) {
+		if ready(&all[i]) || r.ask(ctx, all[i].DeepCopy()) {
 			up++
 		}
 	}
@@ -320,7 +321,7 @@ func (r members) leave(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m
 	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
 		return err
 	}
-	if !quorumWithout(list.Items, m) {
+	if !r.quorumWithout(ctx, list.Items, m) {
 		return fmt.Errorf("etcd would refuse to remove %s: the rest has no quorum", m.Name)
 	}
 	var others []etcdv1alpha2.EtcdMember

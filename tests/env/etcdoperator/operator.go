@@ -73,7 +73,7 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 		Dial: o.Router.DialContext, Bin: o.Bin, Etcdutl: op.etcdutl,
 		TrustAnyName: o.Mutant == TLSNamesUnverified, CheckHash: o.Mutant == RestoreWithHashCheck,
 	}
-	op.node, err = node.Start(node.Options{
+	op.node, err = node.Start(ctx, node.Options{
 		Config: o.Config, Scheme: op.scheme, Router: o.Router, Agent: play, Bin: o.Bin, Dir: filepath.Join(o.Dir, "node"),
 		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified, Timing: o.Timing.Node, Hooks: op.hooks(), Log: op.log.WithName("node"),
 	})

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -86,47 +84,11 @@ func (c clusters) reconcileBudget(ctx context.Context, p *picture) error {
 	case voters == 0:
 		return nil
 	case apierrors.IsNotFound(err):
-		if err := c.createOwned(ctx, p.cluster, want); err != nil {
-			return err
-		}
-		there = want
+		return c.createOwned(ctx, p.cluster, want)
 	case there.Spec.MinAvailable.IntValue() != want.Spec.MinAvailable.IntValue():
 		before := there.DeepCopy()
 		there.Spec.MinAvailable = want.Spec.MinAvailable
-		if err := c.client.Patch(ctx, there, client.MergeFrom(before)); err != nil {
-			return err
-		}
+		return c.client.Patch(ctx, there, client.MergeFrom(before))
 	}
-	return c.countBudget(ctx, there)
-}
-
-// countBudget plays the disruption controller for the budget: evictions need its figures.
-func (c clusters) countBudget(ctx context.Context, b *policyv1.PodDisruptionBudget) error {
-	pods := &corev1.PodList{}
-	if err := c.client.List(ctx, pods, client.InNamespace(b.Namespace), client.MatchingLabels(b.Spec.Selector.MatchLabels)); err != nil {
-		return err
-	}
-	healthy := int32(0)
-	for i := range pods.Items {
-		if podReady(&pods.Items[i]) && pods.Items[i].DeletionTimestamp.IsZero() {
-			healthy++
-		}
-	}
-	before := b.DeepCopy()
-	desired := int32(b.Spec.MinAvailable.IntValue())
-	b.Status.CurrentHealthy, b.Status.DesiredHealthy, b.Status.ExpectedPods = healthy, desired, int32(len(pods.Items))
-	b.Status.DisruptionsAllowed, b.Status.ObservedGeneration = max(0, healthy-desired), b.Generation
-	if equality.Semantic.DeepEqual(before.Status, b.Status) {
-		return nil
-	}
-	return client.IgnoreNotFound(c.client.Status().Patch(ctx, b, client.MergeFrom(before)))
-}
-
-func podReady(p *corev1.Pod) bool {
-	for _, cond := range p.Status.Conditions {
-		if cond.Type == corev1.PodReady {
-			return cond.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return nil
 }

@@ -25,6 +25,8 @@ type Spec struct {
 	Ready func(ctx context.Context) error
 	// StartTimeout bounds the wait for Ready; 0 means one minute.
 	StartTimeout time.Duration
+	// FreeSpace, if set, reports the bytes by which the child may still enlarge files. Beyond that it gets ENOSPC.
+	FreeSpace func() int64
 }
 
 // Process is a running child.
@@ -72,15 +74,21 @@ func (p *Process) launch() error {
 	started := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
+		defer close(p.done)
 		defer func() { _ = log.Close() }()
-		err := p.cmd.Start()
-		started <- err
-		if err != nil {
-			return
+		var err error
+		if p.spec.FreeSpace != nil {
+			err = limitSpace(p.spec.FreeSpace, p.done) // the thread stays locked, and ends with this goroutine
+		} else {
+			defer runtime.UnlockOSThread()
 		}
-		p.err = p.cmd.Wait()
-		close(p.done)
+		if err == nil {
+			err = p.cmd.Start()
+		}
+		started <- err
+		if err == nil {
+			p.err = p.cmd.Wait()
+		}
 	}()
 	return <-started
 }

@@ -58,6 +58,9 @@ func (c claims) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 	if claim.Status.Phase == corev1.ClaimBound {
 		return ctrl.Result{}, c.grow(ctx, claim)
 	}
+	if deref(claim.Spec.StorageClassName) == PinnedClass && claim.Annotations[selectedNode] == "" {
+		return ctrl.Result{}, nil // WaitForFirstConsumer
+	}
 	if block := c.opts.Hooks.BlockClaim; block != nil && block(claim.Namespace, claim.Name) {
 		return ctrl.Result{RequeueAfter: blockedRecheck}, nil
 	}
@@ -76,6 +79,7 @@ func (c claims) bind(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 			AccessModes:                   claim.Spec.AccessModes,
 			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			StorageClassName:              deref(claim.Spec.StorageClassName),
+			NodeAffinity:                  nodeAffinity(claim),
 			ClaimRef: &corev1.ObjectReference{
 				APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID,
 			},

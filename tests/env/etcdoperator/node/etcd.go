@@ -27,9 +27,13 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 	if err := r.peers.join(r, r.peersOf()); err != nil {
 		return err
 	}
+	free, err := r.spaceLimit()
+	if err != nil {
+		return err
+	}
 	child, err := process.Start(r.ctx, process.Spec{
 		Name: r.key.Name, Path: r.etcdBinary(c.Image), Dir: r.folder(),
-		Args: r.etcdArgs(c, addrs),
+		Args: r.etcdArgs(c, addrs), FreeSpace: free,
 	})
 	if err != nil {
 		return err

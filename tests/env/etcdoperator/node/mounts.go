@@ -114,14 +114,11 @@ func (r *runner) writeSecret(volume string, secret *corev1.Secret) (string, erro
 
 // dataBytes is the size of the volume behind a member's data; empty where it has none.
 func (r *runner) dataBytes() string {
-	for _, v := range r.pod.Spec.Volumes {
-		claim := &corev1.PersistentVolumeClaim{}
-		if v.Name != dataVolume || v.PersistentVolumeClaim == nil || r.client.Get(r.ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName}, claim) != nil {
-			continue
-		}
-		return strconv.FormatInt(claim.Status.Capacity.Storage().Value(), 10)
+	claim, _ := r.dataClaim(r.ctx, r.client)
+	if claim == nil {
+		return ""
 	}
-	return ""
+	return strconv.FormatInt(claim.Status.Capacity.Storage().Value(), 10)
 }
 
 // hostPath translates a path inside a container.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
@@ -22,7 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/front"
 )
 
-// Name is the node that Pods are bound to. No Node object exists.
+// Name is the first of the three Nodes that Pods are bound to.
 const Name = "loopback"
 
 // Options say where the node runs and how it behaves.
@@ -81,7 +82,7 @@ type Node struct {
 }
 
 // Start runs the node until Stop.
-func Start(o Options) (*Node, error) {
+func Start(ctx context.Context, o Options) (*Node, error) {
 	if err := os.MkdirAll(filepath.Join(o.Dir, "volumes"), 0o700); err != nil {
 		return nil, fmt.Errorf("node folder: %w", err)
 	}
@@ -94,11 +95,14 @@ func Start(o Options) (*Node, error) {
 		runners: map[types.UID]*runner{}, addrs: map[types.NamespacedName]addresses{}, logs: map[types.NamespacedName]string{},
 		done: make(chan error, 1),
 	}
+	if err := n.register(ctx); err != nil {
+		return nil, err
+	}
 	n.manager, err = ctrl.NewManager(o.Config, ctrl.Options{Scheme: o.Scheme, Logger: o.Log, Metrics: metricsserver.Options{BindAddress: "0"}})
 	if err != nil {
 		return nil, fmt.Errorf("manager of the node: %w", err)
 	}
-	for _, setup := range []func(ctrl.Manager) error{n.setupPods, n.setupClaims, n.setupServices, n.setupJobs} {
+	for _, setup := range []func(ctrl.Manager) error{n.setupPods, n.setupClaims, n.setupServices, n.setupJobs, n.setupBudgets} {
 		if err := setup(n.manager); err != nil {
 			return nil, fmt.Errorf("controllers of the node: %w", err)
 		}
@@ -106,7 +110,7 @@ func Start(o Options) (*Node, error) {
 	if n.peers, err = newPeerNetwork(n); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	n.cancel = cancel
 	go func() { n.done <- n.manager.Start(ctx) }()
 	if !n.manager.GetCache().WaitForCacheSync(ctx) {
@@ -140,6 +144,25 @@ func (n *Node) Kill(namespace, pod string) error {
 		}
 	}
 	return fmt.Errorf("kill %s/%s: no process runs for that Pod", namespace, pod)
+}
+
+// End stops a Pod's containers for good and leaves the Pod in phase Succeeded or Failed. It returns when the status is written.
+func (n *Node) End(namespace, pod string, phase corev1.PodPhase) error {
+	var found *runner
+	n.mu.Lock()
+	for _, r := range n.runners {
+		if r.key.Namespace == namespace && r.key.Name == pod && r.ctx.Err() == nil {
+			found = r
+		}
+	}
+	n.mu.Unlock()
+	if found == nil {
+		return fmt.Errorf("end %s/%s: that Pod is not running", namespace, pod)
+	}
+	found.change(func() { found.shutdownPhase = phase })
+	found.stop(errShutdown)
+	<-found.exited
+	return nil
 }
 
 // Log returns what a Pod's agent printed, as the API server's log endpoint would.

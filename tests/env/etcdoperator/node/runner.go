@@ -16,6 +16,7 @@ import (
 
 var (
 	errTerminate = errors.New("the Pod is being deleted")
+	errShutdown  = errors.New("the node shuts down")
 	errAbandon   = errors.New("the Pod is gone or the node stops")
 )
 
@@ -28,6 +29,8 @@ type runner struct {
 	pod  *corev1.Pod
 	stop context.CancelCauseFunc
 	ctx  context.Context
+	// exited is closed when the Pod's last status is written.
+	exited chan struct{}
 
 	writing  sync.Mutex // one status write at a time, so that an older one never comes last
 	mu       sync.Mutex
@@ -39,12 +42,15 @@ type runner struct {
 	mounted  bool
 	finished bool
 	since    map[string]condition
+
+	nodeName      string
+	shutdownPhase corev1.PodPhase // set if the Pod ends because its node shuts down
 }
 
 func newRunner(n *Node, pod *corev1.Pod) *runner {
 	ctx, stop := context.WithCancelCause(context.Background())
 	r := &runner{
-		Node: n, pod: pod, labels: pod.Labels, ctx: ctx, stop: stop,
+		Node: n, pod: pod, labels: pod.Labels, ctx: ctx, stop: stop, exited: make(chan struct{}),
 		key:     types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name},
 		secrets: map[string]string{}, since: map[string]condition{},
 	}
@@ -76,22 +82,25 @@ func (r *runner) kill() bool {
 }
 
 func (r *runner) run() {
+	defer close(r.exited)
 	r.play()
 	r.peers.leave(r.pod.UID)
 	r.opts.Router.RemovePod(r.key.Namespace, r.key.Name)
-	if errors.Is(context.Cause(r.ctx), errTerminate) {
+	if cause := context.Cause(r.ctx); errors.Is(cause, errTerminate) || errors.Is(cause, errShutdown) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		r.endStates()
 		_ = r.publish(ctx) // the object may be gone already
-		_ = r.deleteNow(ctx, r.pod.ObjectMeta)
+		if errors.Is(cause, errTerminate) {
+			_ = r.deleteNow(ctx, r.pod.ObjectMeta)
+		}
 	}
 	_ = os.RemoveAll(filepath.Join(r.folder(), "volumes"))
 }
 
 // play returns when the Pod has ended by itself or its end has been asked for.
 func (r *runner) play() {
-	if !r.retry(r.bindToNode) || !r.retry(r.publish) || !r.retry(r.mount) {
+	if !r.retry(r.schedule) || !r.retry(r.publish) || !r.retry(r.mount) {
 		return
 	}
 	r.change(func() { r.mounted = true })
@@ -121,14 +130,6 @@ func (r *runner) sleep(d time.Duration) {
 	case <-r.ctx.Done():
 	case <-time.After(d):
 	}
-}
-
-func (r *runner) bindToNode(ctx context.Context) error {
-	if r.pod.Spec.NodeName != "" {
-		return nil
-	}
-	binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: Name}}
-	return r.client.SubResource("binding").Create(ctx, r.pod.DeepCopy(), binding)
 }
 
 // keepRunning runs a container and restarts it as the Pod's policy wants. It returns true when an init container has succeeded.

@@ -29,7 +29,11 @@ func waitingStatus(c corev1.Container, reason string) corev1.ContainerStatus {
 func (r *runner) publish(ctx context.Context) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	body, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": r.pod.UID}, "status": r.snapshot()})
+	return r.patchStatus(ctx, r.snapshot())
+}
+
+func (r *runner) patchStatus(ctx context.Context, status corev1.PodStatus) error {
+	body, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": r.pod.UID}, "status": status})
 	if err != nil {
 		return err
 	}
@@ -73,6 +77,10 @@ func (r *runner) snapshot() corev1.PodStatus {
 		r.condition(corev1.PodReady, ready, reason),
 		r.condition(corev1.ContainersReady, ready, reason),
 		r.condition(corev1.PodScheduled, true, ""),
+	}
+	if r.finished && r.shutdownPhase != "" {
+		status.Phase, status.Reason, status.Message = r.shutdownPhase, "Terminated", "Pod was terminated in response to imminent node shutdown."
+		status.Conditions = append(status.Conditions, r.condition(corev1.DisruptionTarget, true, corev1.PodReasonTerminationByKubelet))
 	}
 	return status
 }
@@ -139,6 +147,9 @@ func (r *runner) endStates() {
 				s.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 					Reason: "Completed", StartedAt: s.State.Running.StartedAt, FinishedAt: metav1.Now(),
 				}}
+				if r.shutdownPhase == corev1.PodFailed {
+					s.State.Terminated.Reason, s.State.Terminated.ExitCode = "Error", 137
+				}
 			}
 		}
 		r.finished = true
