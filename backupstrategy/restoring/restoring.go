@@ -4,6 +4,8 @@ package restoring
 import (
 	"fmt"
 	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // ParameterMethod is how RestoreJobs restore that do not say it themselves: Replace or Live.
@@ -24,8 +26,16 @@ func Check(parameters map[string]string) error {
 	return nil
 }
 
-// Method is what all rows say that lead to a strategy; empty where they do not agree.
+// Method is what all rows say that lead to a strategy; empty where they do not agree. If a row asks for Live under a misspelled name,
+// the result is no valid method, so that a restore is refused instead of replacing the cluster.
 func Method(rows []map[string]string) string {
+	for _, parameters := range rows {
+		for _, mistake := range spelling.Parameters(parameters) {
+			if strings.EqualFold(strings.TrimSpace(parameters[mistake.Name]), "Live") {
+				return "misspelled as " + mistake.Name
+			}
+		}
+	}
 	method := ""
 	for i, parameters := range rows {
 		says := strings.TrimSpace(parameters[ParameterMethod])

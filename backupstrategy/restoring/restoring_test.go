@@ -21,6 +21,14 @@ func TestMethodOfAPlatform(t *testing.T) {
 	}
 }
 
+func TestAMisspelledLiveDefaultDoesNotFallBackToReplace(t *testing.T) {
+	for _, name := range []string{"Restore.method", "restore.methd", "restore.mode"} {
+		require.Equal(t, "misspelled as "+name, Method([]map[string]string{{ParameterMethod: "Live"}, {name: "live"}}))
+		require.Empty(t, Method([]map[string]string{{name: "Replace"}}))
+	}
+	require.Empty(t, Method([]map[string]string{{"installation": "live"}}), "a parameter of a template")
+}
+
 func TestCheck(t *testing.T) {
 	require.NoError(t, Check(map[string]string{ParameterMethod: "live", "bucket": "b"}))
 	require.ErrorContains(t, Check(map[string]string{ParameterMethod: "Lvie"}), `"restore.method" of the BackupClass is "Lvie": give Replace or Live`)
