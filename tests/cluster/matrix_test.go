@@ -31,7 +31,7 @@ type cell struct {
 	// member is the one that the state breaks and that ReplaceMember replaces.
 	member string
 	backup string
-	// before are the member Pods when the operation was first started.
+	// before are the member Pods when the operation was started.
 	before []corev1.Pod
 	// options and spec are what remedies have added to the next attempt.
 	options map[string]any
@@ -129,6 +129,7 @@ func (c *cell) attempt(op operation) string {
 		op.check(c, j)
 		return "ok"
 	}
+	require.NotContains(c.t, c.state.mustSucceed, op.name, "this operation must not be refused in this state: %s", end)
 	require.Subset(c.t, c.inventory(), undisturbed, "something was disrupted before the refusal: %s", end)
 	require.Regexp(c.t, cause, end.message, "the refusal does not name the cause")
 	remedy := c.remedyIn(end.message)
@@ -136,6 +137,10 @@ func (c *cell) attempt(op operation) string {
 	c.t.Logf("following the remedy: %s", remedy.name)
 	remedy.follow(c)
 	if end.ended {
+		if op.name == "defragment" {
+			c.fragment() // the remedy may have used up the free pages
+		}
+		c.before = c.members()
 		j = op.start(c)
 	}
 	c.mustSucceed(j)

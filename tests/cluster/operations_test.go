@@ -37,7 +37,7 @@ var operations = []operation{
 	{name: "replace-restore", restores: true, start: restoreWith("Replace"), check: func(c *cell, _ job) { c.awaitHealthy() }},
 	{name: "live-restore", restores: true, controlPlane: true, start: restoreWith("Live"), check: func(*cell, job) {}},
 	{name: "restart", start: requestOf(opsv1alpha1.Restart), check: checkRestarted},
-	{name: "quota", start: raiseQuota, check: func(c *cell, _ job) { c.awaitHealthy() }},
+	{name: "quota", start: raiseQuota, check: checkQuota},
 	{name: "defragment", start: requestOf(opsv1alpha1.Defragment), check: checkDefragmented},
 	{name: "replace-member", start: requestOf(opsv1alpha1.ReplaceMember), check: checkReplaced},
 }
@@ -65,11 +65,9 @@ func raiseQuota(c *cell) job {
 	earlier := &opsv1alpha1.EtcdOpsRequestList{}
 	require.NoError(c.t, c.List(c.t.Context(), earlier, client.InNamespace(c.namespace)))
 	c.upgrade("quotaBackendBytes", raisedQuota)
-	flag := fmt.Sprintf("--quota-backend-bytes=%d", raisedQuota)
 	return job{"quota", func(ctx context.Context) (progress, error) {
 		requests := &opsv1alpha1.EtcdOpsRequestList{}
-		pods, err := c.memberPods(ctx)
-		if err := errors.Join(err, c.List(ctx, requests, client.InNamespace(c.namespace))); err != nil {
+		if err := c.List(ctx, requests, client.InNamespace(c.namespace)); err != nil {
 			return progress{}, err
 		}
 		current := slices.DeleteFunc(requests.Items, func(r opsv1alpha1.EtcdOpsRequest) bool {
@@ -83,14 +81,15 @@ func raiseQuota(c *cell) job {
 		newest := slices.MaxFunc(current, func(a, b opsv1alpha1.EtcdOpsRequest) int {
 			return a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
 		})
-		p := requestProgress(&newest)
-		for _, pod := range pods {
-			if p.succeeded && ready(pod) && !slices.Contains(pod.Spec.Containers[0].Command, flag) {
-				p.succeeded, p.message = false, fmt.Sprintf("member %s has the old quota, although: %s", pod.Name, p.message)
-			}
-		}
-		return p, nil
+		return requestProgress(&newest), nil
 	}}
+}
+
+func checkQuota(c *cell, _ job) {
+	c.awaitHealthy()
+	for _, pod := range c.members() {
+		require.Contains(c.t, pod.Spec.Containers[0].Command, fmt.Sprintf("--quota-backend-bytes=%d", raisedQuota), "member %s", pod.Name)
+	}
 }
 
 func checkRestarted(c *cell, _ job) {
@@ -101,11 +100,10 @@ func checkRestarted(c *cell, _ job) {
 }
 
 func checkDefragmented(c *cell, _ job) {
+	c.awaitHealthy()
 	for _, pod := range c.members() {
-		if ready(pod) {
-			status := c.status(pod.Name)
-			require.Less(c.t, status.DbSize-status.DbSizeInUse, int64(1<<20), "free bytes in the file of %s", pod.Name)
-		}
+		status := c.status(pod.Name)
+		require.Less(c.t, status.DbSize-status.DbSizeInUse, int64(1<<20), "free bytes in the file of %s", pod.Name)
 	}
 }
 

@@ -33,25 +33,41 @@ type state struct {
 	enter func(*cell)
 	// cause is a regular expression that a refusal must match.
 	cause func(*cell) string
+	// mustSucceed names the operations that the manual promises in this state.
+	mustSucceed []string
 }
 
 func states() []state {
 	node := func(*cell) string { return setting("NODE", "") }
+	matching := func(pattern string) func(*cell) string { return func(*cell) string { return pattern } }
 	return []state{
-		{name: "nospace", enter: fill, cause: func(*cell) string { return "NOSPACE" }},
-		{name: "node-dead", needs: []string{"NODE", "STOP_NODE", "START_NODE"}, node: stopNode, enter: awaitMemberDown, cause: node},
-		{name: "member-pending", enter: makePending, cause: func(c *cell) string { return c.member + ".*(be scheduled|nodes are available)" }},
-		{name: "pods-ended", enter: endPods, cause: func(*cell) string { return "ended" }},
+		{name: "nospace", enter: fill, cause: matching("NOSPACE"), mustSucceed: []string{"quota"}},
+		{
+			name: "node-dead", needs: []string{"NODE", "STOP_NODE", "START_NODE"}, node: stopNode, enter: awaitMemberDown, cause: node,
+			mustSucceed: []string{"backup", "replace-member"},
+		},
+		{
+			name: "member-pending", enter: makePending, cause: func(c *cell) string { return c.member + ".*(be scheduled|nodes are available)" },
+			mustSucceed: []string{"backup", "replace-restore", "live-restore", "replace-member"},
+		},
+		{
+			name: "pods-ended", enter: endPods, cause: matching("ended"),
+			mustSucceed: []string{"backup", "replace-restore", "restart", "quota", "defragment", "replace-member"},
+		},
 		{
 			name: "node-cordoned", needs: []string{"NODE", "LOCAL_CLASS"}, values: map[string]any{"storageClass": setting("LOCAL_CLASS", "")},
 			node: cordonNode, enter: func(*cell) {}, cause: node,
+			mustSucceed: []string{"backup", "replace-restore", "live-restore", "defragment", "replace-member"},
 		},
-		{name: "corrupt", enter: raiseCorrupt, cause: func(*cell) string { return "CORRUPT" }},
-		{name: "one-member", values: map[string]any{"replicas": 1}, enter: func(*cell) {}, cause: func(*cell) string { return "(only|one|1|single) member" }},
+		{name: "corrupt", enter: raiseCorrupt, cause: matching("CORRUPT"), mustSucceed: []string{"replace-restore", "replace-member"}},
+		{
+			name: "one-member", values: map[string]any{"replicas": 1}, enter: func(*cell) {}, cause: matching("(only|one|1|single) member"),
+			mustSucceed: []string{"backup", "replace-restore", "live-restore"},
+		},
 	}
 }
 
-// fill writes until etcd raises NOSPACE. The data stay in use, so a defragmentation alone does not help.
+// fill writes until etcd raises NOSPACE.
 func fill(c *cell) {
 	written := 0
 	eventually(c.t, "the quota to be reached", func(ctx context.Context) error {
