@@ -9,15 +9,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 )
 
+// failureGrace is how long a Backup stays after a failed verification. The verification is repeated and may pass,
+// and the Backup may be the only one of its week or month.
+const failureGrace = 24 * time.Hour
+
 // Copy is what the choice knows of a Backup.
 type Copy struct {
-	Name    string
-	TakenAt time.Time
-	Plan    string // that made it; empty: none
-	Manual  bool   // it names the Plan, but is not one of its scheduled runs
-	Good    bool   // it can stand in for older Backups
-	Proven  bool   // its object was read and found whole
-	Held    bool   // a restore may need it, or somebody wants it kept
+	Name     string
+	TakenAt  time.Time
+	Plan     string    // that made it; empty: none
+	Manual   bool      // it names the Plan, but is not one of its scheduled runs
+	Good     bool      // it can stand in for older Backups
+	FailedAt time.Time // when its verification failed; zero if it has not
+	Proven   bool      // its object was read and found whole
+	Held     bool      // a restore may need it, or somebody wants it kept
 }
 
 // Choice is what goes by the rules.
@@ -53,6 +58,9 @@ func Choose(rules backupstrategy.Retention, plan string, copies []Copy, now time
 		}
 		if own && c.Good {
 			newerGood++
+		}
+		if rechecked := c.FailedAt.Add(failureGrace); rechecked.After(at) {
+			at = rechecked
 		}
 		switch {
 		case !over || kept || c.Held || i <= newest || i == proven:

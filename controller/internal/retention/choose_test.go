@@ -161,3 +161,12 @@ func TestPropertiesOfTheChoice(t *testing.T) {
 	}
 	require.Greater(t, removed, 4000, "the histories are such that something goes")
 }
+
+func TestABackupStaysForADayAfterAFailedVerification(t *testing.T) {
+	rules, copies := backupstrategy.Retention{Daily: 3}, nightly(3)
+	copies[2].Good, copies[2].FailedAt = false, now.Add(-time.Minute)
+	choice := Choose(rules, "nightly", copies, now)
+	require.Empty(t, choice.Going)
+	require.Equal(t, copies[2].FailedAt.Add(day), choice.Next)
+	require.Equal(t, []string{"2"}, names(Choose(rules, "nightly", copies, choice.Next).Going))
+}

@@ -186,6 +186,9 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 	f.Copy = Copy{
 		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Displaces(b), Proven: marks.Proven(b), Held: pinned(b),
 	}
+	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
+		f.FailedAt = c.LastTransitionTime.Time
+	}
 	if f.TakenAt.IsZero() {
 		f.TakenAt = b.CreationTimestamp.Time
 	}
