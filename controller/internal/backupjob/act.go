@@ -22,14 +22,16 @@ import (
 // createSnapshot asks for the snapshot under the lock. What the members say comes first, as it may take minutes until they would let the operator's Job in.
 func (p *pass) createSnapshot(ctx context.Context) error {
 	r, job, o := p.Reconciler, p.job, &p.observation
-	facts, err := r.maker(o).Facts(ctx, o.whole)
+	facts, answer, err := r.maker(o).Inspect(ctx, o.whole)
 	if err != nil {
 		return err
 	}
-	if facts.Corrupt {
-		// It would count as a success, and outlive the Backups from before, which are those that a restore accepts.
-		return fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm, "etcd's CORRUPT alarm is on: members hold different data, and a restore would refuse their snapshot. "+
-			"Restore a Backup from before the alarm; or, if you know that the data are right, lift it with etcdctl alarm disarm and create another BackupJob")
+	// The operator's status of the members lags behind an alarm.
+	switch alarms := safekeep.AlarmsOf(answer, o.members); {
+	case alarms.Corrupt:
+		return fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(alarms.CorruptMember))
+	case alarms.NoSpace:
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "%s", noSpaceMessage)
 	}
 	key := snapshotKey(job, o)
 	ok, err := r.reserve(ctx, key, o)

@@ -149,6 +149,12 @@ var examples = []example{
 	{"the cluster is going", with(ready, func(s *Seen) { s.Cluster.Deleting = true }), "ClusterDeleting", engine.Fail, "", backupsv1alpha1.ReasonClusterDeleting, ""},
 	{"C17e the cluster is parked", with(ready, func(s *Seen) { s.Cluster.Replicas = 0 }), "ClusterParked", engine.Fail, "", backupsv1alpha1.ReasonClusterParked, "replicas 0"},
 	{"C71 a Plan's run of a parked cluster", with(ready, func(s *Seen) { s.Cluster.Replicas, s.Job.Planned = 0, true }), "ParkedPlan", engine.Succeed, "", backupsv1alpha1.ReasonClusterParked, "skipped"},
+	{"a corrupt member", with(ready, noQuorum, func(s *Seen) { s.Cluster.Corrupt, s.Cluster.CorruptMember = true, "etcd-1" }),
+		"CorruptAlarm", engine.Fail, "", backupsv1alpha1.ReasonCorruptAlarm, "spec.member: etcd-1"},
+	{"an alarm during the snapshot", with(following, noQuorum, func(s *Seen) { s.Cluster.Full = true }),
+		"SnapshotUnreachable", engine.Fail, "", backupsv1alpha1.ReasonQuorumLost, "NOSPACE"},
+	{"a short outage during the snapshot", with(following, noQuorum, func(s *Seen) { s.Snapshot.CreatedAt = noon.Add(-time.Minute) }),
+		"SnapshotSlow", engine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, "cannot serve"},
 	{"C20 the loss is evident after a while", with(ready, noQuorum, func(s *Seen) {
 		s.Cluster.Lost, s.Cluster.LostSince = etcdv1alpha2.ReasonQuorumLost, noon.Add(-2*time.Minute)
 	}), "QuorumLost", engine.Fail, "", backupsv1alpha1.ReasonQuorumLost, "1 of 3 voters are ready, 2 are needed"},

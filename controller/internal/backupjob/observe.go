@@ -40,6 +40,7 @@ type observation struct {
 	destination backupstrategy.Destination
 	whole       *unstructured.Unstructured
 	cluster     *etcdv1alpha2.EtcdCluster // the same, as far as it is known here
+	members     []etcdv1alpha2.EtcdMember // of that cluster
 	lock        *lock.Lock
 	snapshot    *etcdv1alpha2.EtcdSnapshot
 	secrets     *credentials.Look
@@ -121,6 +122,9 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 		if f.Ours && !job.Status.Phase.Terminal() && safekeep.InTrouble(snapshot, o.seen.Now) {
 			f.Detail += r.maker(o).Trouble(ctx, snapshot, r.place(ctx, job), o.seen.Now)
 			f.Phase = snapshot.Status.Phase
+			if err := r.observeSnapshotSource(ctx, job, o); err != nil {
+				return err
+			}
 		}
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read EtcdSnapshot %s: %w", key, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/source"
 )
@@ -95,13 +97,44 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 			Current: metav1.IsControlledBy(m, o.cluster) && m.DeletionTimestamp.IsZero(),
 		})
 	}
-	votes := quorum.Count(members)
-	o.seen.Cluster.Quorum = votes
-	if votes.Voters > 0 && votes.ReadyVoters == 0 {
-		voter := slices.IndexFunc(members, func(m quorum.Member) bool { return m.Current && m.Voter })
-		o.seen.Cluster.Full = r.maker(o).Full(ctx, o.cluster, &list.Items[voter])
+	o.seen.Cluster.Quorum = quorum.Count(members)
+	o.members = slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&m, o.cluster) })
+	if o.seen.Cluster.Quorum.CanServe() {
+		return nil
+	}
+	return r.observeOutage(ctx, o)
+}
+
+// observeOutage finds out why a cluster cannot serve.
+func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
+	f, alarms := &o.seen.Cluster, r.maker(o).Alarms(ctx, o.cluster, o.members)
+	f.Full, f.Corrupt, f.CorruptMember = alarms.NoSpace, alarms.Corrupt, alarms.CorruptMember
+	var pods corev1.PodList
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}
+	if err := r.APIReader.List(ctx, &pods, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
+		return fmt.Errorf("list the Pods of EtcdCluster %q: %w", o.cluster.Name, err)
+	}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		isMember := slices.ContainsFunc(o.members, func(m etcdv1alpha2.EtcdMember) bool { return m.Name == pod.Name })
+		if isMember && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed) {
+			f.EndedPods++
+		}
 	}
 	return nil
+}
+
+// observeSnapshotSource checks whether the cluster of a slow snapshot can still serve it.
+func (r *Reconciler) observeSnapshotSource(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	whole, err := lineage.RunningCluster(ctx, r.Client, job.Namespace, o.snapshot.Spec.ClusterRef.Name)
+	if whole == nil {
+		return err
+	}
+	if o.cluster, err = etcdv1alpha2.ClusterOf(whole); err != nil {
+		return err
+	}
+	o.seen.Cluster = clusterFacts(o.cluster)
+	return r.observeMembers(ctx, job, o)
 }
 
 // observeQueue counts snapshots under way and looks for the run's place among those that want the lock.

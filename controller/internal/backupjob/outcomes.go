@@ -89,6 +89,9 @@ func snapshotSlow(s Seen) Decision {
 	if said == "" {
 		said = "the etcd operator has said nothing about it yet: does it run?"
 	}
+	if s.Cluster.Found && !s.Cluster.Quorum.CanServe() {
+		said += fmt.Sprintf("; EtcdCluster %q cannot serve: %s", s.Application.Name, s.Cluster.votes())
+	}
 	return wait(StageSnapshot, recheck, reason, "EtcdSnapshot %q is still %s after %s: %s", s.Snapshot.Name, phaseName(s), s.Limits.Quiet, said)
 }
 
@@ -175,9 +178,39 @@ func (f ClusterFacts) votes() string {
 	votes := fmt.Sprintf("%d of %s %s ready, %d %s needed", f.Quorum.ReadyVoters, plural.Count(f.Quorum.Voters, "voter"),
 		plural.Form(f.Quorum.Voters, "is", "are"), f.Quorum.Needed, plural.Form(f.Quorum.Needed, "is", "are"))
 	if f.Full {
-		votes += ". The database is full (alarm NOSPACE), and its members are not ready until there is room and the alarm is lifted"
+		votes += ". " + noSpaceMessage
+	}
+	if f.EndedPods > 0 {
+		votes += fmt.Sprintf(". %s ended, as after a node shutdown; the volumes are intact. The backup continues when the Pods are recreated: "+
+			"delete them if the controller does not", plural.Count(f.EndedPods, "member Pod"))
 	}
 	return votes
+}
+
+const noSpaceMessage = "The database is full (alarm NOSPACE), so no member is ready to give a snapshot. " +
+	"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes)"
+
+// corruptMessage explains why no snapshot is taken: it would count as a success, and displace the Backups that a restore accepts.
+func corruptMessage(member string) string {
+	remedy := "Restore a Backup from before the alarm"
+	if member != "" {
+		remedy = "Create an EtcdOpsRequest of type ReplaceMember with spec.member: " + member
+	}
+	return "etcd's CORRUPT alarm is on: members hold different data, and a restore would refuse their snapshot. " + remedy +
+		"; or, if you know that the data is correct, run etcdctl alarm disarm. Then create another BackupJob"
+}
+
+func corruptAlarm(s Seen) Decision {
+	return fail(StageResolved, backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(s.Cluster.CorruptMember))
+}
+
+// snapshotUnreachable fails the run, because it holds the lock that the remedy needs.
+func snapshotUnreachable(s Seen) Decision {
+	if s.Cluster.Corrupt {
+		return fail(StageSnapshot, backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(s.Cluster.CorruptMember))
+	}
+	return fail(StageSnapshot, backupsv1alpha1.ReasonQuorumLost, "EtcdSnapshot %q is cancelled, because EtcdCluster %q cannot serve: %s",
+		s.Snapshot.Name, s.Application.Name, s.Cluster.votes())
 }
 
 func quorumAwaited(s Seen) Decision {

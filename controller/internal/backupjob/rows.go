@@ -61,7 +61,7 @@ var finalRows = []Row{
 	engine.On("Deadline", func(s Seen) bool { return !s.Now.Before(s.deadline()) && !s.inTime() }, expire),
 }
 
-// followingRows apply from the creation of the snapshot on. Class, strategy and cluster no longer matter: the run ends where it began.
+// followingRows apply from the creation of the snapshot on. Class and strategy no longer matter: the run ends where it began.
 var followingRows = []Row{
 	engine.On("SnapshotForeign", func(s Seen) bool { return s.Snapshot.Exists && !s.Snapshot.Ours }, snapshotForeign),
 	engine.On("SnapshotGone", func(s Seen) bool {
@@ -71,6 +71,7 @@ var followingRows = []Row{
 	engine.On("ArtifactInvalid", func(s Seen) bool { return s.complete() && s.Snapshot.Invalid != "" }, artifactInvalid),
 	engine.On("BackupTaken", func(s Seen) bool { return s.complete() && s.Backup.Exists && !s.Backup.Ours }, backupExists),
 	engine.On("StoreBackup", Seen.complete, keepSnapshot),
+	engine.On("SnapshotUnreachable", Seen.unreachable, snapshotUnreachable),
 	engine.On("SnapshotSlow", func(s Seen) bool { return s.Snapshot.Exists && !s.Now.Before(s.Snapshot.CreatedAt.Add(s.Limits.Quiet)) }, snapshotSlow),
 	engine.On("SnapshotRunning", func(s Seen) bool { return s.Snapshot.Exists }, snapshotRunning),
 }
@@ -94,6 +95,7 @@ var clusterRows = []Row{
 	engine.On("ClusterDeleting", func(s Seen) bool { return s.Cluster.Deleting }, clusterDeleting),
 	engine.On("ParkedPlan", func(s Seen) bool { return s.Cluster.Replicas == 0 && s.Job.Planned }, parkedPlan),
 	engine.On("ClusterParked", func(s Seen) bool { return s.Cluster.Replicas == 0 }, clusterParked),
+	engine.On("CorruptAlarm", func(s Seen) bool { return s.Cluster.Corrupt }, corruptAlarm),
 	engine.On("QuorumLost", func(s Seen) bool { return !s.Cluster.Quorum.CanServe() && s.evidentlyLost() }, quorumLost),
 	engine.On("QuorumAwaited", func(s Seen) bool { return !s.Cluster.Quorum.CanServe() }, quorumAwaited),
 	engine.On("CredentialsAwaited", func(s Seen) bool { return s.Credentials.State == CredentialsMissing }, credentialsAwaited),

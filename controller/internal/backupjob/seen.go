@@ -89,8 +89,12 @@ type ClusterFacts struct {
 	// Lost is the operator's reason why the cluster cannot serve, since LostSince; empty while it reports none.
 	Lost      string
 	LostSince time.Time
-	// Full tells that no member is ready because the database is full.
-	Full bool
+	// Full and Corrupt report etcd's alarms. They and EndedPods are read only if the cluster cannot serve.
+	Full, Corrupt bool
+	// CorruptMember names the member that the CORRUPT alarm was raised for, if that is known.
+	CorruptMember string
+	// EndedPods counts the member Pods in phase Succeeded or Failed.
+	EndedPods int
 }
 
 // CredentialsState tells what is known of a Secret that the snapshot's Pod needs.
@@ -206,6 +210,9 @@ func (s Seen) inTime() bool {
 
 // evidentlyLost tells that waiting for a quorum is in vain: the operator gave the cluster up, or has reported the loss for a while.
 func (s Seen) evidentlyLost() bool {
+	if s.Cluster.EndedPods > 0 {
+		return false // the members return with their data when the Pods are recreated
+	}
 	switch s.Cluster.Lost {
 	case "":
 		return false
@@ -214,6 +221,12 @@ func (s Seen) evidentlyLost() bool {
 	default:
 		return !s.Now.Before(s.Cluster.LostSince.Add(s.Limits.QuorumGrace))
 	}
+}
+
+// unreachable reports that the Pod of a slow snapshot has no ready member to connect to, and that waiting will not change that.
+func (s Seen) unreachable() bool {
+	c := s.Cluster
+	return s.unfinished() && c.Found && !c.Quorum.CanServe() && (c.Full || c.Corrupt || s.evidentlyLost())
 }
 
 // full tells that no slot is free for another snapshot.

@@ -70,34 +70,40 @@ func (m Maker) adopt(ctx context.Context, job metav1.Object, snapshot *etcdv1alp
 // Facts gathers what the Backup will say of the cluster, which is given whole. Without etcd's own words the keys are absent, which a restore takes as
 // unknown. It is an error if the members would refuse the operator's snapshot Job.
 func (m Maker) Facts(ctx context.Context, whole *unstructured.Unstructured) (backupstrategy.Facts, error) {
+	facts, _, err := m.Inspect(ctx, whole)
+	return facts, err
+}
+
+// Inspect returns the Facts, and the status of the member that reported them. The status is empty if no member answered.
+func (m Maker) Inspect(ctx context.Context, whole *unstructured.Unstructured) (backupstrategy.Facts, etcd.Status, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(whole)
 	if err != nil {
-		return backupstrategy.Facts{}, err
+		return backupstrategy.Facts{}, etcd.Status{}, err
 	}
 	spec, _, err := unstructured.NestedMap(whole.Object, "spec")
 	if err != nil {
-		return backupstrategy.Facts{}, fmt.Errorf("EtcdCluster %q: %w", cluster.Name, err)
+		return backupstrategy.Facts{}, etcd.Status{}, fmt.Errorf("EtcdCluster %q: %w", cluster.Name, err)
 	}
 	raw, err := backupstrategy.ClusterSpec(spec)
 	if err != nil {
-		return backupstrategy.Facts{}, err
+		return backupstrategy.Facts{}, etcd.Status{}, err
 	}
 	facts := backupstrategy.Facts{ClusterSpec: raw, ClusterUID: string(cluster.UID), ClusterID: cluster.Status.ClusterID}
 	facts.Lineage, facts.ControlPlanes = lineage.OfCluster(whole), m.ControlPlanes(ctx, cluster.Namespace, cluster.Name)
 	access, err := etcd.AccessTo(ctx, m.Reader, cluster)
 	if refused := access.Refused(snapshotHost(cluster)); refused != nil {
-		return facts, m.mend(ctx, cluster, access, refused)
+		return facts, etcd.Status{}, m.mend(ctx, cluster, access, refused)
 	}
 	var s etcd.Status
 	if err == nil {
 		s, err = m.askReady(ctx, cluster, access.TLS)
 	}
 	if fault.ClassOf(err) == fault.Waiting {
-		return facts, err
+		return facts, s, err
 	}
 	if err != nil {
 		log.FromContext(ctx).Info("the Backup will not tell etcd's version and revision", "cluster", cluster.Name, "cause", err.Error())
-		return facts, nil
+		return facts, s, nil
 	}
 	facts.Version, facts.Revision = s.Version, strconv.FormatInt(s.Revision, 10)
 	facts.Corrupt = complains(s, "CORRUPT")
@@ -105,18 +111,7 @@ func (m Maker) Facts(ctx context.Context, whole *unstructured.Unstructured) (bac
 	if id, err := strconv.ParseUint(facts.ClusterID, 16, 64); err != nil || id != s.ClusterID {
 		facts.ClusterID = strconv.FormatUint(s.ClusterID, 16)
 	}
-	return facts, nil
-}
-
-// Full tells that a member answers with the alarm of a full database: none is ready for that reason alone. It is asked under its own name, as a Service may leave
-// out members that are not ready. Without an answer it is false.
-func (m Maker) Full(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, member *etcdv1alpha2.EtcdMember) bool {
-	access, err := etcd.AccessTo(ctx, m.Reader, cluster)
-	if err != nil {
-		return false
-	}
-	s, err := m.ask(ctx, member.Host(), access.TLS)
-	return err == nil && complains(s, "NOSPACE")
+	return facts, s, nil
 }
 
 func complains(s etcd.Status, alarm string) bool {
