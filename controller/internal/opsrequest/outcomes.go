@@ -184,6 +184,9 @@ const (
 	recheckLeaving = 5 * time.Second
 )
 
+// usualRestart is how long the passing states of a new Pod are kept out of the status. After that, its trouble is worth reporting.
+const usualRestart = 30 * time.Second
+
 func awaitMember(s Seen) Decision {
 	m := s.underWay()
 	d := wait(recheckMember, opsv1alpha1.ReasonWaitingForMember, "waiting for member %s: %s", m.Name, m.Trouble)
@@ -193,7 +196,7 @@ func awaitMember(s Seen) Decision {
 	if s.Blocked != nil {
 		return awaitUnblocked(s)
 	}
-	d.Steady = true
+	d.Steady = !m.replaced() || s.Now.Sub(m.UnderWay.At) < usualRestart
 	return d
 }
 

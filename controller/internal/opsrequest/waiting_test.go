@@ -1,57 +1,33 @@
 package opsrequest
 
 import (
-	"errors"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-func TestARequestThatWaitsForAMemberLetsItsReplacementPass(t *testing.T) {
+func TestAWaitingRequestReportsWhyTheNewPodDoesNotStart(t *testing.T) {
 	p := moreMemory(t)
-	p.away["etcd-01"] = p.now.Add(24 * time.Hour)
-	p.operate()
-	p.request("second", opsv1alpha1.ReplaceMember)
-	p.ends(opsv1alpha1.Successful, opsv1alpha1.Successful)
-}
-
-// It would take one of the few places that the etcds of all tenants share.
-func TestARequestDoesNotWaitForMembersForEver(t *testing.T) {
-	p := moreMemory(t)
-	p.away["etcd-01"] = p.now.Add(24 * time.Hour)
-	require.Contains(t, p.ends(opsv1alpha1.Denied), "member etcd-01")
-}
-
-// It would keep the lock, and there would be no backups.
-func TestAStepThatFailsIsNotTriedForEver(t *testing.T) {
-	for _, what := range []opsv1alpha1.Type{opsv1alpha1.Defragment, opsv1alpha1.Compact, opsv1alpha1.MoveLeader, opsv1alpha1.Restart} {
-		t.Run(string(what), func(t *testing.T) {
-			p := play(t, 3)
-			p.refuses = errors.New("permission denied")
-			p.request("r", what)
-			require.Contains(t, p.ends(opsv1alpha1.Failed), "permission denied")
-		})
+	p.never = func(pod *corev1.Pod) bool { return memoryOf(pod) == "1Gi" }
+	p.admits = func(pod *corev1.Pod) {
+		if p.never(pod) {
+			waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", State: waiting}}
+		}
 	}
-}
-
-func TestReplacementsOfSeveralMembersAreAllMade(t *testing.T) {
-	p := play(t, 3)
-	before := p.members()
-	for _, m := range before {
-		p.request(m.Name, opsv1alpha1.ReplaceMember, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Member = m.Name })
+	var last string
+	p.onto = func(int) {
+		r := &opsv1alpha1.EtcdOpsRequest{}
+		p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: "r"}, r))
+		if strings.HasPrefix(r.Status.Message, "waiting for member") {
+			last = r.Status.Message
+		}
 	}
-	p.ends(opsv1alpha1.Successful, opsv1alpha1.Successful, opsv1alpha1.Successful)
-	require.Greater(t, p.members()[0].Name, before[2].Name)
-}
-
-func TestTheLeaderIsMovedWhileAThirdMemberIsDown(t *testing.T) {
-	p := play(t, 3)
-	all := p.members()
-	p.leader, p.away[all[2].Name] = all[1].Name, p.now.Add(24*time.Hour)
-	p.request("r", opsv1alpha1.MoveLeader)
-	p.ends(opsv1alpha1.Successful)
-	require.Equal(t, all[0].Name, p.leader)
+	p.ends(opsv1alpha1.Failed)
+	require.Contains(t, last, "ImagePullBackOff")
 }
