@@ -75,9 +75,13 @@ func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, made ...opsv1alpha1.Etc
 }
 
 func (e Edit) named(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1alpha1.EtcdOpsRequest {
+	var annotations map[string]string
+	if e.Type == opsv1alpha1.UpdateVersion {
+		annotations = map[string]string{opsv1alpha1.AnnotationForVersion: fmt.Sprint(e.Wanted)}
+	}
 	return &opsv1alpha1.EtcdOpsRequest{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: name, Labels: map[string]string{opsv1alpha1.LabelEdited: cluster.Name},
+			Namespace: cluster.Namespace, Name: name, Labels: map[string]string{opsv1alpha1.LabelEdited: cluster.Name}, Annotations: annotations,
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		},
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: cluster.Name}, Type: e.Type},

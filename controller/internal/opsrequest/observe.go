@@ -202,6 +202,7 @@ func (p *pass) observeMembers() error {
 	if p.operation.Overruled != nil && !p.seen.Started.IsZero() {
 		p.seen.Overruled = p.operation.Overruled(&p.World)
 	}
+	p.limitToApprovedMinor()
 	for _, m := range p.Members {
 		p.seen.Members = append(p.seen.Members, p.factsOf(m))
 	}
