@@ -60,7 +60,7 @@ linters:
         facts:
           list-mode: strict
           files: ["**/controller/internal/seen/**", "**/controller/internal/restorejob/state/**", "!$test"]
-          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/record, github.com/cozy-etcd/cozy-etcd/controller/internal/seen]
+          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, k8s.io/apimachinery/pkg/api/resource, k8s.io/apimachinery/pkg/util/validation, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/record, github.com/cozy-etcd/cozy-etcd/controller/internal/seen]
         decide:
           list-mode: strict
           files: ["**/controller/internal/*/decide.go", "**/controller/internal/*/seen.go", "**/controller/internal/*/rows*.go", "**/controller/internal/*/outcomes.go"]

@@ -93,7 +93,7 @@ func (p *played) budget(member string) error {
 func (p *played) protects(o client.Object) error {
 	m := &etcdv1alpha2.EtcdMember{}
 	if _, isMember := o.(*etcdv1alpha2.EtcdMember); !isMember || p.store.Get(p.Context(), client.ObjectKeyFromObject(o), m) != nil {
-		return nil
+		return nil //nolint:nilerr // the deletion itself reports a missing member
 	}
 	if m.Annotations["etcd-operator.cozystack.io/allow-deletion"] != "true" {
 		return apierrors.NewForbidden(schema.GroupResource{Resource: "etcdmembers"}, m.Name, errors.New("managed exclusively by etcd-operator"))

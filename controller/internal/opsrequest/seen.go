@@ -269,6 +269,9 @@ func (s Seen) state() string {
 	if s.Wish != "" {
 		did = "run with " + s.Wish
 	}
+	if len(s.Members) == 1 { // the verb is a plural
+		return fmt.Sprintf("members that %s: %d of 1", did, s.current())
+	}
 	return fmt.Sprintf("%d of %s %s", s.current(), plural.Count(len(s.Members), "member"), did)
 }
 

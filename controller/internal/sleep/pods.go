@@ -70,7 +70,7 @@ func ignoredByKamaji(p *Plane) string {
 func replicasManager(tcp *unstructured.Unstructured) string {
 	for _, entry := range tcp.GetManagedFields() {
 		var fields map[string]any
-		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.Raw, &fields) != nil {
+		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
 			continue
 		}
 		if _, owns, _ := unstructured.NestedFieldNoCopy(fields, "f:spec", "f:controlPlane", "f:deployment", "f:replicas"); owns {

@@ -21,7 +21,7 @@ const (
 // MemberCleanupFinalizer removes a deleted EtcdMember from etcd.
 const MemberCleanupFinalizer = "etcd-operator.cozystack.io/member-cleanup"
 
-// AnnotationAllowMemberDeletion, set to "true" on an EtcdMember, exempts it from the admission policy of newer operator charts.
+// AnnotationAllowMemberDeletion set to "true" on an EtcdMember exempts it from the admission policy of newer operator charts.
 const AnnotationAllowMemberDeletion = "etcd-operator.cozystack.io/allow-deletion"
 
 // Condition types of an EtcdCluster.

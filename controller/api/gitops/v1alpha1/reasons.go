@@ -24,7 +24,7 @@ const (
 	DeletionDelete           = "Delete"
 )
 
-// AnnotationAllowDeletion, set to "true" on an Etcd or its EtcdCluster, lets DeletionDelete delete a cluster that control planes still use.
+// AnnotationAllowDeletion set to "true" on an Etcd or its EtcdCluster lets DeletionDelete delete a cluster that control planes still use.
 const AnnotationAllowDeletion = "cozy-etcd.io/allow-deletion"
 
 // AnnotationBackupClass is on an Etcd and names the BackupClass that keeps the data while a commit makes the etcd anew. Without it that is the only one for etcds.

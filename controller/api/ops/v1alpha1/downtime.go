@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// AnnotationAllowDowntime, set to "true" on an EtcdCluster, has the effect of spec.allowDowntime on every request that restarts or
+// AnnotationAllowDowntime set to "true" on an EtcdCluster has the effect of spec.allowDowntime on every request that restarts or
 // defragments its members.
 const AnnotationAllowDowntime = "cozy-etcd.io/allow-downtime"
 

@@ -66,7 +66,7 @@ func largestCopy(rec *record.Record) int64 {
 func (w *World) unstartable(ctx context.Context) (*seen.Problem, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: blueprint.Changed(w.Record)})
 	if err != nil {
-		return &seen.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil
+		return &seen.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil //nolint:nilerr // it is the problem
 	}
 	cluster.Namespace = w.Job.Namespace
 	err = etcd.CheckMemberSecrets(ctx, w.Reader, cluster, w.Seen.Now)
