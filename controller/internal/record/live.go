@@ -23,9 +23,9 @@ type LiveState struct {
 // Attempt records the start of a long step, so that the next controller knows if the previous one died in it.
 type Attempt struct {
 	Step string `json:"step"`
-	// Process identifies the controller process by the time of its first reconcile, in nanoseconds.
+	// Process identifies the controller process by the time of its first reconcile, in nanoseconds. It is 0 after a clean shutdown.
 	Process int64 `json:"process"`
-	// Interruptions counts the earlier processes that ended during the step.
+	// Interruptions counts the earlier processes that were killed during the step.
 	Interruptions int `json:"interruptions,omitempty"`
 }
 

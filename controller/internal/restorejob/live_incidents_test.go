@@ -359,3 +359,20 @@ func TestAStepThatKeepsKillingTheControllerIsGivenUp(t *testing.T) {
 	require.Len(t, opening.started, 2)
 	require.Equal(t, "False/ControllerRestarted", condition(in.job("r"), "Ready"))
 }
+
+func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	opening := endlessOpening{started: make(chan struct{}, 10)}
+	in.writeBacks.Openings = opening
+	in.start(`"dryRun":true`)
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	for n := 1; n <= 3; n++ {
+		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || world.Over(j) })
+		in.background.Stop(job.UID)
+		require.NoError(t, in.reconciler().RecordShutdown(stopped))
+		in.background = world.NewBackground()
+	}
+	require.Len(t, opening.started, 3)
+}

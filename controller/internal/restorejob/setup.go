@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -87,6 +88,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	b = b.WatchesRawSource(source.Channel(r.Background.Wake, &handler.EnqueueRequestForObject{}))
 	if err := mgr.Add(r.Background); err != nil {
+		return err
+	}
+	if err := mgr.Add(manager.RunnableFunc(r.RecordShutdown)); err != nil {
 		return err
 	}
 	var inner reconcile.Reconciler = r
