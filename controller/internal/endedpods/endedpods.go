@@ -27,8 +27,8 @@ import (
 
 // Reasons of the events on the EtcdCluster.
 const (
-	ReasonDeleted = "EndedPodDeleted"
-	ReasonKept    = "EndedPodKept"
+	ReasonEndedPodDeleted = "EndedPodDeleted"
+	ReasonEndedPodKept    = "EndedPodKept"
 )
 
 const (
@@ -83,14 +83,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, nil
 	}
 	if why := blocker(members[i], members, pod); why != "" {
-		r.Events.Eventf(cluster, pod, corev1.EventTypeWarning, ReasonKept, "DeletePod",
+		r.Events.Eventf(cluster, pod, corev1.EventTypeWarning, ReasonEndedPodKept, "DeletePod",
 			"Pod %s has ended (%s) and was not deleted: %s", pod.Name, pod.Status.Phase, why)
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
 	if err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
 		return ctrl.Result{}, fmt.Errorf("delete ended Pod %s: %w", req, err)
 	}
-	r.Events.Eventf(cluster, pod, corev1.EventTypeNormal, ReasonDeleted, "DeletePod",
+	r.Events.Eventf(cluster, pod, corev1.EventTypeNormal, ReasonEndedPodDeleted, "DeletePod",
 		"Deleted Pod %s, which had ended (%s), so that the operator starts the member again", pod.Name, pod.Status.Phase)
 	return ctrl.Result{}, nil
 }

@@ -57,9 +57,9 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 		event   string
 		recheck bool
 	}{
-		"all have ended":            {all, onDisk, 0, ReasonDeleted, false},
-		"one has ended":             {one, onDisk, 4, ReasonDeleted, false},
-		"in memory, with quorum":    {one, inMemory, 4, ReasonDeleted, false},
+		"all have ended":            {all, onDisk, 0, ReasonEndedPodDeleted, false},
+		"one has ended":             {one, onDisk, 4, ReasonEndedPodDeleted, false},
+		"in memory, with quorum":    {one, inMemory, 4, ReasonEndedPodDeleted, false},
 		"in memory, without quorum": {two, inMemory, 3, "ready voters: 1 of 3", true},
 		"in memory, not recorded":   {one, func(m drift.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
 		"claims being deleted": {all, func(m drift.Member) {

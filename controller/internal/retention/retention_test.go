@@ -170,7 +170,7 @@ func (s *stage) annotate(key, value string) {
 
 // After an upgrade from a version without retention, nothing has changed.
 func TestNothingIsMarkedWithoutRules(t *testing.T) {
-	s := newStage(t, map[string]string{"bucket": "b", "maxCount": "1"})
+	s := newStage(t, map[string]string{"bucket": "b"})
 	s.backups(5)
 	version := s.plan.ResourceVersion
 	require.Empty(t, s.rest())
@@ -179,6 +179,17 @@ func TestNothingIsMarkedWithoutRules(t *testing.T) {
 	reason, _ := s.told()
 	require.Empty(t, reason)
 	require.Equal(t, version, s.plan.ResourceVersion)
+}
+
+func TestARuleWithoutItsPrefixIsReportedAndMarksNothing(t *testing.T) {
+	s := newStage(t, map[string]string{"maxCount": "1"})
+	s.backups(5)
+	require.Empty(t, s.rest())
+	s.now = s.now.Add(100 * day)
+	require.Empty(t, s.rest())
+	reason, message := s.told()
+	require.Equal(t, backupsv1alpha1.ReasonRetentionInvalid, reason)
+	require.Contains(t, message, `write "retention.maxCount"`)
 }
 
 func TestRulesAreShownForAnHourBeforeTheyCount(t *testing.T) {

@@ -47,6 +47,12 @@ const optionStorageSize = "storageSize"
 // optionTLS is spec.options.tls: what the new cluster has as spec.tls.
 const optionTLS = "tls"
 
+// OptionAllowUnknownEncryptionKeys restores values that the API servers may be unable to decrypt.
+const OptionAllowUnknownEncryptionKeys = "allowUnknownEncryptionKeys"
+
+// OptionIncludeControlPlanes names recreated or deleted control planes that are restored too.
+const OptionIncludeControlPlanes = "includeControlPlanes"
+
 var knownOptions = []string{
 	optionAllowOtherMinor, optionControlPlane, optionDryRun, optionKeepVolumes, optionMethod, optionPause, optionPrefix, OptionRestartConsumers, optionTimeout, optionSafetySnapshot,
 	optionStorageClass, optionStorageSize, optionTLS, optionUnwritten, OptionAllowUnknownEncryptionKeys, OptionIncludeControlPlanes,

@@ -8,13 +8,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
 )
 
-const (
-	// OptionAllowUnknownEncryptionKeys restores values that the API servers may be unable to decrypt.
-	OptionAllowUnknownEncryptionKeys = "allowUnknownEncryptionKeys"
-	// OptionIncludeControlPlanes names recreated or deleted control planes that are restored too.
-	OptionIncludeControlPlanes = "includeControlPlanes"
-)
-
 // ParseIncludedControlPlanes reads OptionIncludeControlPlanes: a list of names, or one string with names separated by commas.
 func ParseIncludedControlPlanes(o *record.Overrides, fields map[string]json.RawMessage) *seen.Problem {
 	raw, given := fields[OptionIncludeControlPlanes]
