@@ -17,7 +17,7 @@ type remedy struct {
 const bringBack = `(?i)bring (the node|(node|member) \S+|it) back`
 
 var remedies = []remedy{
-	{"raise the quota", `(?i)raise (the |\S*)quota`, func(c *cell) { c.mustSucceed(raiseQuota(c)) }},
+	{"raise the quota", `(?i)raise (the )?(EtcdCluster.s )?\S*quota`, func(c *cell) { c.mustSucceed(raiseQuota(c)) }},
 	{"replace the member", `ReplaceMember`, func(c *cell) {
 		c.mustSucceed(c.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReplaceMember, Member: c.member}))
 	}},
