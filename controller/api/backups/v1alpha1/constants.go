@@ -81,7 +81,7 @@ const (
 	ProofVerified = "Verified"
 	// ProofRestorable: an etcd was started from it, and had all keys.
 	ProofRestorable = "Restorable"
-	// ProofFailed: the object is gone or damaged. No restore takes it.
+	// ProofFailed: the object was missing or damaged when it was last checked.
 	ProofFailed = "Failed"
 )
 
