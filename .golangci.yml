@@ -54,46 +54,46 @@ linters:
           allow: [$gostd, k8s.io/apimachinery, k8s.io/api, k8s.io/apiextensions-apiserver, k8s.io/client-go/kubernetes/scheme, sigs.k8s.io/controller-runtime/pkg/scheme, github.com/cozy-etcd/cozy-etcd/controller/api]
         leaves:
           list-mode: strict
-          files: ["**/controller/internal/quorum/**", "**/controller/fault/**", "!$test"]
+          files: ["**/controller/internal/etcd/quorum/**", "**/controller/fault/**", "!$test"]
           allow: [$gostd]
         # Decisions know facts and what follows from them, and no client; of the record they know its types.
         facts:
           list-mode: strict
-          files: ["**/controller/internal/seen/**", "**/controller/internal/restorejob/state/**", "!$test"]
-          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, k8s.io/apimachinery/pkg/api/resource, k8s.io/apimachinery/pkg/util/validation, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/record, github.com/cozy-etcd/cozy-etcd/controller/internal/seen]
+          files: ["**/controller/internal/runtime/seen/**", "**/controller/internal/controllers/restorejob/state/**", "!$test"]
+          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, k8s.io/apimachinery/pkg/api/resource, k8s.io/apimachinery/pkg/util/validation, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen]
         decide:
           list-mode: strict
           files: ["**/controller/internal/*/decide.go", "**/controller/internal/*/seen.go", "**/controller/internal/*/rows*.go", "**/controller/internal/*/outcomes.go"]
-          allow: [$gostd, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/engine, github.com/cozy-etcd/cozy-etcd/controller/internal/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/quorum]
+          allow: [$gostd, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum]
         # Imports point down: state, world, step, the phases, the reconciler; and no room knows an operation.
         world:
-          files: ["**/controller/internal/restorejob/world/**", "!$test"]
+          files: ["**/controller/internal/controllers/restorejob/world/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/step, desc: reading comes before deciding}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step, desc: reading comes before deciding}
         phases:
-          files: ["**/controller/internal/restorejob/step/**", "**/controller/internal/restorejob/prepare/**", "**/controller/internal/restorejob/replace/**", "**/controller/internal/restorejob/finish/**", "!$test"]
+          files: ["**/controller/internal/controllers/restorejob/step/**", "**/controller/internal/controllers/restorejob/prepare/**", "**/controller/internal/controllers/restorejob/replace/**", "**/controller/internal/controllers/restorejob/finish/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/prepare, desc: a phase knows no other}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/replace, desc: a phase knows no other}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/finish, desc: a phase knows no other}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare, desc: a phase knows no other}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace, desc: a phase knows no other}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish, desc: a phase knows no other}
         adapters:
           files: ["**/controller/**", "**/backupstrategy/**", "!**/controller/internal/etcd/**", "!**/backupstrategy/store/s3/**", "!$test"]
           deny:
             - {pkg: go.etcd.io/etcd/client, desc: only controller/internal/etcd talks to etcd}
             - {pkg: github.com/aws, desc: only backupstrategy/store/s3 talks to S3}
         rooms:
-          files: ["**/controller/internal/**", "!**/controller/internal/restorejob/**", "!$test"]
+          files: ["**/controller/internal/**", "!**/controller/internal/controllers/restorejob/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob, desc: only the program knows an operation}
         reconcilers:
           files: ["**/controller/internal/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backupjob, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/plan, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup$, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/strategy, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/opsrequest$, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/changes, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backup$, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest$, desc: only the program knows an operation}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changes, desc: only the program knows an operation}
         strategy:
           files: ["**/backupstrategy/**", "!$test"]
           deny:

@@ -11,7 +11,7 @@ export UPSTREAM_CRDS TRANSCRIPTS
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
 # Most of these wait for etcd, and the last to end should not be the last to begin.
-LONGEST := ./tests/e2e ./tests/ops ./tests/lost ./tests/cozystack ./tests/contract ./controller/internal/restorejob ./tests/crash ./tests/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/backupjob
+LONGEST := ./tests/e2e/backuprestore ./tests/e2e/opsrequest ./tests/e2e/disasterrecovery ./tests/e2e/cozystack ./tests/contract ./controller/internal/controllers/restorejob ./tests/chaos/replay ./tests/chaos/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/controllers/backupjob
 
 .DEFAULT_GOAL := help
 
@@ -45,11 +45,11 @@ test-race: tools ## All Go tests with the race detector
 .PHONY: crash-replay
 crash-replay: tools ## Kill the controller after each of its writes, lose and refuse each; all must end as if undisturbed (CRASH_REPLAY=kill: only kill)
 	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 60m -run C62 -v ./controller/internal/...
-	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/crash/...
+	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/chaos/replay
 
 .PHONY: disturb
 disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under writes and on played ones at each write, and print the tables
-	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/opsrequest ./tests/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
+	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)

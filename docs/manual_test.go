@@ -44,14 +44,14 @@ func TestEveryFlagAndMetricIsInTheManual(t *testing.T) {
 	}
 	require.ElementsMatch(t, append(flags, "--kubeconfig"), page["Flag"])
 	var metrics []string
-	for _, name := range sourceStrings(t, "../controller/internal/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`) {
+	for _, name := range sourceStrings(t, "../controller/internal/runtime/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`) {
 		metrics = append(metrics, "cozy_etcd_"+name)
 	}
 	require.ElementsMatch(t, metrics, page["Metric"])
 }
 
 func TestEveryRestoreOptionIsInTheManual(t *testing.T) {
-	require.ElementsMatch(t, sourceStrings(t, "../controller/internal/restorejob/state/options.go", `const [oO]ption\w+ = "([^"]+)"`), tables(t)["Option"])
+	require.ElementsMatch(t, sourceStrings(t, "../controller/internal/controllers/restorejob/state/options.go", `const [oO]ption\w+ = "([^"]+)"`), tables(t)["Option"])
 }
 
 // tables gives what stands in code marks in the first column of the manual's tables, by the title of that column.
@@ -154,7 +154,7 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 			named = append(named, filepath.Base(name))
 		}
 	}
-	for _, parent := range []string{"controller/cmd", "controller/internal", "controller/internal/restorejob"} {
+	for _, parent := range []string{"controller/cmd", "controller/internal", "controller/internal/controllers/restorejob"} {
 		packages, err := os.ReadDir("../" + parent)
 		require.NoError(t, err)
 		require.NotEmpty(t, packages)

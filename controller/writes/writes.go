@@ -11,12 +11,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/plan"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/safekeep"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // PlanJob is the BackupJob of one run of a Plan.

@@ -183,7 +183,7 @@ func isWrite(r *http.Request) bool {
 var putAway = regexp.MustCompile(`/(backupjobs|etcdsnapshots)/[^/]+$`)
 
 // named is what the journal calls a write.
-func named(r *http.Request) string { return quiet(spelled(r)) }
+func named(r *http.Request) string { return Normalize(spelled(r)) }
 
 func spelled(r *http.Request) string { return r.Method + " " + shortPath(r.URL.Path) }
 

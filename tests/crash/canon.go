@@ -120,7 +120,7 @@ func canonical(o *unstructured.Unstructured, namespace string) (string, error) {
 		line += " managers: " + strings.Join(managers, "; ")
 	}
 	names := strings.NewReplacer(namespace, "<namespace>", strings.ReplaceAll(namespace, "-", "_"), "<namespace>") // so Kamaji writes it in logins
-	return quiet(names.Replace(line)), nil
+	return Normalize(names.Replace(line)), nil
 }
 
 // sortConditions drops the order in which conditions appeared: they are a set.

@@ -20,7 +20,7 @@ const (
 	KillBefore Mode = "kill-before"
 )
 
-func (m Mode) kills() bool { return m == Kill || m == KillBefore }
+func (m Mode) Kills() bool { return m == Kill || m == KillBefore }
 
 func (m Mode) withholds() bool { return m == Refuse || m == KillBefore }
 
@@ -83,7 +83,7 @@ func (j *Journal) before(write string) error {
 	if !due {
 		return nil
 	}
-	if mode.kills() {
+	if mode.Kills() {
 		kill()
 	}
 	return errDisturbed
@@ -105,7 +105,7 @@ func (j *Journal) after(write string) error {
 	var err error
 	if !j.mode.withholds() && !j.done && j.at.Write == write && j.left == 0 {
 		err, j.done = errDisturbed, true
-		if j.mode.kills() {
+		if j.mode.Kills() {
 			kill = j.kill
 		}
 	}

@@ -43,8 +43,8 @@ var noise = []struct {
 	{regexp.MustCompile(`("observedGeneration":)[0-9]+`), `$1<n>`},
 }
 
-// quiet replaces all noise.
-func quiet(s string) string {
+// Normalize replaces all noise.
+func Normalize(s string) string {
 	for _, n := range noise {
 		s = n.pattern.ReplaceAllString(s, n.as)
 	}

@@ -7,16 +7,16 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backupjob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backup"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/misnamed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/misnamed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/shelf"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/strategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
 )
 
 // copier brings the platform's S3 credentials to where jobs need them, if it is told where they are.

@@ -21,9 +21,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
 )
 
 // cacheSelectors keep out of the cache what nobody reads.

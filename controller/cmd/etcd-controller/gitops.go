@@ -7,8 +7,8 @@ import (
 
 	ctrl "sigs.k8s.io/controller-runtime"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/gitops"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // setupGitOps adds the reconciler of Etcds, where the API server has them and the requests that they lead to.

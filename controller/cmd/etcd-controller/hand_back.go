@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
 )
 
 // handBack runs in the chart's hook, beside the controller.

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/inventory"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 )
 
 // importCommand is the first word of the command line that looks through a bucket, in place of running the controller.

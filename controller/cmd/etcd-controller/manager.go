@@ -13,9 +13,9 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
 )
 
 // leaderElectionID names the Lease in the controller's namespace.

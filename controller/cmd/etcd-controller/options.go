@@ -11,12 +11,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backupjob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/changes"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changes"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // options are the command line. Every flag has a default that works in the Deployment of charts/etcd-controller.

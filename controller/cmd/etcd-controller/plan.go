@@ -7,7 +7,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/plan"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
 )
 
 // setupPlans adds the reconciler of Plans, unless they are left to Cozystack's own controller.

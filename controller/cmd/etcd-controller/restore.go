@@ -8,17 +8,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/operator"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/volumes"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/operator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // restoreTools returns what restores and their prechecks work with.

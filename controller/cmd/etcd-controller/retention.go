@@ -7,10 +7,10 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/removal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/retention"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/removal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 )
 
 // setupRetention adds the choice of old Backups, and the removal of those that are marked.

@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
 )
 
 // byteSize is a flag of a Kubernetes quantity, such as 8Gi.

@@ -7,12 +7,12 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/drill"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/drill"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verify"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/verify"
 )
 
 // setupProofs adds what looks after Backups once they are there.

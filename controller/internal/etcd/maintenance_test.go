@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
 )
 
 func maintenance(t *testing.T, args ...string) (*clientv3.Client, *reader, Target) {

@@ -1,0 +1,194 @@
+package backupjob
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/cert"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+)
+
+// calls notes requests to the API server, watches apart.
+type calls struct {
+	mu   sync.Mutex
+	made []string // such as "PATCH backupjobs/status"
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func (c *calls) count(inner http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Get("watch") == "" {
+			c.mu.Lock()
+			c.made = append(c.made, r.Method+" "+resourceOf(r.URL.Path))
+			c.mu.Unlock()
+		}
+		return inner.RoundTrip(r)
+	})
+}
+
+// resourceOf leaves the resource and its subresource of a path such as …/namespaces/tenant/backupjobs/nightly/status.
+func resourceOf(path string) string {
+	_, namespaced, _ := strings.Cut(path, "/namespaces/")
+	parts := strings.Split(namespaced, "/")
+	if len(parts) < 2 {
+		return path
+	}
+	return strings.Join(append(parts[1:2], parts[min(len(parts), 3):]...), "/")
+}
+
+// since tells how often each call was made after the first n.
+func (c *calls) since(n int) map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counted := map[string]int{}
+	for _, call := range c.made[n:] {
+		counted[call]++
+	}
+	return counted
+}
+
+func (c *calls) total() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.made)
+}
+
+// cached reads from one client, as a manager's does from its cache, and writes with the other.
+type cached struct {
+	client.Client
+	cache client.Reader
+}
+
+func (c cached) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	return c.cache.Get(ctx, key, o, opts...)
+}
+
+func (c cached) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	return c.cache.List(ctx, list, opts...)
+}
+
+// secured is a cluster with client TLS.
+func (s *stage) secured(name string) {
+	s.Helper()
+	chain, key, err := cert.GenerateSelfSignedCertKey(name+"-client."+s.namespace+".svc", nil, nil)
+	require.NoError(s, err)
+	_, authority := pem.Decode(chain)
+	for _, secret := range []string{"server", "operator"} {
+		s.create(&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: secret}, Type: corev1.SecretTypeTLS,
+			Data: map[string][]byte{"ca.crt": authority, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+		})
+	}
+	s.cluster(name, 1, func(spec *etcdv1alpha2.EtcdClusterSpec) {
+		spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{
+			ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}, OperatorClientSecretRef: &corev1.LocalObjectReference{Name: "operator"},
+		}}
+	})
+}
+
+const listDataStores = "GET /apis/kamaji.clastix.io/v1alpha1/datastores"
+
+// Whoever adds a call to a BackupJob sees it here, events apart. These cost the most: with client TLS, and the platform's S3 credentials.
+func TestTheCallsOfABackupJob(t *testing.T) {
+	s := newStage(t)
+	s.secured("secured")
+	source := s.fromThePlatform()
+	s.create(platformSecret(source))
+	access := rest.CopyConfig(platform(t).Config)
+	access.Wrap(s.calls.count)
+	counted, err := client.New(access, client.Options{Scheme: s.Scheme(), Mapper: s.RESTMapper()})
+	require.NoError(t, err)
+	through := cached{counted, s.Client}
+	s.r = s.reconciler(through)
+	s.r.APIReader, s.r.Locks.Live, s.r.Locks.Cached = counted, counted, s.Client
+	s.r.Credentials = &credentials.Copier{Client: through, Reader: counted, Source: source}
+	finish := func(j *backupsv1alpha1.BackupJob) {
+		s.rest(j)
+		s.complete(s.snapshot(j))
+		s.rest(j)
+		s.requireSucceeded(j)
+		require.Contains(t, <-s.recorder.Events, backupsv1alpha1.ReasonSucceeded)
+		require.Empty(t, s.recorder.Events)
+		over := shelf.Reconciler{Client: through, Reader: through, Now: func() time.Time { return s.now.Add(time.Hour) }}
+		_, err := over.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
+		require.NoError(t, err)
+	}
+	finish(s.jobOf("secured", "before")) // it makes the lock and the copy of the credentials
+
+	first, next, before := s.jobOf("secured", "first"), s.jobOf("secured", "next"), s.calls.total()
+	s.now = s.now.Add(10 * time.Second)
+	s.rest(first)
+	s.rest(next)
+	require.Equal(t, backupsv1alpha1.ReasonWaitingForLock, readyReason(next))
+	finish(first)
+	require.Equal(t, map[string]int{
+		"PATCH backupjobs/status": 3 + 1, // the start, the snapshot and the end; and that the next one waits
+		"GET secrets":             4,     // the S3 credentials and their source, the certificates of etcd and of its clients
+		listDataStores:            1,     // and one list of control planes, if a DataStore points to the etcd
+		"PUT leases":              1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
+	}, s.calls.since(before))
+	before = s.calls.total()
+	finish(next)
+	require.Equal(t, map[string]int{
+		listDataStores:            1,
+		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
+	}, s.calls.since(before))
+}
+
+// Each end of a run lets one of those go on that wait for the same application. The others neither ask nor write.
+func TestThoseThatWaitCostNothing(t *testing.T) {
+	s := newStage(t)
+	mgr, _ := s.manager(func(r *Reconciler) { r.MaxRunning = 100 })
+	s.run(mgr)
+	first := s.job("first")
+	s.await(first, backupsv1alpha1.ReasonSnapshotRunning) // all caches are filled
+	var jobs []*backupsv1alpha1.BackupJob
+	before := s.calls.total()
+	for i := range 20 {
+		jobs = append(jobs, s.job(fmt.Sprintf("job-%02d", i)))
+	}
+	for _, j := range jobs {
+		s.await(j, backupsv1alpha1.ReasonWaitingForLock)
+	}
+	s.complete(s.snapshot(first))
+	require.Eventually(t, func() bool {
+		snapshots := s.snapshots()
+		for i := range snapshots {
+			if snapshots[i].Status.Phase == "" {
+				s.complete(&snapshots[i])
+			}
+		}
+		var list backupsv1alpha1.BackupJobList
+		require.NoError(t, s.List(t.Context(), &list, client.InNamespace(s.namespace)))
+		for i := range list.Items {
+			if list.Items[i].Status.Phase != backupsv1alpha1.BackupJobSucceeded {
+				return false
+			}
+		}
+		return true
+	}, 2*time.Minute, 20*time.Millisecond)
+	require.Len(t, s.snapshots(), len(jobs)+1)
+	perJob := float64(s.calls.total()-before) / float64(len(jobs))
+	t.Logf("%.1f calls for each job: %v", perJob, s.calls.since(before))
+	require.LessOrEqual(t, perJob, 13.0, "a wait, a start, a read of credentials, the DataStores, the lock, the snapshot, its status, the Backup, the end, an event, and a conflict now and then")
+	require.Equal(t, etcdv1alpha2.SnapshotComplete, s.snapshot(jobs[0]).Status.Phase)
+}

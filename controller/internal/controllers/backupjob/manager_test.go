@@ -1,0 +1,129 @@
+package backupjob
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+)
+
+// untimed leaves of a reconciler's timers only the one that repeats a pass after a conflict.
+func untimed(inner reconcile.Reconciler) reconcile.Reconciler {
+	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		result, err := inner.Reconcile(ctx, request)
+		if result.RequeueAfter > engine.AfterConflict {
+			result.RequeueAfter = 0
+		}
+		return result, err
+	})
+}
+
+// manager has a reconciler without timers of its own, as the edits leave it.
+func (s *stage) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler) {
+	s.Helper()
+	access := rest.CopyConfig(platform(s.T).Config)
+	access.Wrap(s.calls.count)
+	mgr, err := ctrl.NewManager(access, ctrl.Options{
+		Scheme: api.NewScheme(), Client: shelf.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+	})
+	require.NoError(s, err)
+	leases, err := lock.NewCache(mgr, nil)
+	require.NoError(s, err)
+	r := &Reconciler{
+		Leases: leases, Locks: &lock.Store{Client: mgr.GetClient(), Leases: leases, Live: mgr.GetAPIReader(), Cached: mgr.GetClient(), Now: time.Now},
+		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"), Etcd: answering{}, Store: s, Now: time.Now, Concurrency: 2,
+		MaxRunning: 1 + s.running(), Wrap: untimed,
+	}
+	for _, edit := range edits {
+		edit(r)
+	}
+	require.NoError(s, r.SetupWithManager(mgr))
+	return mgr, r
+}
+
+// run starts a manager until the test ends.
+func (s *stage) run(mgr ctrl.Manager) {
+	s.Helper()
+	ctx, stop := context.WithCancel(s.Context())
+	done := make(chan error, 1)
+	go func() { done <- mgr.Start(ctx) }()
+	s.Cleanup(func() { stop(); <-done })
+}
+
+// Everything that a run waits for wakes it up, without a timer.
+func TestWatchesWakeTheRun(t *testing.T) {
+	s := newStage(t)
+	ctx := t.Context()
+	wrapped := false
+	mgr, r := s.manager(func(r *Reconciler) {
+		r.Wrap = func(inner reconcile.Reconciler) reconcile.Reconciler { wrapped = true; return untimed(inner) }
+	})
+	require.True(t, wrapped)
+	require.True(t, r.flux)
+	require.False(t, r.apps)
+	// Before any cache is filled, or the run might still find all of it there.
+	strategy, class := s.strategyObject(), s.classObject(backupstrategy.StrategyRef(s.class))
+	require.NoError(t, s.Delete(ctx, strategy))
+	require.NoError(t, s.Delete(ctx, class))
+	for _, name := range []string{"etcd-1", "etcd-2"} {
+		s.setMember(s.getMember(name), false, true)
+	}
+	s.run(mgr)
+
+	j := s.job("nightly")
+	s.await(j, backupsv1alpha1.ReasonWaitingForBackupClass)
+	s.create(s.classObject(backupstrategy.StrategyRef(s.class)))
+	s.await(j, backupsv1alpha1.ReasonWaitingForStrategy)
+	s.create(s.strategyObject())
+	s.await(j, backupsv1alpha1.ReasonWaitingForQuorum)
+
+	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
+	restore.Spec.BackupRef = corev1.LocalObjectReference{Name: "x"}
+	s.create(restore)
+	held, err := s.r.Locks.Get(ctx, s.namespace, "etcd")
+	require.NoError(t, err)
+	held.Take(lock.RestoreClaim(restore))
+	require.NoError(t, s.r.Locks.Save(ctx, held))
+	s.setMember(s.getMember("etcd-1"), true, true)
+	s.await(j, backupsv1alpha1.ReasonWaitingForLock)
+	held.Release()
+	require.NoError(t, s.r.Locks.Save(ctx, held))
+	s.await(j, backupsv1alpha1.ReasonSnapshotRunning)
+
+	elsewhere := newStage(t)
+	other := elsewhere.job("other")
+	elsewhere.await(other, backupsv1alpha1.ReasonWaitingForSlot)
+	s.complete(s.snapshot(j))
+	s.await(j, backupsv1alpha1.ReasonSucceeded)
+	s.requireSucceeded(j)
+	elsewhere.await(other, backupsv1alpha1.ReasonSnapshotRunning)
+	elsewhere.phase(elsewhere.snapshot(other), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "no luck")
+	elsewhere.await(other, backupsv1alpha1.ReasonSnapshotFailed)
+}
+
+// await waits for a reason of Ready.
+func (s *stage) await(j *backupsv1alpha1.BackupJob, reason string) {
+	s.Helper()
+	require.Eventually(s, func() bool {
+		require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(j), j))
+		return readyReason(j) == reason
+	}, time.Minute, 20*time.Millisecond, "waiting for %s", reason)
+}

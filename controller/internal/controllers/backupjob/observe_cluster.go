@@ -1,0 +1,169 @@
+package backupjob
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+)
+
+// observeApplication finds the application and its cluster, and renders the destination for it. The cluster bears the application's name.
+func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	whole := etcdv1alpha2.WholeCluster()
+	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.ApplicationRef.Name}
+	if !backupsv1alpha1.PossibleName(key.Name) {
+		o.seen.Application.Gone = true
+		return nil
+	}
+	switch err := r.Get(ctx, key, whole); {
+	case err == nil:
+		o.whole = whole
+		if o.cluster, err = etcdv1alpha2.ClusterOf(whole); err != nil {
+			return err
+		}
+		o.seen.Cluster = clusterFacts(o.cluster)
+	case !apierrors.IsNotFound(err):
+		return fmt.Errorf("read EtcdCluster %s: %w", key, err)
+	}
+	application, err := r.application(ctx, job, key, o)
+	if err != nil {
+		return err
+	}
+	if application == nil {
+		if o.cluster == nil {
+			o.seen.Application.Gone = true
+			return nil
+		}
+		application = backupstrategy.Application(job.Spec.ApplicationRef, job.Namespace, nil)
+	}
+	o.destination, err = backupstrategy.Render(o.strategy.Spec.Template, application, o.row.Parameters)
+	if err != nil {
+		o.seen.Destination = problemOf(err)
+	}
+	return nil
+}
+
+// application is what templates see. Nil means that there is none, or that they need no more than the names of a cluster that is there.
+func (r *Reconciler) application(ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation) (map[string]any, error) {
+	if o.cluster != nil && source.NeedsOnlyNames(o.strategy) {
+		return nil, nil
+	}
+	return source.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Of(ctx, job.Spec.ApplicationRef, key)
+}
+
+// lostReasons are the operator's words for a cluster that cannot serve. Others, such as Paused or a seed that is still awaited, pass by themselves.
+var lostReasons = map[string]bool{
+	etcdv1alpha2.ReasonQuorumLost: true, etcdv1alpha2.ReasonClusterUnreachable: true, etcdv1alpha2.ReasonBootstrapFailed: true,
+}
+
+func clusterFacts(c *etcdv1alpha2.EtcdCluster) ClusterFacts {
+	f := ClusterFacts{Found: true, Deleting: !c.DeletionTimestamp.IsZero(), Replicas: 3}
+	if c.Spec.Replicas != nil {
+		f.Replicas = *c.Spec.Replicas
+	}
+	available := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	if available != nil && available.Status == metav1.ConditionFalse && lostReasons[available.Reason] {
+		f.Lost, f.LostSince = available.Reason, transitionOf(available)
+	}
+	return f
+}
+
+// observeMembers counts the votes of the members that the present cluster owns.
+func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	var list etcdv1alpha2.EtcdMemberList
+	if err := r.List(ctx, &list, client.InNamespace(job.Namespace)); err != nil {
+		return fmt.Errorf("list EtcdMembers of %s: %w", job.Namespace, err)
+	}
+	members := make([]quorum.Member, 0, len(list.Items))
+	for i := range list.Items {
+		m := &list.Items[i]
+		members = append(members, quorum.Member{
+			Name:    m.Name,
+			Ready:   meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
+			Voter:   m.Status.IsVoter,
+			Current: metav1.IsControlledBy(m, o.cluster) && m.DeletionTimestamp.IsZero(),
+		})
+	}
+	o.seen.Cluster.Quorum = quorum.Count(members)
+	o.members = slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&m, o.cluster) })
+	if o.seen.Cluster.Quorum.CanServe() {
+		return nil
+	}
+	return r.observeOutage(ctx, o)
+}
+
+// observeOutage finds out why a cluster cannot serve.
+func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
+	f, alarms := &o.seen.Cluster, r.maker(o).Alarms(ctx, o.cluster, o.members)
+	f.Full, f.Corrupt, f.CorruptMember = alarms.NoSpace, alarms.Corrupt, alarms.CorruptMember
+	var pods corev1.PodList
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}
+	if err := r.APIReader.List(ctx, &pods, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
+		return fmt.Errorf("list the Pods of EtcdCluster %q: %w", o.cluster.Name, err)
+	}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		isMember := slices.ContainsFunc(o.members, func(m etcdv1alpha2.EtcdMember) bool { return m.Name == pod.Name })
+		if isMember && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed) {
+			f.EndedPods++
+		}
+	}
+	return nil
+}
+
+// observeSnapshotSource checks whether the cluster of a slow snapshot can still serve it.
+func (r *Reconciler) observeSnapshotSource(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	whole, err := lineage.RunningCluster(ctx, r.Client, job.Namespace, o.snapshot.Spec.ClusterRef.Name)
+	if whole == nil {
+		return err
+	}
+	if o.cluster, err = etcdv1alpha2.ClusterOf(whole); err != nil {
+		return err
+	}
+	o.seen.Cluster = clusterFacts(o.cluster)
+	return r.observeMembers(ctx, job, o)
+}
+
+// observeQueue counts snapshots under way and looks for the run's place among those that want the lock.
+func (r *Reconciler) observeQueue(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	snapshots, err := r.snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	own := snapshotKey(job, o)
+	o.seen.Queue.Running = r.slots.look(own, snapshots, o.seen.Limits.MaxRunning, o.seen.Now)
+	r.observeStore(own, snapshots, o)
+	return r.observeLock(ctx, job, o)
+}
+
+// snapshots are those of BackupJobs that the cache has, which are under way or have just ended. Nobody may change them.
+func (r *Reconciler) snapshots(ctx context.Context) ([]etcdv1alpha2.EtcdSnapshot, error) {
+	var list etcdv1alpha2.EtcdSnapshotList
+	if err := r.List(ctx, &list, client.HasLabels{backupsv1alpha1.LabelBackupJobNamespace}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("list EtcdSnapshots: %w", err)
+	}
+	return list.Items, nil
+}
+
+func snapshotKey(job *backupsv1alpha1.BackupJob, o *observation) types.NamespacedName {
+	return types.NamespacedName{Namespace: job.Namespace, Name: o.seen.Snapshot.Name}
+}
+
+func underWay(s *etcdv1alpha2.EtcdSnapshot) bool { return s.DeletionTimestamp.IsZero() && !finished(s) }
+
+func finished(s *etcdv1alpha2.EtcdSnapshot) bool {
+	return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
+}

@@ -1,0 +1,118 @@
+// Package endedpods deletes member Pods that have ended, as they do after a graceful node shutdown or an eviction by the kubelet.
+// The operator only recreates a Pod that is gone, so the member would otherwise stay down.
+package endedpods
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+)
+
+// +kubebuilder:rbac:groups="",resources=pods,verbs=get;list;watch;delete
+
+// Reasons of the events on the EtcdCluster.
+const (
+	ReasonEndedPodDeleted = "EndedPodDeleted"
+	ReasonEndedPodKept    = "EndedPodKept"
+)
+
+const (
+	// minAge limits the rate of deletions when a kubelet rejects every new Pod.
+	minAge = 10 * time.Second
+	// recheck is the interval at which a Pod that has to be kept is checked again.
+	recheck = 30 * time.Second
+)
+
+// Reconciler deletes ended member Pods.
+type Reconciler struct {
+	Client client.Client
+	Reader client.Reader // uncached
+	Events events.EventRecorder
+	Now    func() time.Time
+}
+
+// SetupWithManager watches the metadata of member Pods. A change of phase shows there as a new resource version.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	b := ctrl.NewControllerManagedBy(mgr).Named("endedpods").
+		For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.NewPredicateFuncs(func(pod client.Object) bool {
+			owner := metav1.GetControllerOf(pod)
+			return owner != nil && owner.Kind == "EtcdMember"
+		})))
+	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+}
+
+// Reconcile deletes a member's Pod if it has ended and no data is lost with it.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	pod := &corev1.Pod{}
+	if err := r.Reader.Get(ctx, req.NamespacedName, pod); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	name := pod.Labels[etcdv1alpha2.LabelCluster]
+	if !drift.PodEnded(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
+		return ctrl.Result{}, nil
+	}
+	if left := pod.CreationTimestamp.Add(minAge).Sub(r.Now()); left > 0 {
+		return ctrl.Result{RequeueAfter: left}, nil
+	}
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: name}, cluster)
+	if err != nil || !cluster.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	members, err := drift.Members(ctx, r.Reader, cluster)
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	i := slices.IndexFunc(members, func(m drift.Member) bool { return metav1.IsControlledBy(pod, m) })
+	if i < 0 || !members[i].DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, nil
+	}
+	if why := blocker(members[i], members, pod); why != "" {
+		r.Events.Eventf(cluster, pod, corev1.EventTypeWarning, ReasonEndedPodKept, "DeletePod",
+			"Pod %s has ended (%s) and was not deleted: %s", pod.Name, pod.Status.Phase, why)
+		return ctrl.Result{RequeueAfter: recheck}, nil
+	}
+	if err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
+		return ctrl.Result{}, fmt.Errorf("delete ended Pod %s: %w", req, err)
+	}
+	r.Events.Eventf(cluster, pod, corev1.EventTypeNormal, ReasonEndedPodDeleted, "DeletePod",
+		"Deleted Pod %s, which had ended (%s), so that the operator starts the member again", pod.Name, pod.Status.Phase)
+	return ctrl.Result{}, nil
+}
+
+// blocker explains why a member's Pod must be kept, or returns an empty string. A member that loses its data with its Pod has to be
+// replaced, which requires a quorum of the other members.
+func blocker(m drift.Member, members []drift.Member, pod *corev1.Pod) string {
+	var loss string
+	switch {
+	case m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory && m.Status.PodUID != string(pod.UID):
+		// The operator notices the loss by this UID. Without it, it would start the same member again without data.
+		return "its data is in memory, and the operator has not recorded the Pod yet"
+	case m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory:
+		loss = "its data is in memory (spec.storage.medium)"
+	case m.Claim != nil && !m.Claim.DeletionTimestamp.IsZero():
+		loss = fmt.Sprintf("its PersistentVolumeClaim %s is being deleted", m.Claim.Name)
+	default:
+		return ""
+	}
+	voters := len(slices.DeleteFunc(slices.Clone(members), func(o drift.Member) bool { return !o.Status.IsVoter }))
+	if _, serving := drift.Count(members); serving < quorum.Of(voters) {
+		return fmt.Sprintf("%s, and the member cannot be replaced without a quorum (ready voters: %d of %d)", loss, serving, voters)
+	}
+	return ""
+}

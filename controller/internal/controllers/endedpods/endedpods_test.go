@@ -1,0 +1,89 @@
+package endedpods
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+)
+
+var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// objectsOf builds a cluster with one member per phase. The members' status still says Ready, as it does before the operator notices.
+func objectsOf(phases []corev1.PodPhase, edit func(drift.Member)) []client.Object {
+	child := func(name string, owner client.Object, kind string) metav1.ObjectMeta {
+		return metav1.ObjectMeta{
+			Namespace: "tenant", Name: name, UID: types.UID(kind + name), Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+			CreationTimestamp: metav1.NewTime(now.Add(-time.Hour)),
+			OwnerReferences:   []metav1.OwnerReference{*metav1.NewControllerRef(owner, etcdv1alpha2.GroupVersion.WithKind(kind))},
+		}
+	}
+	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "cluster"}}
+	objects := []client.Object{cluster}
+	for i, phase := range phases {
+		m := drift.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: child(fmt.Sprint("etcd-", i), cluster, "EtcdCluster")}}
+		m.Pod = &corev1.Pod{ObjectMeta: child(m.Name, m.EtcdMember, "EtcdMember"), Status: corev1.PodStatus{Phase: phase}}
+		m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: child("data-"+m.Name, m.EtcdMember, "EtcdMember")}
+		m.Status.IsVoter, m.Status.PodUID = true, string(m.Pod.UID)
+		m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+		edit(m)
+		objects = append(objects, m.EtcdMember, m.Pod, m.Claim)
+	}
+	return objects
+}
+
+func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
+	all := []corev1.PodPhase{corev1.PodSucceeded, corev1.PodFailed, corev1.PodFailed}
+	one := []corev1.PodPhase{corev1.PodFailed, corev1.PodRunning, corev1.PodPending, corev1.PodRunning, corev1.PodRunning}
+	two := []corev1.PodPhase{corev1.PodFailed, corev1.PodFailed, corev1.PodRunning}
+	onDisk := func(drift.Member) {}
+	inMemory := func(m drift.Member) { m.Spec.Storage.Medium = etcdv1alpha2.StorageMediumMemory }
+	for name, c := range map[string]struct {
+		phases  []corev1.PodPhase
+		edit    func(drift.Member)
+		left    int
+		event   string
+		recheck bool
+	}{
+		"all have ended":            {all, onDisk, 0, ReasonEndedPodDeleted, false},
+		"one has ended":             {one, onDisk, 4, ReasonEndedPodDeleted, false},
+		"in memory, with quorum":    {one, inMemory, 4, ReasonEndedPodDeleted, false},
+		"in memory, without quorum": {two, inMemory, 3, "ready voters: 1 of 3", true},
+		"in memory, not recorded":   {one, func(m drift.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
+		"claims being deleted": {all, func(m drift.Member) {
+			m.Claim.DeletionTimestamp, m.Claim.Finalizers = &metav1.Time{Time: now}, []string{"kubernetes.io/pvc-protection"}
+		}, 3, "data-etcd-0 is being deleted", true},
+		"just created":        {all, func(m drift.Member) { m.Pod.CreationTimestamp.Time = now }, 3, "", true},
+		"owned by other kind": {all, func(m drift.Member) { m.Pod.OwnerReferences[0].UID = "job" }, 3, "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objectsOf(c.phases, c.edit)...).Build()
+			recorder := events.NewFakeRecorder(10)
+			r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Events: recorder, Now: func() time.Time { return now }}
+			recheck := false
+			for i := range c.phases {
+				result, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: fmt.Sprint("etcd-", i)}})
+				require.NoError(t, err)
+				recheck = recheck || result.RequeueAfter > 0
+			}
+			pods := &corev1.PodList{}
+			require.NoError(t, fakeAPI.List(t.Context(), pods))
+			require.Len(t, pods.Items, c.left)
+			require.Equal(t, c.recheck, recheck)
+			close(recorder.Events)
+			require.Contains(t, <-recorder.Events, c.event)
+		})
+	}
+}

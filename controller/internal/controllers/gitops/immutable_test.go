@@ -1,0 +1,112 @@
+package gitops
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+)
+
+// migrating is a commit of StorageClass fast, for volumes of the default class slow. The BackupClasses, by name, each back up one kind. The API server is a double.
+func migrating(classes map[string]string) *pass {
+	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
+	for name, kind := range classes {
+		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{StrategyRef: backupstrategy.StrategyRef("s3"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}}}
+		objects.WithObjects(class)
+	}
+	p := &pass{
+		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
+		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wish"}},
+		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
+		members:    []drift.Member{{Claim: &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}}, {}},
+	}
+	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: ptr.To("fast"), Size: resource.MustParse("4Gi")}
+	return p
+}
+
+func decided(t *testing.T, p *pass) Decision {
+	t.Helper()
+	p.seen, p.asks, p.noBackupClass = seen(), nil, ""
+	require.NoError(t, p.observeAsks(t.Context()))
+	for _, a := range p.asks {
+		p.observeAsk(a)
+	}
+	return Table.Decide(p.seen)
+}
+
+func TestWhichBackupClassKeepsTheData(t *testing.T) {
+	require.Contains(t, decided(t, migrating(map[string]string{"a": "Postgres"})).Message, "no BackupClass backs up etcds")
+	p := migrating(map[string]string{"a": "Postgres", "b": "Etcd"})
+	require.Equal(t, "Ask", decided(t, p).Row)
+	require.Equal(t, "b", p.asked.Spec.BackupClassName)
+
+	p = migrating(map[string]string{"a": "Etcd", "b": "Etcd"})
+	require.Contains(t, decided(t, p).Message, "(a, b): name one")
+	p.etcd.Annotations = map[string]string{gitopsv1alpha1.AnnotationBackupClass: "a"}
+	require.Equal(t, "Ask", decided(t, p).Row)
+	require.Equal(t, "a", p.asked.Spec.BackupClassName)
+}
+
+func TestTheDefaultClassSpeltOutIsNoMigration(t *testing.T) {
+	p := migrating(nil)
+	p.etcd.Spec.Storage.StorageClassName = ptr.To("slow")
+	require.Equal(t, "Current", decided(t, p).Row)
+}
+
+func TestWhatBecomesOfAMigration(t *testing.T) {
+	ago := func(d time.Duration) *metav1.Time { return &metav1.Time{Time: time.Now().Add(-d)} }
+	restored := func(p *pass) { p.cluster.UID = "second" }
+	reverted := func(p *pass) { p.etcd.Spec.Storage.StorageClassName = nil }
+	same := func(p *pass) { p.etcd.Spec.Storage.Size = resource.MustParse("4096Mi") }
+	type status = opsv1alpha1.EtcdOpsRequestStatus
+	for name, c := range map[string]struct {
+		status status
+		then   func(*pass)
+		row    string
+	}{
+		"proposed":                  {status{Phase: opsv1alpha1.Proposed}, same, "AwaitConfirmation"},
+		"proposed, and reverted":    {status{Phase: opsv1alpha1.Proposed}, reverted, "Retract"},
+		"proposed for other data":   {status{Phase: opsv1alpha1.Proposed}, restored, "Retract"},
+		"denied":                    {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(0)}, same, "RequestFailed"},
+		"denied long ago":           {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(time.Hour)}, same, "Retract"},
+		"failed, with the way back": {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, restored, "RequestFailed"},
+		"failed, and reverted":      {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, reverted, "Current"},
+	} {
+		p := migrating(map[string]string{"a": "Etcd"})
+		decided(t, p)
+		p.asked.UID, p.asked.Status = "request", c.status
+		p.requests = append(p.requests, *p.asked)
+		c.then(p)
+		require.Equal(t, c.row, decided(t, p).Row, name)
+	}
+}
+
+func TestAPasswordThatIsWrittenBackIsNotRotatedOnAndOn(t *testing.T) {
+	p := migrating(nil)
+	p.Reader, p.cluster.Spec = p.Client, p.etcd.Spec
+	for name, spec := range map[string]*etcdv1alpha2.EtcdClusterSpec{"first": &p.cluster.Spec, "second": &p.etcd.Spec} {
+		spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: name}}
+		require.NoError(t, p.Client.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}))
+	}
+	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
+		require.Equal(t, "Ask", decided(t, p).Row)
+		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.asked).Automatic)
+		p.asked.UID, p.asked.Status.Phase = "request", phase
+		p.requests = append(p.requests, *p.asked)
+	}
+	require.Contains(t, decided(t, p).Message, `another password into Secret "first"`)
+}

@@ -1,0 +1,116 @@
+// Package gitops makes EtcdClusters what Etcds in Git say, without a risk to running members. STATES.md lists the states.
+package gitops
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+)
+
+// +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds/status,verbs=patch
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get;list;watch;create;patch;delete
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=get;list;watch
+// +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=get;list;watch;create;delete
+
+// Reconciler follows Etcds.
+type Reconciler struct {
+	Client client.Client
+	Reader client.Reader // uncached
+	Locks  *lock.Store   // read uncached
+	Events events.EventRecorder
+	Now    func() time.Time
+
+	once      sync.Once
+	operation engine.Operation[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]
+}
+
+// Reconcile makes one pass over one Etcd.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	r.once.Do(r.assemble)
+	if err := r.Client.Get(ctx, req.NamespacedName, &gitopsv1alpha1.Etcd{}); apierrors.IsNotFound(err) {
+		return ctrl.Result{}, r.part(ctx, req.NamespacedName)
+	}
+	return r.operation.Reconcile(ctx, req)
+}
+
+func (r *Reconciler) assemble() {
+	r.operation = engine.Operation[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
+		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
+		New:    func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
+		Status: func(e *gitopsv1alpha1.Etcd) engine.Status { return engine.Status{Conditions: &e.Status.Conditions} },
+		Hooks:  engine.Hooks[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{Live: r.Reader, Show: show, Told: r.tell},
+	}
+}
+
+// part takes the mark off a cluster whose Etcd is gone. What keeps it from being pruned stays: a release that has its EtcdCluster back deletes it all the same when it goes.
+func (r *Reconciler) part(ctx context.Context, key client.ObjectKey) error {
+	cluster := etcdv1alpha2.WholeCluster()
+	if err := r.Client.Get(ctx, key, cluster); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	mode, marked := cluster.GetAnnotations()[gitopsv1alpha1.AnnotationWrapper]
+	if !marked {
+		return nil
+	}
+	if err := r.Reader.Get(ctx, key, &gitopsv1alpha1.Etcd{}); !apierrors.IsNotFound(err) {
+		return err // it has come since
+	}
+	after := cluster.DeepCopy()
+	annotations := after.GetAnnotations()
+	delete(annotations, gitopsv1alpha1.AnnotationWrapper)
+	delete(annotations, opsv1alpha1.AnnotationChanges)
+	if mode != "" {
+		annotations[opsv1alpha1.AnnotationChanges] = mode
+	}
+	after.SetAnnotations(annotations)
+	return client.IgnoreNotFound(r.Client.Patch(ctx, after, client.MergeFrom(cluster), fieldOwner))
+}
+
+// tell leaves an event for each change of the cluster, and for each end.
+func (r *Reconciler) tell(_, after *gitopsv1alpha1.Etcd, _ *pass, d Decision, news bool) {
+	if !news || d.Verb == engine.Wait {
+		return
+	}
+	kind := corev1.EventTypeNormal
+	if d.Verb == engine.Fail || d.Deed.Name == "Withdraw" {
+		kind = corev1.EventTypeWarning
+	}
+	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", engine.Note(d.Message))
+}
+
+// concurrency of passes. Most of a pass is waiting for the API server.
+const concurrency = 4
+
+// SetupWithManager watches Etcds, and what follows them.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	of := func(name func(client.Object) string) handler.EventHandler {
+		return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
+			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
+		})
+	}
+	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
+		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{}))).
+		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
+		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))
+	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+}

@@ -1,0 +1,88 @@
+package gitops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+)
+
+// migration is none where the spec only spells out the default class that the volumes have.
+func (p *pass) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+	want := p.etcd.Spec.Storage
+	has := func(m drift.Member) bool { return m.HasClass(*want.StorageClassName) }
+	if slices.ContainsFunc(p.members, has) && !slices.ContainsFunc(p.members, func(m drift.Member) bool { return m.Claim != nil && !has(m) }) {
+		return nil, nil
+	}
+	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{
+		Type: opsv1alpha1.StorageMigration, StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: *want.StorageClassName, Size: &want.Size},
+	})
+}
+
+func (p *pass) reconfiguration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReconfigureTLS, ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{TLS: *p.etcd.Spec.TLS}})
+}
+
+// recreates tells that a request makes the etcd anew.
+func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
+	return r.Spec.Type == opsv1alpha1.StorageMigration || r.Spec.Type == opsv1alpha1.ReconfigureTLS
+}
+
+// recreation is never confirmed here: a commit is no word for an outage. One that has failed is found by what it brings, as its way back leaves a cluster with another UID.
+func (p *pass) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSpec) (request *opsv1alpha1.EtcdOpsRequest, err error) {
+	if spec.BackupClassName, err = p.backupClass(ctx); err != nil {
+		return nil, err
+	}
+	brings := func(s opsv1alpha1.EtcdOpsRequestSpec) []any {
+		return []any{s.BackupClassName, s.StorageMigration, s.ReconfigureTLS}
+	}
+	for i := range p.requests {
+		if r := &p.requests[i]; r.Status.Phase == opsv1alpha1.Failed && equality.Semantic.DeepEqual(brings(r.Spec), brings(spec)) {
+			return r, nil
+		}
+	}
+	request, err = drift.Edit{Type: spec.Type, Wanted: brings(spec)}.Request(p.cluster, p.requests...)
+	if err == nil && request.UID == "" {
+		spec.ClusterRef = request.Spec.ClusterRef
+		request.Spec = spec
+	}
+	return request, err
+}
+
+// backupClass is the one that the annotation names, or else the only one that backs up etcds. Where it is empty, noBackupClass says why.
+func (p *pass) backupClass(ctx context.Context) (string, error) {
+	if name := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationBackupClass]); name != "" {
+		return name, nil
+	}
+	classes := &backupsv1alpha1.BackupClassList{}
+	if err := p.Client.List(ctx, classes); err != nil {
+		return "", fmt.Errorf("list BackupClasses: %w", err)
+	}
+	ref := corev1.TypedLocalObjectReference{APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: p.etcd.Name}
+	var names []string
+	for i := range classes.Items {
+		if row, err := backupstrategy.Resolve(&classes.Items[i], ref); err == nil && backupstrategy.IsEtcdStrategy(row.StrategyRef) {
+			names = append(names, classes.Items[i].Name)
+		}
+	}
+	switch slices.Sort(names); len(names) {
+	case 1:
+		return names[0], nil
+	case 0:
+		p.noBackupClass = "no BackupClass backs up etcds: have one made, as in examples/backup"
+	default:
+		p.noBackupClass = fmt.Sprintf("several BackupClasses back up etcds (%s): name one in annotation %s, or as gitops.backupClassName of the chart",
+			strings.Join(names, ", "), gitopsv1alpha1.AnnotationBackupClass)
+	}
+	return "", nil
+}

@@ -1,0 +1,100 @@
+package gitops
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// maxGenerations bounds the history in the status.
+const maxGenerations = 10
+
+// show writes the status of the cluster, and how far the spec has come.
+func show(e *gitopsv1alpha1.Etcd, s Seen, p *pass, d Decision, _ status.Conditions) {
+	st := &e.Status
+	ours := slices.DeleteFunc(slices.Clone(st.Conditions), func(c metav1.Condition) bool { return !own(c) })
+	if p.cluster != nil {
+		st.EtcdClusterStatus = *p.cluster.Status.DeepCopy()
+		st.GitOps.ClusterUID = p.cluster.UID
+	} else { // that there was one is remembered: the next one must not be empty by accident
+		st.EtcdClusterStatus = etcdv1alpha2.EtcdClusterStatus{ClusterID: st.ClusterID}
+	}
+	st.Conditions = append(ours, slices.DeleteFunc(st.Conditions, own)...)
+	st.ObservedGeneration = e.Generation
+	if d.Detail != "" {
+		st.GitOps.ChangeRequestStatus = d.Detail
+	}
+	if p.requests != nil {
+		ended := ""
+		if d.Row == "Note" {
+			ended = s.next().Request.Name
+		}
+		st.GitOps.Generations = history(st.GitOps.Generations, e, p.requests, ended)
+	}
+}
+
+func own(c metav1.Condition) bool {
+	return c.Type == status.Ready || c.Type == status.Reconciling || c.Type == status.Stalled
+}
+
+// history adds requests that no earlier generation has led to, and brings the phases of the others up to date. Those that went before they had ended were never made.
+// One that has ended without bringing what the present generation says counts for that, too, whichever it was made for.
+func history(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest, ended string) []gitopsv1alpha1.Generation {
+	for i := range all {
+		all[i].Requests = slices.DeleteFunc(all[i].Requests, func(c gitopsv1alpha1.ChangeRequest) bool {
+			return !c.Phase.Terminal() && !slices.ContainsFunc(requests, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == c.Name })
+		})
+	}
+	all = slices.DeleteFunc(all, func(g gitopsv1alpha1.Generation) bool { return len(g.Requests) == 0 })
+	first := horizon(all, e, requests)
+	for _, r := range requests {
+		if r.Name != ended && r.CreationTimestamp.Before(first) {
+			continue
+		}
+		now, known := shown(&r), false
+		for _, g := range all {
+			if i := slices.IndexFunc(g.Requests, func(c gitopsv1alpha1.ChangeRequest) bool { return c.Name == r.Name }); i >= 0 {
+				g.Requests[i], known = now, known || r.Name != ended || g.Generation == e.Generation
+			}
+		}
+		if known {
+			continue
+		}
+		if len(all) == 0 || all[0].Generation != e.Generation {
+			all = append([]gitopsv1alpha1.Generation{{Generation: e.Generation}}, all...)
+		}
+		all[0].Requests = append(all[0].Requests, now)
+	}
+	return all[:min(len(all), maxGenerations)]
+}
+
+// horizon is how far the history goes back: to the Etcd's creation, or to the oldest request in it. Older ones have left it, and must not come back as new.
+func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest) *metav1.Time {
+	for i := range requests {
+		r := &requests[i]
+		listed := func(g gitopsv1alpha1.Generation) bool {
+			return slices.ContainsFunc(g.Requests, func(c gitopsv1alpha1.ChangeRequest) bool { return c.Name == r.Name })
+		}
+		if slices.ContainsFunc(all, listed) && !r.CreationTimestamp.Before(&e.CreationTimestamp) {
+			return &r.CreationTimestamp
+		}
+	}
+	return &e.CreationTimestamp
+}
+
+func shown(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
+	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
+	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
+		now.Reason, now.Message = drift.ReasonOf(r), status.Brief(r.Status.Message)
+	}
+	if now.Phase == "" {
+		now.Phase = opsv1alpha1.Pending
+	}
+	return now
+}

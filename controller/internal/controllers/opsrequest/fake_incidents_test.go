@@ -1,0 +1,249 @@
+package opsrequest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+)
+
+// incidents is the part of the fake cluster that can break: alarms, databases, nodes and volumes.
+type incidents struct {
+	alarms    []string // as etcd prints them
+	databases map[string]*fakeDatabase
+	removed   []string // members that have left etcd
+	deadNode  string
+	// defragTakes is how long a defragmentation runs, and diskFull makes it fail.
+	defragTakes time.Duration
+	diskFull    bool
+	// offlineResize makes file systems grow only when they are mounted again.
+	offlineResize bool
+	rootPassword  string // required if set
+	disrupted     int    // deletions, evictions and defragmentations by the controller
+}
+
+type fakeDatabase struct {
+	size, inUse int64
+	stale       int64     // free, but reported as in use until the next commits
+	busyUntil   time.Time // end of the defragmentation that is running
+}
+
+const hostname = "kubernetes.io/hostname"
+
+func idOf(member string) (id uint64) {
+	_, _ = fmt.Sscanf(member, "etcd-%d", &id)
+	return id
+}
+
+func (p *played) database(member string) *fakeDatabase {
+	if p.databases == nil {
+		p.databases = map[string]*fakeDatabase{}
+	}
+	if p.databases[member] == nil {
+		p.databases[member] = &fakeDatabase{size: 20 << 20, inUse: 10 << 20}
+	}
+	db := p.databases[member]
+	if !db.busyUntil.IsZero() && !p.now.Before(db.busyUntil) {
+		if db.busyUntil = (time.Time{}); !p.diskFull {
+			db.size, db.stale = db.inUse, 0
+		}
+	}
+	return db
+}
+
+func (p *played) fill(size, inUse int64) {
+	for _, m := range p.members() {
+		*p.database(m.Name) = fakeDatabase{size: size, inUse: inUse}
+	}
+}
+
+func (p *played) raise(alarm, member string) {
+	p.alarms = append(p.alarms, fmt.Sprintf("memberID:%d alarm:%s ", idOf(member), alarm))
+	p.operate()
+}
+
+// ready is the readiness probe, which any alarm fails on every member.
+func (p *played) ready(member string) bool { return p.answers(member) && len(p.alarms) == 0 }
+
+// budget is the operator's PodDisruptionBudget.
+func (p *played) budget(member string) error {
+	all := p.members()
+	others := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return m.Name == member || !p.ready(m.Name) })
+	if pod := p.pod(member); pod != nil && pod.Status.Phase == "" && len(others) < quorum.Of(len(all)) {
+		return apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)
+	}
+	return nil
+}
+
+// protects is the admission policy of newer operator charts.
+func (p *played) protects(o client.Object) error {
+	m := &etcdv1alpha2.EtcdMember{}
+	if _, isMember := o.(*etcdv1alpha2.EtcdMember); !isMember || p.store.Get(p.Context(), client.ObjectKeyFromObject(o), m) != nil {
+		return nil //nolint:nilerr // the deletion itself reports a missing member
+	}
+	if m.Annotations["etcd-operator.cozystack.io/allow-deletion"] != "true" {
+		return apierrors.NewForbidden(schema.GroupResource{Resource: "etcdmembers"}, m.Name, errors.New("managed exclusively by etcd-operator"))
+	}
+	return nil
+}
+
+func (p *played) addNodes() {
+	for i := range 3 {
+		name := fmt.Sprint("node", i+1)
+		p.do(p.store.Create(p.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{hostname: name}}}))
+	}
+}
+
+func (p *played) node(name string) *corev1.Node {
+	node := &corev1.Node{}
+	_ = p.store.Get(p.Context(), client.ObjectKey{Name: name}, node) // fixtures have no nodes
+	return node
+}
+
+func (p *played) cordon(name string, cordoned bool) {
+	node := p.node(name)
+	node.Spec.Unschedulable = cordoned
+	p.do(p.store.Update(p.Context(), node))
+}
+
+func (p *played) powerOff(name string) {
+	node := p.node(name)
+	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+	p.deadNode = name
+	p.do(p.store.Status().Update(p.Context(), node))
+	p.operate()
+}
+
+// pin makes a member's volume local to its node.
+func (p *played) pin(member string) {
+	claim := &corev1.PersistentVolumeClaim{}
+	p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: "data-" + member}, claim))
+	claim.Spec.VolumeName = p.pod(member).Spec.NodeName
+	p.do(p.store.Update(p.Context(), claim))
+	on := corev1.NodeSelectorRequirement{Key: hostname, Operator: corev1.NodeSelectorOpIn, Values: []string{claim.Spec.VolumeName}}
+	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName}}
+	volume.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{
+		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{on}}},
+	}}
+	p.do(p.store.Create(p.Context(), volume))
+}
+
+// schedule binds a Pod to a node that is up, not cordoned and has its volume, or leaves it Pending. A local volume is named after its node.
+func (p *played) schedule(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) {
+	for i := range uint64(3) {
+		name := fmt.Sprint("node", (idOf(pod.Name)-1+i)%3+1)
+		if node := p.node(name); !node.Spec.Unschedulable && name != p.deadNode && cmp.Or(claim.Spec.VolumeName, name) == name {
+			pod.Spec.NodeName = name
+			return
+		}
+	}
+	pod.Status = unschedulable()
+}
+
+func unschedulable() corev1.PodStatus {
+	return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
+		{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available"},
+	}}
+}
+
+func (p *played) setStatus(member string, status corev1.PodStatus) {
+	pod := p.pod(member)
+	pod.Status = status
+	p.do(p.store.Status().Update(p.Context(), pod))
+	p.operate()
+}
+
+func (p *played) running(pod *corev1.Pod) bool {
+	return pod.Status.Phase == "" && (p.deadNode == "" || pod.Spec.NodeName != p.deadNode)
+}
+
+// awaitsMount keeps a volume at its size for as long as the member's Pod exists.
+func (p *played) awaitsMount(claim *corev1.PersistentVolumeClaim, member string) bool {
+	if !p.offlineResize || p.pod(member) == nil {
+		return false
+	}
+	if len(claim.Status.Conditions) == 0 {
+		claim.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{
+			Type: corev1.PersistentVolumeClaimFileSystemResizePending, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(p.now),
+		}}
+		p.do(p.store.Status().Update(p.Context(), claim))
+	}
+	return true
+}
+
+func (o one) login() error {
+	switch o.password {
+	case o.rootPassword:
+		return nil
+	case "":
+		return rpctypes.ErrUserEmpty
+	}
+	return rpctypes.ErrAuthFailed
+}
+
+// Defragment continues after the call has timed out. As with etcd 3.5, the member still reports its status meanwhile.
+func (o one) Defragment(context.Context) error {
+	if err := cmp.Or(o.refuses, o.asked()); err != nil {
+		return err
+	}
+	for _, m := range o.members() {
+		require.Zero(o, o.database(m.Name).busyUntil, "%s is defragmented while %s still is", o.name, m.Name)
+	}
+	o.disrupted++
+	o.database(o.name).busyUntil = o.now.Add(o.defragTakes)
+	switch {
+	case o.defragTakes > 0:
+		return context.DeadlineExceeded
+	case o.diskFull:
+		return errors.New("write db.tmp.1: no space left on device")
+	}
+	return nil
+}
+
+func (o one) AwaitIdle(context.Context) error {
+	if !o.database(o.name).busyUntil.IsZero() {
+		return context.DeadlineExceeded
+	}
+	return o.asked()
+}
+
+func (o one) RefreshUsage(context.Context) error {
+	o.database(o.name).stale = 0
+	return o.asked()
+}
+
+func (o one) DisarmNoSpace(context.Context) error { return o.disarm("NOSPACE") }
+
+func (o one) DisarmRemoved(_ context.Context, id uint64) error {
+	require.Contains(o, o.removed, fmt.Sprintf("etcd-%02d", id), "the alarm of a current member is cleared")
+	return o.disarm(fmt.Sprintf("memberID:%d alarm:CORRUPT", id))
+}
+
+func (o one) disarm(alarm string) error {
+	if err := cmp.Or(o.refuses, o.asked()); err != nil {
+		return err
+	}
+	o.alarms = slices.DeleteFunc(o.alarms, func(a string) bool { return strings.Contains(a, alarm) })
+	return nil
+}
+
+func (o one) ProbeWrite(context.Context) error {
+	if len(o.alarms) > 0 {
+		return errors.New(o.alarms[0])
+	}
+	return o.asked()
+}

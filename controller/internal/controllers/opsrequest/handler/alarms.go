@@ -1,0 +1,176 @@
+package operation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+)
+
+// alarms returns the active alarms of one type that any member reports.
+func (w *World) alarms(kind string) []seen.Alarm {
+	var all []seen.Alarm
+	for _, m := range w.Members {
+		for _, a := range m.Answer.ActiveAlarms() {
+			if a.Type == kind && !slices.Contains(all, a) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}
+
+// AlarmNames lists the types of the active alarms. It is empty if there are none.
+func (w *World) AlarmNames() string {
+	active := slices.DeleteFunc([]string{seen.AlarmCorrupt, seen.AlarmNoSpace}, func(kind string) bool { return len(w.alarms(kind)) == 0 })
+	return strings.Join(active, ", ")
+}
+
+// NoSpace reports whether the NOSPACE alarm is active.
+func (w *World) NoSpace() bool { return len(w.alarms(seen.AlarmNoSpace)) > 0 }
+
+func (m *Member) hasID(id uint64) bool {
+	recorded, _ := strconv.ParseUint(m.Status.MemberID, 16, 64) // empty until the member has been ready once
+	return id != 0 && (id == m.Answer.MemberID || id == recorded)
+}
+
+// IsCorrupt reports whether a CORRUPT alarm names the member.
+func (w *World) IsCorrupt(m *Member) bool {
+	return slices.ContainsFunc(w.alarms(seen.AlarmCorrupt), func(a seen.Alarm) bool { return m.hasID(a.MemberID) })
+}
+
+// Corruption refuses a request while a CORRUPT alarm is active.
+func (w *World) Corruption() *Refusal {
+	var names []string
+	for _, m := range w.Members {
+		if w.IsCorrupt(m) {
+			names = append(names, m.Name)
+		}
+	}
+	const cause = "etcd has raised the CORRUPT alarm %s and rejects all reads and writes. %s"
+	switch {
+	case w.lacksIntactQuorum():
+		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "without a quorum of members that are known to be intact",
+			"Restore a Backup from before the alarm")
+	case w.orphanedAlarm() != nil:
+		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for a former member", "If the data is correct (compare the members with "+
+			"etcdctl endpoint hashkv), clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
+	case len(names) > 0:
+		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for member "+strings.Join(names, ", "),
+			"Create a ReplaceMember request with spec.member: "+names[0]+", which also clears the alarm")
+	}
+	return nil
+}
+
+// Unrepairable reports whether a corruption is active that replacing members would not remove.
+func (w *World) Unrepairable() bool { return w.lacksIntactQuorum() || w.orphanedAlarm() != nil }
+
+// orphanedAlarm returns a CORRUPT alarm that names no current member, or nil.
+func (w *World) orphanedAlarm() *seen.Alarm {
+	for _, a := range w.alarms(seen.AlarmCorrupt) {
+		if a.MemberID != 0 && !slices.ContainsFunc(w.Members, func(m *Member) bool { return m.hasID(a.MemberID) }) {
+			return &a
+		}
+	}
+	return nil
+}
+
+func (w *World) lacksIntactQuorum() bool {
+	intact := slices.DeleteFunc(slices.Clone(w.Members), w.IsCorrupt)
+	unidentified := slices.Contains(w.alarms(seen.AlarmCorrupt), seen.Alarm{Type: seen.AlarmCorrupt})
+	return unidentified || len(intact) < len(w.Members) && len(intact) < quorum.Of(len(w.Members))
+}
+
+// maxHeadroom exceeds etcd's largest request.
+const maxHeadroom = 2 << 20
+
+// Fits reports whether a database of this size accepts writes. etcd raises NOSPACE for the write that would exceed the quota, so a full
+// database may be slightly smaller than its quota.
+func Fits(size, quota int64) bool { return size+min(maxHeadroom, quota/4) < quota }
+
+// FreeSpaceRemedy is the advice for a full database.
+const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quotaBackendBytes), which also clears the alarm; " +
+	"or delete keys, then create a Compact and a Defragment request"
+
+// DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that it runs with.
+// A member that does not respond is assumed to have the largest size that any other reports.
+func (w *World) DatabaseFull() *Refusal {
+	var largest int64
+	for _, m := range w.Members {
+		largest = max(largest, m.Answer.DBSize)
+	}
+	for _, m := range w.Members {
+		if size := cmp.Or(m.Answer.DBSize, largest); w.NoSpace() && !Fits(size, m.RunningQuota()) {
+			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
+				"the database of member %s has %d bytes, with a quota of %d. %s", m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
+		}
+	}
+	return nil
+}
+
+// ResolvedAlarm returns an alarm whose cause is gone and that can be cleared now, or nil. etcd never clears an alarm automatically.
+func (w *World) ResolvedAlarm() *seen.Alarm {
+	if w.healthyMember() == nil {
+		return nil
+	}
+	// Only the request that removed the member knows that the corruption left with it. The alarm may also come from a restored snapshot.
+	if a := w.orphanedAlarm(); a != nil && w.Request.Spec.Type == opsv1alpha1.ReplaceMember && w.Request.Status.StartedAt != nil {
+		return a
+	}
+	if w.NoSpace() && w.DatabaseFull() == nil {
+		return &seen.Alarm{Type: seen.AlarmNoSpace}
+	}
+	return nil
+}
+
+// ClearAlarm clears the alarm that ResolvedAlarm returns. If that was the last one, it verifies that etcd accepts a write.
+func (w *World) ClearAlarm(ctx context.Context) error {
+	alarm := w.ResolvedAlarm()
+	return w.Maintain(ctx, w.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
+		var err error
+		remaining := len(w.alarms(seen.AlarmCorrupt))
+		if alarm.Type == seen.AlarmNoSpace {
+			err = c.DisarmNoSpace(ctx)
+		} else {
+			err = c.DisarmRemoved(ctx, alarm.MemberID)
+			remaining += len(w.alarms(seen.AlarmNoSpace)) - 1
+		}
+		if err != nil || remaining > 0 {
+			return err
+		}
+		return c.ProbeWrite(ctx)
+	})
+}
+
+// Target returns the address and credentials for administrative calls to a member.
+func (w *World) Target(ctx context.Context, m *Member) (etcd.Target, error) {
+	target, err := w.Ask.AdminTarget(ctx, w.Whole, m.Host())
+	if err != nil {
+		return target, fmt.Errorf("connect to member %s: %w", m.Name, err)
+	}
+	return target, nil
+}
+
+// Maintain runs maintenance calls against one member, within members.AskTimeout.
+func (w *World) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
+	target, err := w.Target(ctx, m)
+	if err != nil {
+		return err
+	}
+	c, err := w.Alarms.DialMaintenance(target)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
+	defer cancel()
+	return do(ctx, c)
+}

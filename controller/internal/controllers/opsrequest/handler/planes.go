@@ -1,0 +1,66 @@
+package operation
+
+import (
+	"context"
+	"errors"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/sleep"
+)
+
+// Keeper puts control planes to sleep for the request.
+func (w *World) Keeper() sleep.Keeper {
+	return sleep.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Request.UID}
+}
+
+// LookAtPlanes reads the control planes that have their data in this etcd.
+func (w *World) LookAtPlanes(ctx context.Context) error {
+	finder := &consumers.Finder{Reader: w.Reader}
+	_, all, err := finder.ControlPlanes(ctx, w.Request.Namespace, w.Request.Spec.ClusterRef.Name)
+	if err != nil {
+		return err
+	}
+	planes, errs := make([]*sleep.Plane, len(all)), make([]error, len(all))
+	members.Each(len(all), func(i int) { planes[i], errs[i] = w.Keeper().Look(ctx, all[i].Namespace+"/"+all[i].Name) })
+	for _, p := range planes {
+		if p != nil {
+			w.Planes = append(w.Planes, p)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Asleep tells that the request still keeps control planes from having their API servers.
+func (w *World) Asleep() bool {
+	for _, p := range w.Planes {
+		if p.Seen.Marked || p.Seen.OwnerMarked {
+			return true
+		}
+	}
+	return false
+}
+
+// Kept tells that the EtcdCluster has what the control planes have stored: it is that of before, or a restore has made it.
+func (w *World) Kept() bool {
+	began := w.Request.Status.StartedAt
+	if w.Cluster == nil || began == nil {
+		return false
+	}
+	return !w.Cluster.CreationTimestamp.After(began.Time) || w.Cluster.Status.ClusterID != "" && w.Cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
+}
+
+// Wake gives them back.
+func (w *World) Wake(ctx context.Context) error {
+	var all error
+	for _, p := range w.Planes {
+		if p.Seen.OwnerMarked {
+			all = errors.Join(all, w.Keeper().ReleaseOwner(ctx, p))
+		}
+		if p.Seen.Marked {
+			all = errors.Join(all, w.Keeper().Wake(ctx, p))
+		}
+	}
+	return all
+}

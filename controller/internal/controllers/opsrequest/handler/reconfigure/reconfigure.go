@@ -1,0 +1,47 @@
+// Package reconfigure is the operation that brings spec.options to the members.
+package reconfigure
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+)
+
+// Operation starts members with other options.
+var Operation = operation.Operation{
+	Wish: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.options of the EtcdCluster" },
+	Current: func(w *operation.World, m *operation.Member) bool {
+		return m.HasOptions(w.Cluster.Spec.Options)
+	},
+	Bring:         func(to, from *operation.Values) { to.Options = from.Options },
+	Admit:         admit,
+	RunsWhileFull: true,
+	Unmet:         (*operation.World).DatabaseFull,
+}
+
+func admit(_ context.Context, w *operation.World) (*operation.Refusal, error) {
+	quota := drift.Quota(w.Cluster.Spec.Options)
+	for _, m := range w.Members {
+		if m.Answer.DBSize >= quota || w.NoSpace() && !operation.Fits(m.Answer.DBSize, quota) {
+			return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooSmall, Message: fmt.Sprintf(
+				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: etcd would refuse all writes; "+
+					"raise it to at least 2 MiB above the size of the database", m.Name, m.Answer.DBSize, quota)}, nil
+		}
+	}
+	for _, m := range w.Members {
+		if m.Claim == nil || drift.Quota(m.Spec.Options) >= quota {
+			continue // it is as it was
+		}
+		if has := m.Claim.Status.Capacity[corev1.ResourceStorage]; has.CmpInt64(quota) < 0 {
+			return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooLarge, Message: fmt.Sprintf(
+				"spec.options.quotaBackendBytes would be %d, and the volume of member %s has %s: raise spec.storage.size first, and have it brought by a VolumeExpansion", quota, m.Name, has.String())}, nil
+		}
+	}
+	return nil, nil
+}

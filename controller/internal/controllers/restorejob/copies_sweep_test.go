@@ -1,0 +1,162 @@
+package restorejob
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/copies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+)
+
+// leftBy is what a restore leaves whose job is gone: a record with a copy at p/x.prepared-u.db. A fake client is enough, as a sweep only reads and writes objects.
+func leftBy(t *testing.T, change func(*record.Record), objects ...client.Object) *rig {
+	t.Helper()
+	g := &rig{t: t, ns: "tenant", events: events.NewFakeRecorder(100), password: "p", background: world.NewBackground()}
+	g.admin = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+	g.create(append(objects, storeSecret("p"))...)
+	rec := &record.Record{
+		Job: record.Job{Namespace: g.ns, Name: "again", UID: "u"}, Application: "etcd", Source: record.Source{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"},
+		Outcome: &record.Outcome{}, CopiesOnly: true, Prepared: &record.Prepared{Key: "p/x.prepared-u.db", Revision: 5},
+	}
+	require.NoError(t, rec.SetCluster(map[string]any{"spec": map[string]any{}}))
+	if change != nil {
+		change(rec)
+	}
+	require.NoError(t, g.reconciler().Records.Save(t.Context(), rec))
+	require.NoError(t, g.reconciler().Copies().Keep(t.Context(), rec))
+	g.stored.Store(rec.Prepared.Key, true)
+	return g
+}
+
+func (g *rig) rotate(password string) {
+	g.t.Helper()
+	secret := storeSecret(password)
+	secret.Namespace = g.ns
+	require.NoError(g.t, g.admin.Update(g.t.Context(), secret))
+}
+
+func (g *rig) withoutSecret() {
+	g.t.Helper()
+	require.NoError(g.t, g.admin.Delete(g.t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: g.ns, Name: "creds"}}))
+}
+
+func (g *rig) keptPassword() string { return string(g.kept()[etcdv1alpha2.SecretAccessKeyKey]) }
+
+func TestTheSweepNeedsNothingOfTheTenant(t *testing.T) {
+	g := leftBy(t, nil)
+	g.withoutSecret()
+	g.sweepCopies()
+	require.Empty(t, g.left())
+	require.Empty(t, g.records())
+}
+
+func TestACopyStaysWhileASeedMayReadIt(t *testing.T) {
+	cluster := chartCluster("tenant", true)
+	require.NoError(t, unstructured.SetNestedField(cluster.Object, "p/x.prepared-u.db", "spec", "bootstrap", "restore", "source", "s3", "key"))
+	g := leftBy(t, nil, cluster)
+	g.sweepCopies()
+	require.Len(t, g.left(), 1)
+	require.Equal(t, "p", g.keptPassword())
+	g.patchCluster(`{"status":{"clusterID":"a1"}}`)
+	g.sweepCopies()
+	require.Empty(t, g.left())
+	require.Empty(t, g.records())
+}
+
+// A RestoreJob that is at work removes its copies itself; the sweep only follows the credentials.
+func TestKeptCredentialsFollowARotation(t *testing.T) {
+	job := newJob("again")
+	job.UID = "u"
+	g := leftBy(t, func(rec *record.Record) { rec.Outcome, rec.CopiesOnly = nil, false }, job)
+	g.rotate("of another store")
+	g.sweepCopies()
+	require.Equal(t, "p", g.keptPassword(), "those that work stay")
+	g.password = "rotated"
+	g.rotate("rotated")
+	g.sweepCopies()
+	require.Equal(t, "rotated", g.keptPassword())
+	require.Len(t, g.left(), 1)
+}
+
+func TestARemovalIsTriedForAWeek(t *testing.T) {
+	g := leftBy(t, nil)
+	tries := 0
+	g.artifacts = func(verb string) error {
+		if verb != "discard" {
+			return nil
+		}
+		tries++
+		return store.Failed("DELETE", store.ErrForbidden, "")
+	}
+	g.sweepCopies()
+	require.Contains(t, g.told(), backupsv1alpha1.ReasonPreparedObjectLeft)
+	first := tries
+	g.sweepCopies()
+	require.Greater(t, tries, first)
+	require.NotNil(t, g.kept())
+
+	before := tries
+	g.late = copies.RemovalLimit + time.Minute
+	g.sweepCopies()
+	require.Equal(t, before, tries)
+	require.Nil(t, g.kept(), "no credentials lie about for ever")
+	require.Len(t, g.records()[0].Copies(), 1, "and the record tells what is left")
+	older, err := g.reconciler().Records.Older(t.Context(), g.ns, "etcd", "next")
+	require.NoError(t, err)
+	require.Nil(t, older, "nobody takes it for the last place of a spec")
+}
+
+// A record of the released version says nothing of all that, and kept no credentials.
+func TestTheSweepKnowsOldRecords(t *testing.T) {
+	g := leftBy(t, func(rec *record.Record) { rec.CopiesOnly, rec.Outcome.Keep = false, true })
+	records := g.reconciler().Records
+	rec := g.records()[0]
+	raw, err := json.Marshal(rec)
+	require.NoError(t, err)
+	require.NotRegexp(t, "copiesOnly|failedAt|readyAt|renewed", string(raw), "what is new is optional")
+	require.NoError(t, records.DropCredentials(t.Context(), rec))
+	g.sweepCopies()
+	require.Empty(t, g.left())
+	require.Len(t, g.records(), 1, "it is the last place of a spec")
+	require.Nil(t, g.kept())
+}
+
+// A step that goes on after its job was removed by force would store the copy again.
+func TestTheSweepEndsWhatIsUnderWay(t *testing.T) {
+	g := leftBy(t, nil)
+	job := newJob("again")
+	job.UID = "u"
+	ended := false
+	g.background.Begin(t.Context(), job, prepare.ActionPrepare.Name, time.Hour, func(ctx context.Context) (func(*record.Record), error) {
+		<-ctx.Done()
+		ended = true
+		return nil, ctx.Err()
+	})
+	g.sweepCopies()
+	require.True(t, ended)
+	require.Empty(t, g.left())
+}
+
+func TestARecordThatWaitsForItsCopiesKeepsNoJob(t *testing.T) {
+	s := finished3(okPhase, state.OutcomeFacts{Succeeded: true, Resume: true})
+	require.Equal(t, "Forget", Decide(s).Row)
+	s.Record.CopiesOnly = true
+	require.Equal(t, "LetGo", Decide(s).Row)
+}

@@ -1,0 +1,244 @@
+package restorejob
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+)
+
+// writable is a restore of one control plane that sleeps, with nothing left to do but to write.
+func writable() state.Seen {
+	s := captured()
+	s.Record.Options = record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}
+	s.Record.PreparedKey, s.Record.SuspendIntended, s.Record.SleepIntended = "", false, true
+	s.Release = &seen.Release{Name: "etcd"}
+	s.Lock.Fence, s.Lock.Fenced, s.Gates.Fenced = false, false, false
+	s.Record.SleepAt = now
+	s.Working, s.Live = true, state.LiveFacts{Loaded: true, Planes: []seen.Plane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerHeld: true, OwnerMarked: true, Marked: true}}}
+	s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause, s.Live.FinalSafety = true, true, true
+	return s
+}
+
+func writing() state.Seen {
+	s := writable()
+	s.Record.WriteIntended, s.Record.WriteAt, s.Live.Writing = true, now.Add(-time.Second), true
+	return s
+}
+
+func afterwards() state.Seen {
+	s := writing()
+	s.Working, s.Live.Loaded, s.Live.Writing = false, false, false
+	s.Record.Written = &record.Written{Keys: 7}
+	s.Record.Outcome, s.Record.DecidedAt = &good, now.Add(-time.Second)
+	s.Cluster.Remembers = true
+	return s
+}
+
+func liveCases() []decideCase {
+	at := func(row, name string, verb engine.Verb, action, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+		return decideCase{row, name, with(from, func(s *state.Seen) { s.Live.Planes = slices.Clone(s.Live.Planes); change(s) }), verb, action, reason}
+	}
+	awake := func(s *state.Seen) {
+		s.Live.Planes, s.Live.FinalSafety = []seen.Plane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}, false
+	}
+	released := func(s *state.Seen) { s.Live.Planes[0].OwnerHeld, s.Live.Planes[0].OwnerMarked = false, false }
+	halfInBackup := func(s *state.Seen) { s.Live.HalfInBackup = []string{"a/kube"} }
+	late := now.Add(2 * time.Hour)
+	return []decideCase{
+		at("RefuseNotRunning", "there is nothing to write to", engine.Fail, "", backupsv1alpha1.ReasonNotRunning, sound(), func(s *state.Seen) { s.Request.Live, s.Cluster = true, nil }),
+		at("Start", "a release that would undo a deletion does not matter", engine.Intend, "Start", "", sound(), func(s *state.Seen) { s.Request.Live, s.Release.Unsafe, s.Request.Version = true, "force", "3.5.1" }),
+		at("AbortNotRunning", "the cluster went meanwhile", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Seen) { s.Cluster = nil }),
+		at("Abort", "deleted before the first write", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, writable(), func(s *state.Seen) { s.Job.Deleting = true }),
+		at("SkipSafety", "without a quorum there is nothing to write to", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Seen) {
+			s.Gates.SafetyCopied, s.Quorum.Needed, s.Now = false, 2, now.Add(time.Minute)
+		}),
+		at("LoadKeys", "the keys are not at hand", engine.Do, live.ActionLoadKeys.Name, "", writable(), func(s *state.Seen) { s.Live.Loaded, s.Working = false, false }),
+		at("LoadKeys", "nor are they after a crash", engine.Do, live.ActionLoadKeys.Name, "", writing(), func(s *state.Seen) { s.Live = state.LiveFacts{Planes: s.Live.Planes}; s.Working = false }),
+		at("AwaitKeys", "they are being fetched", engine.Wait, "", "", writable(), func(s *state.Seen) { s.Live.Loaded = false }),
+		at("IntendSleep", "all that takes long is done", engine.Intend, live.ActionIntendSleep.Name, backupsv1alpha1.ReasonSleeping, writable(), func(s *state.Seen) { s.Record.SleepIntended = false; awake(s) }),
+		at("IntendWrite", "one that stays awake", engine.Intend, live.ActionIntendWrite.Name, "", writable(), func(s *state.Seen) { s.Record.Awake, s.Record.SleepIntended, s.Live.Planes = true, false, nil }),
+		at("Restless", "an API server does not stop", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSleepRefused, writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Servers, s.Now = 1, now.Add(state.WakeTime)
+		}),
+		at("AwaitSleep", "once there are writes, it is waited for", engine.Wait, "", "", writing(), func(s *state.Seen) {
+			s.Live.Planes[0].Servers, s.Now = 1, now.Add(state.WakeTime)
+		}),
+		at("HoldOwner", "its owner would wake it", engine.Do, live.ActionHoldOwner.Name, "", writable(), func(s *state.Seen) { s.Live.Planes[0].OwnerHeld = false }),
+		at("PutToSleep", "it is awake", engine.Do, live.ActionPutToSleep.Name, "", writable(), awake),
+		at("PutToSleep", "somebody woke it", engine.Do, live.ActionPutToSleep.Name, "", writing(), awake),
+		at("AwaitSleep", "an API server is still there", engine.Wait, "", "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Servers, s.Live.FinalSafety = 1, false
+		}),
+		at("IntendWrite", "it sleeps", engine.Intend, live.ActionIntendWrite.Name, backupsv1alpha1.ReasonWriting, writable(), func(*state.Seen) {}),
+		at("Write", "and that is recorded", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing = false }),
+		at("Write", "deleting the job changes nothing any more", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing, s.Job.Deleting = false, true }),
+		at("AwaitWrite", "under way", engine.Wait, "", "", writing(), func(*state.Seen) {}),
+		at("Written", "done", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, writing(), func(s *state.Seen) { s.Record.Written = &record.Written{Keys: 7} }),
+		at("ExtendWriting", "nobody was there", engine.Intend, live.ActionExtend.Name, "", writing(), func(s *state.Seen) { s.Now, s.Awake = late, late }),
+		at("Unfinished", "too late", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Seen) { s.Now = late }),
+		at("Unfinished", "the cluster is gone", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Seen) { s.Cluster = nil }),
+		at("ReleaseOwner", "what sets its replicas goes on", engine.Do, live.ActionReleaseOwner.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(*state.Seen) {}),
+		at("Wake", "it gets its API servers back", engine.Do, live.ActionWake.Name, backupsv1alpha1.ReasonWaking, afterwards(), released),
+		at("Wake", "after a failure before the first write, too", engine.Do, live.ActionWake.Name, "", afterwards(), func(s *state.Seen) {
+			released(s)
+			s.Record.Outcome, s.Record.WriteIntended, s.Record.Written = &broken, false, nil
+		}),
+		at("Failed", "half restored, it sleeps on", engine.Fail, "", "", afterwards(), func(s *state.Seen) {
+			s.Record.Outcome, s.Record.Written, s.Live.Planes[0].HalfRestored = &broken, nil, true
+		}),
+		at("MarkHalfRestored", "the write is unfinished", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), func(s *state.Seen) {
+			s.Record.Outcome, s.Record.Written = &broken, nil
+		}),
+		at("MarkHalfRestored", "the Backup was half restored", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), halfInBackup),
+		at("StopHalfRestored", "before a Replace", engine.Do, live.ActionStop.Name, "", captured(), func(s *state.Seen) {
+			awake(s)
+			halfInBackup(s)
+		}),
+		at("AwaitHalfRestored", "its Pod is terminating", engine.Wait, "", "", captured(), func(s *state.Seen) {
+			s.Live.Planes = []seen.Plane{{Name: "a/kube", Paused: true, Servers: 1}}
+		}),
+		at("Pause", "the Deployment is at zero", engine.Do, live.ActionPause.Name, "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause = false, false
+		}),
+		at("AwaitWrite", "replicas do not matter under the pause", engine.Wait, "", "", writing(), func(s *state.Seen) {
+			s.Live.Planes[0].Wanted = true
+		}),
+		at("IntendFinalSafety", "it has stopped", engine.Intend, "IntendFinalSafety", "", writable(), func(s *state.Seen) {
+			s.Live.FinalSafety, s.Safety.Off = false, false
+		}),
+		at("StartedAgain", "after the final snapshot", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+			s.Live.Planes[0].Deployed = 1
+		}),
+		at("DowntimeExceeded", "the final snapshot hangs", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+			s.Gates.SafetyCopied, s.Now = false, now.Add(state.MaxDowntime)
+		}),
+		at("Wake", "one of many that an unfinished restore has left asleep, as the etcd was made anew", engine.Do, live.ActionWake.Name, "", ended3(good), func(s *state.Seen) {
+			s.Live.Planes = []seen.Plane{{Name: "a/kube", Wanted: true, Ready: 1}, {Name: "b/kube", Marked: true}}
+		}),
+		at("NoteKept", "its API servers may start", engine.Intend, live.ActionNoteKept.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(s *state.Seen) {
+			awake(s)
+			s.Live.Planes[0].Ready, s.Record.AsleepAt = 0, now.Add(-time.Second)
+		}),
+		at("AwaitWake", "that is noted", engine.Wait, "", "", afterwards(), func(s *state.Seen) {
+			awake(s)
+			s.Live.Planes[0].Ready, s.Record.AsleepAt, s.Record.Kept = 0, now.Add(-time.Second), time.Second
+		}),
+		at("AwaitWake", "one of two does not serve yet", engine.Wait, "", "", afterwards(), func(s *state.Seen) {
+			awake(s)
+			s.Live.Planes = append(s.Live.Planes, seen.Plane{Name: "b/kube", Wanted: true})
+		}),
+		at("AwaitWake", "none serves yet", engine.Wait, "", "", afterwards(), func(s *state.Seen) { awake(s); s.Live.Planes[0].Ready = 0 }),
+		at("NoteSleep", "one does", engine.Intend, live.ActionNoteSleep.Name, "", afterwards(), awake),
+		at("Remember", "the cluster knows what was restored", engine.Do, "Remember", "", afterwards(), func(s *state.Seen) { awake(s); s.Record.SleptSeconds, s.Cluster.Remembers = 9, false }),
+		at("Succeeded", "at last", engine.Succeed, "", backupsv1alpha1.ReasonSucceeded, afterwards(), func(s *state.Seen) { awake(s); s.Record.SleptSeconds = 9 }),
+		at("Succeeded", "one that never wakes is not waited for without end", engine.Succeed, "", "", afterwards(), func(s *state.Seen) { awake(s); s.Live.Planes[0].Ready, s.Now = 0, now.Add(time.Hour) }),
+	}
+}
+
+// shakePlane changes facts of one that is restored alone.
+func shakePlane(rng *rand.Rand, s *state.Seen) {
+	if len(s.Live.Planes) == 0 {
+		return
+	}
+	s.Live.Planes = slices.Clone(s.Live.Planes)
+	plane := &s.Live.Planes[rng.IntN(len(s.Live.Planes))]
+	flip(rng, &plane.Wanted, &plane.Paused, &plane.Marked, &plane.OwnerHeld, &plane.OwnerMarked)
+	if s.Record.Live() {
+		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Record.WriteIntended, &s.Record.SleepIntended)
+	}
+	plane.Servers = rng.IntN(2)
+	if rng.IntN(4) == 0 {
+		s.Record.Written = nil
+	}
+}
+
+// brokenLiveRule names the rule about one control plane that a decision breaks.
+func brokenLiveRule(s state.Seen, d step.Decision) string {
+	switch d.Deed.Name {
+	case live.ActionIntendWrite.Name:
+		if !s.Asleep() || (!s.Record.SleepIntended && s.Record.Pauses()) || !s.Gates.Proven || !s.Gates.SafetyCopied || !s.Reported || s.Unfit != nil || s.Record.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
+			return "nothing is written before all is ready"
+		}
+		if s.Record.Pauses() && !s.Safety.Off && !s.Live.FinalSafety {
+			return "nothing is written before the final safety snapshot"
+		}
+	case live.ActionWrite.Name:
+		if !s.Asleep() || !s.Record.WriteIntended || !s.Latched() {
+			return "nothing is written while the control plane is awake"
+		}
+	case live.ActionWake.Name, live.ActionReleaseOwner.Name:
+		if s.HalfRestored() {
+			return "one that is half restored sleeps on"
+		}
+	}
+	if live := s.Record != nil && s.Record.Live(); live && (d.Verb == engine.Succeed || d.Verb == engine.Fail) && !state.Terminal(s) && state.AnyPlane(func(p seen.Plane) bool { return p.Marked })(s) && !s.HalfRestored() {
+		return "no other restore ends while its control plane sleeps"
+	}
+	return ""
+}
+
+func TestOptionsOfOneControlPlane(t *testing.T) {
+	parse := func(raw string) (record.Options, *seen.Problem) {
+		return state.ParseOptions(&runtime.RawExtension{Raw: []byte(raw)}, "")
+	}
+	for in, want := range map[string]record.Options{
+		`{"method":"Replace"}`:                                {},
+		`{"controlPlane":"a/kube"}`:                           {ControlPlane: "a/kube"},
+		`{"method":"live","controlPlane":" a/kube "}`:         {ControlPlane: "a/kube"},
+		`{"controlPlane":"kube"}`:                             {ControlPlane: "kube"},
+		`{"controlPlane":"/a/kube/"}`:                         {ControlPlane: "a/kube"},
+		`{"controlPlane":"a/kube","pauseControlPlane":false}`: {ControlPlane: "a/kube", Awake: true},
+		`{"prefix":"/a_kube/"}`:                               {Prefix: "/a_kube/"},
+		`{"prefix":"a_kube","safetySnapshot":false}`:          {Prefix: "/a_kube/", NoSafety: true},
+		`{"prefix":"apps//config"}`:                           {Prefix: "/apps/config/"},
+		`{"prefix":"tenant.a_kube"}`:                          {Prefix: "/tenant.a_kube/"},
+		`{"prefix":"/a/../b"}`:                                {Prefix: "/a/../b/"}, // keys are no paths
+		`{"prefix":"."}`:                                      {Prefix: "/./"},
+		`{"prefix":"/apps/config/"}`:                          {Prefix: "/apps/config/"},
+		`{"method":"Live"}`:                                   {Prefix: "/"},
+		`{"prefix":"/","pauseControlPlane":true}`:             {Prefix: "/"},
+	} {
+		o, problem := parse(in)
+		require.Nil(t, problem, in)
+		o.TimeoutSeconds = 0
+		require.Equal(t, want, o, in)
+		require.Equal(t, want.ControlPlane+want.Prefix != "", o.Live(), in)
+	}
+	for in, prefix := range map[string]string{``: "/", `{"dryRun":true}`: "/", `{"method":"Replace"}`: "", `{"prefix":"x"}`: "/x/"} {
+		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "live")
+		require.Nil(t, problem)
+		require.Equal(t, prefix, o.Prefix, "a platform's own default, and %s", in)
+	}
+	_, problem := state.ParseOptions(nil, "Lvie")
+	require.Contains(t, problem.Message, `that of the BackupClass is "Lvie": give Replace or Live`)
+	for in, say := range map[string]string{
+		`{"method":"Live","pauseControlPlane":false}`:        "all control planes are restored: name one in spec.options.controlPlane",
+		`{"method":"Both"}`:                                  `is "Both": give Replace or Live`,
+		`{"method":null}`:                                    "spec.options.method is null",
+		`{"controlPlane":"a/b/c"}`:                           "give namespace/name",
+		`{"controlPlane":""}`:                                "give a text",
+		`{"controlPlane":"a/kube","prefix":"/a/"}`:           "give one of them",
+		`{"method":"Replace","controlPlane":"a/kube"}`:       "leave it out to restore one of them alone",
+		`{"controlPlane":"a/kube","keepOldVolumes":"1h"}`:    "spec.options.keepOldVolumes is about a cluster that is replaced",
+		`{"controlPlane":"a/kube","restartConsumers":true}`:  "spec.options.restartConsumers is about",
+		`{"controlPlane":"a/kube","pauseControlPlane":"na"}`: `is "na": give true or false`,
+		`{"pauseControlPlane":false}`:                        "spec.options.pauseControlPlane is about one control plane",
+	} {
+		_, problem := parse(in)
+		require.NotNil(t, problem, in)
+		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason)
+		require.Contains(t, problem.Message, say)
+	}
+}

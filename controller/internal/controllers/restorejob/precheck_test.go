@@ -1,0 +1,75 @@
+package restorejob
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+)
+
+func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, options, reason string
+		scratchLimit          int64
+		prepare               func(*rig)
+	}{
+		{name: "nothing"},
+		{name: "version", reason: "VersionUnsupported", prepare: func(g *rig) { g.patchCluster(`{"spec":{"version":"3.5.21"}}`) }},
+		{name: "release", reason: "ReleaseUnsafe", prepare: func(g *rig) {
+			g.patchRelease(`{"spec":{"upgrade":{"remediation":{"retries":3,"strategy":"uninstall"}}}}`)
+		}},
+		{name: "dead node", reason: "MemberPodStuck", prepare: func(g *rig) { g.killNode() }},
+		{name: "volume", reason: "VolumeTooSmall", options: `{"storageSize":"64Mi"}`},
+		{name: "class", reason: "StorageClassNotFound", options: `{"storageClassName":"none"}`},
+		{name: "scratch", reason: "ScratchTooSmall", scratchLimit: 1 << 20},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			g := newRig(t)
+			g.small("unused")
+			if c.prepare != nil {
+				c.prepare(g)
+			}
+			folder, err := scratch.New(t.TempDir(), c.scratchLimit, 1)
+			require.NoError(t, err)
+			tools := artifact.Tools{Dir: t.TempDir()}
+			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
+			p := &Planner{Tools: g.reconciler().Tools, Prover: &proof.Prover{Scratch: folder, Tools: tools}}
+			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(g.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, g.source,
+				record.Proof{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
+			require.Empty(t, g.writes)
+			if c.reason == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.Equal(t, fault.Terminal, fault.ClassOf(err), "%v", err)
+			require.Equal(t, c.reason, fault.ReasonOf(err, ""), "%v", err)
+		})
+	}
+}
+
+func TestAMigrationIsNotReadyWhileScratchSpaceIsInUse(t *testing.T) {
+	t.Parallel()
+	folder, err := scratch.New(t.TempDir(), 0, 1)
+	require.NoError(t, err)
+	other, err := folder.Open(t.Context(), 1)
+	require.NoError(t, err)
+	p := &Planner{Prover: &proof.Prover{Scratch: folder}}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	require.Equal(t, "WaitingForSlot", fault.ReasonOf(p.awaitScratch(ctx, 1), ""))
+	require.NoError(t, other.Close())
+	require.NoError(t, p.awaitScratch(t.Context(), 1))
+}

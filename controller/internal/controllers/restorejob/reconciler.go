@@ -1,0 +1,95 @@
+// Package restorejob restores an etcd cluster in place from a Backup: it captures the live EtcdCluster, deletes it, and recreates it with the snapshot as
+// the source of its data. STATES.md lists the states.
+package restorejob
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+)
+
+// Reconciler runs RestoreJobs.
+type Reconciler struct {
+	world.Tools
+	// Leases, where set, is the cache whose Leases wake the jobs that wait.
+	Leases cache.Cache
+	// Wrap, where set, goes around every reconcile: the guard against Cozystack's own driver.
+	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+	// Concurrency is the number of RestoreJobs that are looked at at once; 0 means 1.
+	Concurrency int
+
+	once      sync.Once
+	operation engine.Operation[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]
+}
+
+// Reconcile makes one pass over one RestoreJob.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	r.once.Do(r.assemble)
+	if others, err := r.ofOtherKind(ctx, req.NamespacedName); err != nil || others {
+		return ctrl.Result{}, err
+	}
+	return r.operation.Reconcile(ctx, req)
+}
+
+func (r *Reconciler) assemble() {
+	r.operation = engine.Operation[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]{
+		Client: r.Client, Now: r.Now, Table: Table,
+		New: func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
+		Status: func(job *backupsv1alpha1.RestoreJob) engine.Status {
+			s := &job.Status
+			return engine.Status{Phase: (*string)(&s.Phase), Phases: engine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
+		},
+		Observe: r.look,
+		Hooks: engine.Hooks[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]{
+			Live: r.Reader, Over: world.Over, Ended: state.Terminal, Patient: true,
+			Gone: func(ctx context.Context, job types.NamespacedName) {
+				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
+			},
+			Before: r.lookAgain, Overcome: overcome, Show: show, Text: r.text, Told: r.tell,
+			Unread: unread, UnreadDeadline: unreadDeadline, Abandon: abandon,
+			Deadline: func(s state.Seen) time.Time {
+				if s.Job.StartedAt.IsZero() {
+					return time.Time{}
+				}
+				return s.Deadline()
+			},
+		},
+	}
+}
+
+// look observes, and keeps the record as it was: where a step fails, only what is saved counts.
+func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Seen, *world.World, error) {
+	w, err := r.Observe(ctx, job)
+	if err != nil {
+		w = r.ObservePartial(ctx, job)
+	}
+	w.Saved = w.KeepRecord()
+	return w.Seen, w, err
+}
+
+func overcome(_ state.Seen, w *world.World, d step.Decision, err error) (step.Decision, bool) {
+	w.Record = w.Saved
+	return Overcome(w.Seen, d, failureOf(err))
+}
+
+func failureOf(err error) Failure {
+	return Failure{
+		Terminal: fault.ClassOf(err) == fault.Terminal,
+		Conflict: fault.ClassOf(err) == fault.Conflict,
+		Reason:   fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded),
+		Message:  err.Error(),
+	}
+}

@@ -1,0 +1,241 @@
+package restorejob
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+)
+
+func reconsiderCases() []decideCase {
+	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+		return decideCase{row, name, with(from, change), verb, action, reason}
+	}
+	old := func(s *state.Seen) { s.Record.DeleteAt = now.Add(-state.FreshIntent) }
+	late := now.Add(2 * time.Hour)
+	failed := func(s *state.Seen) { s.Cluster = &seen.Cluster{UID: "failed", Failed: true, Owned: true} }
+	leftovers := func(s *state.Seen) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
+	return []decideCase{
+		at("Reconsider", "the controller was away", engine.Intend, replace.ActionReconsider.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
+		at("Reconsider", "for hours", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Now, s.Awake = late, late }),
+		at("Reconsider", "edited just before", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Cluster.Captured = false }),
+		at("Reconsider", "a short deadline", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) {
+			s.Record.Timeout, s.Record.DeleteAt = 10*time.Second, now.Add(-11*time.Second)
+		}),
+		at("Reconsider", "C60 namespace goes, and nothing was deleted", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Namespace.Terminating = true }),
+		at("Reconsider", "release goes, and nothing was deleted", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Release.Deleting = true }),
+		at("Reconsider", "before anything is suspended or fenced again", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) {
+			old(s)
+			s.Lock, s.Release.Suspended = state.LockFacts{}, false
+		}),
+		at("Delete", "the intent is fresh, although the deadline has just passed", engine.Do, replace.ActionDelete.Name, "", deleted(), func(s *state.Seen) {
+			s.Job.StartedAt = now.Add(-time.Hour)
+		}),
+		at("WaitGone", "the deletion is under way, and cannot be taken back", engine.Wait, "", "", deleted(), func(s *state.Seen) {
+			old(s)
+			s.Cluster.Deleting = true
+		}),
+		at("Foreign", "somebody else's cluster, whatever the intent's age", engine.Intend, step.ActionConclude.Name, "", deleted(), func(s *state.Seen) {
+			old(s)
+			s.Cluster.UID = "x"
+		}),
+		at("WaitGone", "deleted at the last moment", engine.Wait, "", "", gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Record.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
+		}),
+		at("ExpiredDeleting", "ten minutes later", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Record.DeleteAt = late.Add(-state.GraceAfterRecreate)
+		}),
+		at("Extend", "a controller that takes over gives it time", engine.Intend, replace.ActionExtend.Name, "", gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Awake = late.Add(-time.Minute)
+		}),
+		at("WaitGone", "which is recorded", engine.Wait, "", "", gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Record.GraceUntil = late.Add(time.Minute)
+		}),
+		at("ExpiredDeleting", "and over for one that died and took over again", engine.Intend, step.ActionConclude.Name, "", gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Awake, s.Record.GraceUntil = late, late
+		}),
+		at("ExpiredDeleting", "a controller that was there all the time gives none", engine.Intend, step.ActionConclude.Name, "", gone(), func(s *state.Seen) {
+			leftovers(s)
+			s.Awake = late.Add(-state.GraceAfterRecreate)
+		}),
+		at("Extend", "a rollback that nobody carried out for hours", engine.Intend, replace.ActionExtend.Name, "", returning(), func(s *state.Seen) {
+			failed(s)
+			s.Now, s.Awake = late, late
+		}),
+		at("WaitGone", "and then the failed one has time to go", engine.Wait, "", "", returning(), func(s *state.Seen) {
+			failed(s)
+			s.Now, s.Record.GraceUntil, s.Cluster.Deleting = late, late.Add(9*time.Minute), true
+		}),
+		at("ExpiredReversible", "before the intent, taking over gives no time", engine.Intend, step.ActionConclude.Name, "", captured(), func(s *state.Seen) {
+			s.Now, s.Awake = late, late
+		}),
+	}
+}
+
+// away lets the controller die before its first try to delete the cluster, and come back that much later.
+func (g *rig) away(d time.Duration, meanwhile func()) {
+	died := false
+	g.fail = func(name string, _ client.Object) error {
+		if name != "delete EtcdCluster" || died {
+			return nil
+		}
+		died, g.late, g.background = true, d, world.NewBackground()
+		meanwhile()
+		return errors.New("killed")
+	}
+}
+
+func TestAControllerThatComesBackAfterTheDeadlineDeletesNothing(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	before := g.cluster()
+	g.away(time.Hour, func() {})
+	job := g.finish("again")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonDeadlineExceeded, condition(job, "Stalled"))
+	require.Contains(t, job.Status.Message, "the cluster was left as it is")
+	require.Empty(t, condition(job, "Deleted"))
+	require.Nil(t, g.suspended())
+	require.NotContains(t, g.writes, "delete EtcdCluster")
+	g.untouched(before)
+}
+
+// What happened to the cluster while nobody looked is not lost: the edited spec comes back, from a copy that is ahead of every revision.
+func TestAControllerThatComesBackLooksAtEverythingAgain(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.uncovered("again")
+	live := int64(1000)
+	g.answers = func(_ string, s etcd.Status) (etcd.Status, error) {
+		if s.Revision == 1000 {
+			s.Revision = live
+		}
+		return s, nil
+	}
+	g.away(5*time.Minute, func() {
+		live = 5_000_000
+		g.patchCluster(`{"spec":{"options":{"snapshotCount":4321}}}`)
+	})
+	job := g.finish("again")
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	count, _ := blueprint.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	require.EqualValues(t, 4321, count)
+	revision, _ := g.revisions.Load(world.ClusterOf(g.cluster(), "").StartsFrom)
+	require.Greater(t, revision, live)
+}
+
+// Somebody edits the cluster after the last look at it: the edit is captured first.
+func TestAnEditJustBeforeTheDeletionIsNotLost(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.uncovered("again")
+	edited := false
+	g.fail = func(name string, _ client.Object) error {
+		if name == "delete EtcdCluster" && !edited {
+			edited = true
+			g.patchCluster(`{"spec":{"options":{"snapshotCount":4321}}}`)
+		}
+		return nil
+	}
+	job := g.finish("again")
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.True(t, edited)
+	count, _ := blueprint.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	require.EqualValues(t, 4321, count)
+}
+
+// An operator whose cluster is in trouble may write its status more often than a pass takes. That is no edit.
+func TestAnOperatorThatWritesItsStatusAgainAndAgainHoldsNoDeletion(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.uncovered("again")
+	written, deletions := 0, 0
+	g.fail = func(name string, _ client.Object) error {
+		switch {
+		case name == "delete EtcdCluster":
+			deletions++
+		case name == "dry-run EtcdCluster" && written < 5 && g.records()[0].Intended(record.StepDelete):
+			written++
+			status := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"status":{"readyMembers":%d}}`, written%2))
+			require.NoError(t, g.admin.Status().Patch(t.Context(), g.cluster(), status))
+		}
+		return nil
+	}
+	job := g.finish("again")
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Positive(t, written)
+	require.Equal(t, 1, deletions)
+}
+
+func TestADeletionThatBeginsLateHasTimeToEnd(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	g.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
+	g.fail = func(name string, _ client.Object) error {
+		if name == "patch HelmRelease" && g.late == 0 {
+			g.late = 700 * time.Second // of 900
+		}
+		return nil
+	}
+	g.when("again", backupsv1alpha1.ReasonWaitingForDeletion)
+	g.late = 1100 * time.Second
+	for range 3 {
+		_, err := g.once("again")
+		require.NoError(t, err)
+	}
+	require.Equal(t, backupsv1alpha1.RestoreJobRunning, g.job("again").Status.Phase)
+	g.patchCluster(`{"metadata":{"finalizers":null}}`)
+	require.Equal(t, okPhase, g.finish("again").Status.Phase)
+}
+
+func TestRollbackGoesOnHoweverLateTheControllerComesBack(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	g.seedFails(false)
+	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "RolledBack") != "" })
+	g.late, g.background = 5*time.Hour, world.NewBackground()
+	job := g.finish("again")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonRolledBack, condition(job, "Stalled"))
+	require.True(t, g.startsFromSafety())
+	require.Nil(t, g.suspended())
+}
+
+// Every minute the controller dies, and a hung deletion ends all the same.
+func TestAControllerThatDiesAgainAndAgainDoesNotPutOffTheEnd(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	g.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
+	g.when("again", backupsv1alpha1.ReasonWaitingForDeletion)
+	g.late, g.background = 20*time.Minute, world.NewBackground() // of 15
+	job := g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
+		g.late, g.background = g.late+time.Minute, world.NewBackground()
+		require.Less(t, g.late, 40*time.Minute)
+		return j.Status.Phase.Terminal()
+	})
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonDeadlineExceeded, condition(job, "Stalled"))
+	require.GreaterOrEqual(t, g.late, 30*time.Minute, "it had its time once")
+	g.patchCluster(`{"metadata":{"finalizers":null}}`)
+}

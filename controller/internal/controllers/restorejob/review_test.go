@@ -1,0 +1,298 @@
+package restorejob
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+// reviewRig is a rig whose snapshot and live keys are those of a real etcd.
+type reviewRig struct {
+	*kamajiRig
+	keys *keysOf
+	jobs int
+}
+
+func newReviewRig(t *testing.T) *reviewRig {
+	t.Helper()
+	g := newRig(t)
+	keys := &keysOf{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
+	g.writeBacks = &writeback.Desk{Openings: keys, Spaces: keys}
+	return &reviewRig{kamajiRig: g.running(), keys: keys}
+}
+
+// Examine implements Artifacts on the real snapshot.
+func (r *reviewRig) Examine(ctx context.Context, _ string, _ record.Source, _ proof.Login, live iter.Seq2[[]byte, error]) (
+	record.Proof, artifact.Facts, error,
+) {
+	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
+	return r.proven, facts, err
+}
+
+func (r *reviewRig) put(value string, keys ...string) {
+	for _, key := range keys {
+		_, err := r.keys.Put(r.t.Context(), key, value)
+		require.NoError(r.t, err)
+	}
+}
+
+func (r *reviewRig) values() map[string]string {
+	all, err := r.keys.Get(r.t.Context(), "/", clientv3.WithPrefix())
+	require.NoError(r.t, err)
+	values := map[string]string{}
+	for _, kv := range all.Kvs {
+		values[string(kv.Key)] = string(kv.Value)
+	}
+	return values
+}
+
+// backUp takes the snapshot, and records the control planes of these namespaces in the Backup. Extra is added to each entry.
+func (r *reviewRig) backUp(extra map[string]any, namespaces ...string) {
+	r.keys.snapshot = snapshots.Of(r.t, r.keys.Server)
+	planes := []map[string]any{}
+	for _, ns := range namespaces {
+		p := r.read(ns)
+		entry := map[string]any{
+			"namespace": ns, "name": p.Name, "uid": p.UID, "dataStore": r.ns, "dataStoreSchema": p.Status.Storage.Setup.Schema,
+			"kubernetesVersion": p.Spec.Kubernetes.Version,
+		}
+		maps.Copy(entry, extra)
+		planes = append(planes, entry)
+	}
+	raw, err := json.Marshal(planes)
+	require.NoError(r.t, err)
+	r.record("cozy-etcd.io/control-planes", string(raw))
+	r.record(backupsv1alpha1.MetadataClusterUID, string(r.cluster().GetUID()))
+}
+
+func (r *reviewRig) record(key, value string) {
+	b := r.backup("good")
+	b.Spec.DriverMetadata[key] = value
+	require.NoError(r.t, r.admin.Update(r.t.Context(), b))
+}
+
+// start creates a RestoreJob without a safety snapshot.
+func (r *reviewRig) start(options string) string {
+	r.jobs++
+	job := newJob(fmt.Sprintf("job-%d", r.jobs))
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,` + options + `}`)}
+	r.liveKeys = slices.Sorted(maps.Keys(r.values()))
+	r.create(job)
+	return job.Name
+}
+
+// restore runs a RestoreJob that needs no operator. It returns the job and the text of its report, if it is a dry run.
+func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, report string) {
+	r.t.Helper()
+	key := client.ObjectKey{Namespace: r.ns, Name: r.start(options)}
+	reconciler := r.reconciler()
+	reconciler.Artifacts = r
+	r.await(func() bool {
+		for {
+			res, err := reconciler.Reconcile(r.t.Context(), ctrl.Request{NamespacedName: key})
+			if job = r.job(key.Name); err != nil || res.RequeueAfter != engine.Soon {
+				return world.Over(job)
+			}
+		}
+	})
+	cm := &corev1.ConfigMap{}
+	key.Name = restorereport.ReportName(key.Name)
+	require.NoError(r.t, client.IgnoreNotFound(r.admin.Get(r.t.Context(), key, cm)))
+	return job, cm.Data[restorereport.KeyText]
+}
+
+// recreate replaces a TenantControlPlane with one of the same name and prefix, as Kamaji 26.3.6 assigns it.
+func (r *reviewRig) recreate(ns string) {
+	ctx, p := r.t.Context(), r.read(ns)
+	require.NoError(r.t, r.admin.Delete(ctx, p))
+	status := p.Status
+	p.ObjectMeta = metav1.ObjectMeta{Namespace: ns, Name: p.Name}
+	require.NoError(r.t, r.admin.Create(ctx, p))
+	p.Status = status
+	require.NoError(r.t, r.admin.Status().Update(ctx, p))
+}
+
+const (
+	dryReplace = `"dryRun":true`
+	dryLive    = `"dryRun":true,"method":"Live"`
+)
+
+func TestARecreatedOrDeletedControlPlaneIsRestoredOnlyWhenNamed(t *testing.T) {
+	t.Parallel()
+	r := newReviewRig(t)
+	kept, _ := r.planeOf("kept", 0)
+	again, _ := r.planeOf("again", 0)
+	gone, _ := r.planeOf("gone", 0)
+	r.put("old", "/kept_kube/configmaps/ns/a", "/again_kube/secrets/ns/a", "/gone_kube/secrets/ns/a", "/app/config")
+	r.backUp(nil, kept, again, gone)
+	r.recreate(again)
+	require.NoError(t, r.admin.Delete(t.Context(), r.read(gone)))
+	_, err := r.keys.Delete(t.Context(), "/", clientv3.WithPrefix())
+	require.NoError(t, err)
+	r.put("new", "/kept_kube/configmaps/ns/a", "/again_kube/secrets/ns/b")
+
+	job, report := r.restore(`"method":"Live"`)
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, map[string]string{
+		"/kept_kube/configmaps/ns/a": "old", "/again_kube/secrets/ns/b": "new", "/app/config": "old",
+	}, r.values())
+	require.Contains(t, job.Status.Message, "predecessor of "+again+"/kube")
+	require.Contains(t, report, "recreated since the backup: 1: "+again+"/kube")
+	require.Contains(t, report, "without a TenantControlPlane: 1: gone_kube\n")
+	require.Contains(t, r.told(), "Warning ReportHasWarnings")
+
+	job, _ = r.restore(`"method":"Replace"`)
+	require.Equal(t, "False/ControlPlaneNotNamed", condition(job, "Ready"))
+	job, _ = r.restore(dryReplace + `,"includeControlPlanes":["` + again + `/kube"]`)
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+
+	job, _ = r.restore(`"controlPlane":"` + again + `/kube"`)
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, "old", r.values()["/again_kube/secrets/ns/a"])
+}
+
+// mountEncryption gives the API server of a control plane an EncryptionConfiguration with these keys.
+func (r *reviewRig) mountEncryption(ns, keys string) {
+	ctx := r.t.Context()
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, GenerateName: "encryption-"}}
+	secret.StringData = map[string]string{"c.yaml": "resources: [{resources: [secrets], providers: [{aescbc: {keys: [" + keys + "]}}]}]"}
+	require.NoError(r.t, r.admin.Create(ctx, secret))
+	d := &appsv1.Deployment{}
+	require.NoError(r.t, r.admin.Get(ctx, client.ObjectKey{Namespace: ns, Name: "kube"}, d))
+	pod := &d.Spec.Template.Spec
+	source := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret.Name}}
+	pod.Volumes = []corev1.Volume{{Name: "enc", VolumeSource: source}}
+	pod.Containers[0].Args = []string{"--encryption-provider-config=/enc/c.yaml"}
+	pod.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "enc", MountPath: "/enc"}}
+	require.NoError(r.t, r.admin.Update(ctx, d))
+}
+
+func TestBothMethodsCheckEncryptionKeys(t *testing.T) {
+	t.Parallel()
+	r := newReviewRig(t)
+	ns, _ := r.planeOf("a", 0)
+	const secret, old = "/a_kube/secrets/ns/a", "k8s:enc:aescbc:v1:old:x"
+	r.put(old, secret)
+	r.backUp(nil, ns)
+	expect := func(when, ready, extra string) {
+		t.Helper()
+		for _, options := range []string{dryReplace, dryLive} {
+			job, report := r.restore(options + extra)
+			require.Equal(t, ready, condition(job, "Ready"), "%s, %s: %s", when, options, job.Status.Message)
+			if ready == "True/DryRun" && extra == "" {
+				require.NotContains(t, job.Status.Message+report, "aescbc", when)
+				continue
+			}
+			require.Contains(t, job.Status.Message, "aescbc:v1:old ("+ns+"/kube)", when)
+			require.Contains(t, report, "aescbc:v1:old", when)
+		}
+	}
+	expect("live values use the key", "True/DryRun", "")
+	r.put("k8s:enc:aescbc:v1:new:x", secret)
+	expect("rotated, and the configuration is unknown", "False/EncryptionKeyUnknown", "")
+	r.mountEncryption(ns, "{name: new, secret: eA==}, {name: old, secret: eA==}")
+	expect("the old key is still configured", "True/DryRun", "")
+	r.mountEncryption(ns, "{name: new, secret: eA==}")
+	expect("the old key is gone", "False/EncryptionKeyUnknown", "")
+	expect("overridden", "True/DryRun", `,"allowUnknownEncryptionKeys":true`)
+
+	job, _ := r.restore(`"method":"Live","allowUnknownEncryptionKeys":true`)
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, old, r.values()[secret])
+}
+
+func TestALiveRestoreDoesNotWriteForAControlPlaneThatMoves(t *testing.T) {
+	t.Parallel()
+	r := newReviewRig(t)
+	ns, _ := r.planeOf("a", 0)
+	const key = "/a_kube/configmaps/ns/a"
+	r.put("old", key)
+	r.backUp(nil, ns)
+	r.put("new", key)
+	refused := func(job *backupsv1alpha1.RestoreJob) {
+		t.Helper()
+		require.Equal(t, "False/ControlPlaneMoved", condition(job, "Ready"), job.Status.Message)
+		require.Equal(t, "new", r.values()[key])
+	}
+
+	// The migration begins after the snapshot was checked.
+	name := r.start(`"controlPlane":"kube"`)
+	r.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Reported") != "" })
+	p := r.read(ns)
+	p.Spec.DataStore = "other"
+	require.NoError(t, r.admin.Update(t.Context(), p))
+	refused(r.finish(name))
+
+	p = r.read(ns)
+	p.Status.Storage.DataStoreName = "other"
+	require.NoError(t, r.admin.Status().Update(t.Context(), p))
+	for _, options := range []string{`"method":"Live"`, `"prefix":"/a_kube"`} {
+		job, _ := r.restore(options)
+		refused(job)
+	}
+}
+
+func TestALiveRestoreDoesNotWriteAHalfRestoredState(t *testing.T) {
+	t.Parallel()
+	r := newReviewRig(t)
+	ns, _ := r.planeOf("a", 0)
+	r.put("half", "/a_kube/persistentvolumes/a", "/app/config")
+	r.backUp(map[string]any{"halfRestored": true}, ns)
+	r.put("whole", "/a_kube/persistentvolumes/a", "/app/config")
+
+	job, _ := r.restore(`"controlPlane":"kube"`)
+	require.Equal(t, "False/BackupHalfRestored", condition(job, "Ready"), job.Status.Message)
+	job, _ = r.restore(`"method":"Live"`)
+	require.Contains(t, job.Status.Message, "half-restored state of "+ns+"/kube")
+	require.Equal(t, map[string]string{"/a_kube/persistentvolumes/a": "whole", "/app/config": "half"}, r.values())
+}
+
+func TestTheDryRunNamesNodesAndUpgrades(t *testing.T) {
+	t.Parallel()
+	r := newReviewRig(t)
+	ns, _ := r.planeOf("a", 0)
+	r.put("x", "/a_kube/minions/stays", "/a_kube/minions/left", "/app/config/a")
+	r.backUp(map[string]any{"kubernetesVersion": "v1.33.2"}, ns)
+	r.put("x", "/a_kube/minions/joined")
+	_, err := r.keys.Delete(t.Context(), "/a_kube/minions/left")
+	require.NoError(t, err)
+	r.record(backupsv1alpha1.MetadataClusterUID, "the cluster before the last restore")
+
+	job, report := r.restore(dryReplace)
+	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	for _, text := range []string{
+		"1 Node that joined after the backup: joined (" + ns + "/kube)", "restart the kubelet", "1 deleted Node: left (" + ns + "/kube)",
+		"v1.33.2 in the Backup, v1.34.0 now",
+	} {
+		require.Contains(t, job.Status.Message, text)
+		require.Contains(t, report, text)
+	}
+	require.NotContains(t, report, "stays")
+	structured, _ := r.report(job.Name)
+	require.Zero(t, structured.ControlPlanes.Deleted.Count, "/app is no control plane")
+	require.Nil(t, structured.RevisionDistance, "a restore has bumped the revision")
+}

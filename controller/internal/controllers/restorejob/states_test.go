@@ -1,0 +1,19 @@
+package restorejob
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+)
+
+func TestStatesPageListsTheTable(t *testing.T) {
+	page := tabletest.Page(t, Table)
+	for _, c := range decideCases() {
+		if d := Decide(c.seen); d.Reason != "" && !strings.HasPrefix(c.row, "RefuseO") && !strings.HasPrefix(c.row, "RefuseS") {
+			require.Contains(t, page, d.Reason, "STATES.md does not name the reason of row %s", c.row)
+		}
+	}
+}

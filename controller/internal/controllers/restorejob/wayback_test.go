@@ -1,0 +1,331 @@
+package restorejob
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+)
+
+var (
+	healthy = quorum.Verdict{ReadyVoters: 3, Voters: 3, Needed: 2}
+	ill     = quorum.Verdict{ReadyVoters: 1, Voters: 3, Needed: 2}
+)
+
+// uncovered is the state in which only the safety copy is missing.
+func uncovered() state.Seen {
+	s := captured()
+	s.Gates.SafetyCopied, s.Quorum = false, healthy
+	return s
+}
+
+func asked() state.Seen {
+	s := uncovered()
+	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again"}
+	return s
+}
+
+func stored() state.Seen {
+	s := asked()
+	s.Safety.Exists, s.Safety.Complete, s.Safety.Stored = true, true, true
+	return s
+}
+
+func safetyCases() []decideCase {
+	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+		return decideCase{row, name, with(from, change), verb, action, reason}
+	}
+	kept := func(s *state.Seen) { s.Safety.Key = "p/s.prepared-1.db" }
+	return []decideCase{
+		at("AwaitQuorum", "a moment's weakness", engine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Seen) {
+			s.Quorum, s.Job.StartedAt = ill, now.Add(-time.Second)
+		}),
+		at("AwaitQuorum", "a moment's weakness after a long proof", engine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Seen) {
+			s.Quorum = ill
+			s.Quorum.LostAt = now.Add(-time.Second)
+		}),
+		at("SkipSafety", "no quorum, by an operator whose clock runs ahead", engine.Intend, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Seen) {
+			s.Quorum = ill
+			s.Quorum.LostAt = now.Add(time.Hour)
+		}),
+		at("SkipSafety", "no quorum", engine.Intend, prepare.ActionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped, uncovered(), func(s *state.Seen) { s.Quorum = ill }),
+		at("SkipSafety", "no cluster", engine.Intend, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Seen) {
+			s.Cluster, s.Record.OldUID, s.Job.StartedAt = nil, "", now.Add(-time.Second)
+		}),
+		at("IntendSafety", "healthy", engine.Intend, prepare.ActionIntendSafety.Name, "", uncovered(), func(*state.Seen) {}),
+		at("IntendSafety", "healthy at once", engine.Intend, prepare.ActionIntendSafety.Name, "", uncovered(), func(s *state.Seen) { s.Job.StartedAt = now.Add(-time.Second) }),
+		at("SafetyFailed", "the operator says so", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSafetySnapshotFailed, asked(), func(s *state.Seen) { s.Safety.Problem = "it failed" }),
+		at("RequestSafety", "asked for", engine.Do, prepare.ActionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, asked(), func(*state.Seen) {}),
+		at("AwaitSafety", "under way", engine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, asked(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Detail = true, "JobRunning" }),
+		at("StoreSafety", "complete", engine.Do, prepare.ActionStoreSafety.Name, "", asked(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Complete = true, true }),
+		at("ProveSafety", "stored", engine.Do, prepare.ActionProveSafety.Name, backupsv1alpha1.ReasonProving, stored(), func(*state.Seen) {}),
+		at("ProveSafety", "stored, and the snapshot is gone", engine.Do, prepare.ActionProveSafety.Name, "", stored(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Complete = false, false }),
+		at("AwaitSafetyProof", "proof under way", engine.Wait, "", backupsv1alpha1.ReasonProving, stored(), func(s *state.Seen) { s.Working = true }),
+		at("PrepareSafety", "proven", engine.Do, prepare.ActionPrepareSafety.Name, backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Seen) { s.Safety.Proven = true }),
+		at("AwaitSafetyCopy", "preparation under way", engine.Wait, "", backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Seen) { s.Safety.Proven, s.Working = true, true }),
+		at("Abort", "deleted while the snapshot runs", engine.Intend, step.ActionConclude.Name, "", asked(), func(s *state.Seen) { s.Job.Deleting = true }),
+		at("ExpiredReversible", "never a hang", engine.Intend, step.ActionConclude.Name, "", asked(), func(s *state.Seen) { s.Now = now.Add(2 * time.Hour) }),
+		at("DiscardSafety", "it was not needed", engine.Do, finish.ActionDiscardSafety.Name, "", finished3(okPhase, good), kept),
+		at("Forget", "a seed may still read it", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) {
+			kept(s)
+			s.Cluster.StartsFrom, s.Cluster.ClusterID = s.Safety.Key, ""
+		}),
+		at("DropSnapshot", "aborted while it ran", engine.Do, finish.ActionDropSnapshot.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) { s.Safety = state.SafetyFacts{Name: "again-1", Exists: true} }),
+		at("Forget", "complete: it stays with the job", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) { s.Safety = state.SafetyFacts{Exists: true, Complete: true} }),
+		at("Forget", "not ours, or failed: it stays to be looked at", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) {
+			s.Safety = state.SafetyFacts{Exists: true, Problem: "failed"}
+		}),
+	}
+}
+
+func volumeCases() []decideCase {
+	at := func(row, name string, verb engine.Verb, action string, from state.Seen, change func(*state.Seen)) decideCase {
+		return decideCase{row, name, with(from, change), verb, action, ""}
+	}
+	return []decideCase{
+		at("IntendKeepVolumes", "wanted", engine.Intend, prepare.ActionIntendKeep.Name, captured(), func(s *state.Seen) { s.Volumes.Wanted = true }),
+		at("KeepVolume", "one after the other", engine.Do, prepare.ActionKeepVolume.Name, captured(), func(s *state.Seen) { s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Loose: []string{"a"}} }),
+		at("IntendDelete", "all are kept", engine.Intend, prepare.ActionIntendDelete.Name, captured(), func(s *state.Seen) { s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Kept: []string{"a"}} }),
+		at("GiveVolumesBack", "not deleted after all", engine.Do, finish.ActionGiveVolumesBack.Name, captured(), func(s *state.Seen) {
+			s.Record.Outcome, s.Volumes.Kept = &state.OutcomeFacts{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
+		}),
+		at("Resume", "the cluster is gone, so its volumes stay", engine.Do, finish.ActionResume.Name, ended3(good), func(s *state.Seen) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
+	}
+}
+
+// covered is a restored cluster with a way back.
+func covered() state.Seen {
+	s := whole3()
+	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again", Key: "p/s.prepared-1.db", Exists: true, Complete: true, Stored: true, Proven: true, Prepared: true}
+	return s
+}
+
+// returning is a rollback that has been announced, with the cluster that took the failed one's place.
+func returning() state.Seen {
+	s := covered()
+	s.Record.RollbackAt, s.Record.Cause, s.Record.OldUID, s.Record.OldClusterID = now.Add(-time.Second), "it failed", "failed", ""
+	s.Job.RollbackShown = true
+	return s
+}
+
+func rollbackCases() []decideCase {
+	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+		return decideCase{row, name, with(from, change), verb, action, reason}
+	}
+	late := now.Add(2 * time.Hour)
+	givenUp := func(s *state.Seen) {
+		s.Cluster.BootstrapFailed, s.Cluster.ClusterID, s.Cluster.Reconciled = "late", "", false
+	}
+	noQuorum := func(s *state.Seen) { s.Now, s.Cluster.ClusterID, s.Members = late, "", nil }
+	wrong := func(s *state.Seen) { s.Now = late; s.Members[2].Etcd.Hash = 8 }
+	failed := func(s *state.Seen) {
+		s.Cluster = &seen.Cluster{UID: "failed", Failed: true, Owned: true}
+	}
+	all := func(s *state.Seen, change func(*seen.Answer)) {
+		for i := range s.Members {
+			change(&s.Members[i].Etcd)
+		}
+	}
+	return []decideCase{
+		at("RollBack", "given up", engine.Intend, replace.ActionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
+		at("RollBack", "no quorum", engine.Intend, replace.ActionRollBack.Name, "", covered(), noQuorum),
+		at("RollBack", "wrong data", engine.Intend, replace.ActionRollBack.Name, "", covered(), wrong),
+		at("RollBack", "another snapshot's data, at once", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "other keys, at once", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
+		at("Verify", "one member is behind", engine.Wait, "", "", covered(), func(s *state.Seen) { s.Members[0].Etcd.Revision = 9 }),
+		at("Verify", "one member does not answer", engine.Wait, "", "", covered(), func(s *state.Seen) {
+			all(s, func(e *seen.Answer) { e.Revision = 9 })
+			s.Members[1].Etcd.Error = "refused"
+		}),
+		at("Verify", "another cluster answers", engine.Wait, "", "", covered(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
+		at("WaitServing", "not every member is there", engine.Wait, "", "", covered(), func(s *state.Seen) {
+			all(s, func(e *seen.Answer) { e.Revision = 9 })
+			s.Cluster.Reconciled = false
+		}),
+		at("Verify", "without a way back", engine.Wait, "", "", whole3(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
+		at("RollbackFailed", "another snapshot's data again, at once", engine.Intend, step.ActionConclude.Name, "", returning(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "corrupt data", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
+		at("ExpiredMismatch", "a full database holds the right data", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Seen) {
+			s.Now = late
+			s.Members[0].Etcd.Alarms, s.Members[0].Etcd.DBSize = []string{"memberID:1 alarm:NOSPACE"}, 1000
+		}),
+		at("BootstrapFailed", "it had formed a quorum", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonBootstrapFailed, covered(), func(s *state.Seen) {
+			s.Cluster.BootstrapFailed, s.Cluster.Reconciled = "late", false
+		}),
+		at("ExpiredIncomplete", "slow, with the right data", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, covered(), func(s *state.Seen) {
+			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
+		}),
+		at("Verify", "wrong, but not for long", engine.Wait, "", "", covered(), func(s *state.Seen) { s.Members[2].Etcd.Hash = 8 }),
+		at("AnnounceRollback", "first it is said", engine.Intend, replace.ActionAnnounceRollback.Name, backupsv1alpha1.ReasonRollingBack, returning(), func(s *state.Seen) { failed(s); s.Job.RollbackShown = false }),
+		at("GiveUp", "the namespace goes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, returning(), func(s *state.Seen) { failed(s); s.Namespace.Terminating = true }),
+		at("Delete", "the failed one", engine.Do, replace.ActionDelete.Name, "", returning(), failed),
+		at("Delete", "one that an older controller still made", engine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Seen) { failed(s); s.Cluster.UID = "other" }),
+		at("Delete", "deleting the job changes nothing", engine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Seen) { failed(s); s.Job.Deleting = true }),
+		at("Foreign", "somebody else's", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonForeignCluster, returning(), func(s *state.Seen) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
+		at("WaitGone", "it goes", engine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, returning(), func(s *state.Seen) { failed(s); s.Cluster.Deleting = true }),
+		at("RollbackStuck", "it never goes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Seen) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
+		at("Recreate", "gone", engine.Do, replace.ActionRecreate.Name, "", returning(), func(s *state.Seen) { s.Cluster, s.Members = nil, nil }),
+		at("Own", "recreated", engine.Do, step.ActionOwn.Name, "", returning(), func(s *state.Seen) { s.Cluster.Owned = false }),
+		at("RolledBack", "whole", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Seen) {}),
+		at("RollbackFailed", "given up again", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
+		at("RollbackFailed", "no quorum again", engine.Intend, step.ActionConclude.Name, "", returning(), noQuorum),
+		at("RollbackFailed", "wrong data again", engine.Intend, step.ActionConclude.Name, "", returning(), wrong),
+		at("RolledBackIncomplete", "slow", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(s *state.Seen) {
+			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
+		}),
+		at("ListConsumers", "its clients have not followed its revisions either", engine.Intend, finish.ActionListConsumers.Name, "", returning(), func(s *state.Seen) {
+			s.Record.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
+			s.Cluster.DeadlineRaised, s.Release, s.Lock.Fence = false, nil, false
+		}),
+		at("WaitMembers", "it starts, long after the first deadline", engine.Wait, "", "", returning(), func(s *state.Seen) {
+			s.Now, s.Record.RollbackAt, s.Members, s.Cluster.ClusterID = late, late.Add(-time.Minute), nil, ""
+		}),
+	}
+}
+
+func TestARollbackThatFailsSaysWhatRemains(t *testing.T) {
+	s := with(returning(), func(s *state.Seen) {
+		s.Record.Backup, s.Cluster.BootstrapFailed, s.Cluster.ClusterID = "good", "late", ""
+	})
+	o := Decide(s).Detail
+	require.True(t, o.Keep)
+	require.False(t, o.Resume)
+	for _, text := range []string{`Backup "good"`, `Backup "again"`, "it failed", "late", "create a new RestoreJob", `HelmRelease "etcd" was left suspended`} {
+		require.Contains(t, o.Message, text)
+	}
+	d, over := Overcome(s, step.Decision{Row: "Recreate"}, Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
+	require.True(t, over)
+	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, d.Reason)
+	require.Contains(t, d.Message, "invalid")
+}
+
+// A small Backup takes the place of a database that fills its volume by more than half: the way back would end for lack of room.
+func TestASafetyCopyThatNoVolumeHasRoomForIsNone(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	g.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase {
+		g.proven.DatabaseBytes, g.proven.InUseBytes = 600<<20, 600<<20 // of 1Gi; the Backup that is restored was proven before, and has 20480
+		return etcdv1alpha2.SnapshotComplete
+	}
+	before := g.cluster()
+	job := g.finish("again")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Stalled"), job.Status.Message)
+	require.Contains(t, job.Status.Message, "(VolumeTooSmall)")
+	require.Contains(t, job.Status.Message, "set spec.options.safetySnapshot to false")
+	g.untouched(before)
+	require.NotNil(t, g.backup("again"), "the Backup of the live data stays")
+}
+
+// Somebody has edited the cluster to an image that no registry has. That reached no member, until a restore made new ones.
+func TestARollbackGoesBackToWhatRan(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.tenant("again")
+	g.patchCluster(`{"spec":{"version":"3.6.99","resources":{"limits":{"memory":"64Gi"},"requests":{"cpu":"1"}}}}`)
+	members := &etcdv1alpha2.EtcdMemberList{}
+	require.NoError(t, g.admin.List(t.Context(), members, client.InNamespace(g.ns)))
+	for i := range members.Items {
+		members.Items[i].Spec.Resources.Limits = amounts("memory", "1Gi")
+		require.NoError(t, g.admin.Update(t.Context(), &members.Items[i]))
+	}
+	spec := func(path ...string) string {
+		value, _, err := nested(g.cluster(), append([]string{"spec"}, path...)...)
+		require.NoError(t, err)
+		return value
+	}
+	tried := ""
+	g.ops.seedFails = func() bool {
+		if u := g.cluster(); u == nil || !has(u, "spec", "bootstrap") || g.startsFromSafety() {
+			return false
+		}
+		tried = spec("version")
+		return true
+	}
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonRolledBack, condition(g.finish("again"), "Stalled"))
+	require.Equal(t, "3.6.99", tried, "what is wanted comes first")
+	require.Equal(t, []string{"3.6.11", "1Gi", "1"}, []string{spec("version"), spec("resources", "limits", "memory"), spec("resources", "requests", "cpu")})
+
+	other := map[string]any{"version": "3.5.21"}
+	blueprint.AsItRan(other, &record.Ran{Version: "3.6.11"})
+	require.Equal(t, "3.5.21", other["version"])
+}
+
+// What the way back asks for must be a Pod that the API server takes, whichever half of the amounts an edit has added.
+func TestWhatRanIsNoContradiction(t *testing.T) {
+	for _, c := range []struct {
+		name                   string
+		requests, limits       string // of the edited spec; empty where it has none
+		ranRequests, ranLimits string
+		wantRequests           string
+		wantLimits             string
+	}{
+		{"both were set", "64Gi", "64Gi", "1Gi", "2Gi", "1Gi", "2Gi"},
+		{"a request is new", "64Gi", "64Gi", "", "1Gi", "1Gi", "1Gi"},
+		{"a lower limit is new", "256Mi", "512Mi", "1Gi", "", "1Gi", "1Gi"},
+		{"a higher limit is new", "256Mi", "2Gi", "1Gi", "", "1Gi", "2Gi"},
+		{"both are new", "1Gi", "2Gi", "", "", "1Gi", "2Gi"},
+		{"the request went", "", "512Mi", "1Gi", "1Gi", "", "1Gi"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			spec := map[string]any{"resources": map[string]any{"requests": memory(c.requests), "limits": memory(c.limits)}}
+			ran := &record.Ran{}
+			if c.ranRequests != "" {
+				ran.Resources.Requests = amounts("memory", c.ranRequests)
+			}
+			if c.ranLimits != "" {
+				ran.Resources.Limits = amounts("memory", c.ranLimits)
+			}
+			blueprint.AsItRan(spec, ran)
+			require.Equal(t, map[string]any{"requests": memory(c.wantRequests), "limits": memory(c.wantLimits)}, spec["resources"])
+		})
+	}
+}
+
+func memory(amount string) map[string]any {
+	if amount == "" {
+		return map[string]any{}
+	}
+	return map[string]any{"memory": amount}
+}
+
+// A range came after the members, and the spec was edited to keep to it: what ran would be refused.
+func TestWhatRanIsNotGoneBackToWhereARangeForbidsIt(t *testing.T) {
+	cluster := chartCluster("t", false)
+	cluster.SetUID("c")
+	member := &etcdv1alpha2.EtcdMember{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}, OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, blueprint.Kind)},
+		},
+		Spec:   etcdv1alpha2.EtcdMemberSpec{Version: "3.6.11", Resources: corev1.ResourceRequirements{Limits: amounts("memory", "2Gi")}},
+		Status: etcdv1alpha2.EtcdMemberStatus{Conditions: []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}},
+	}
+	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
+		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
+		limits.Spec.Limits = []corev1.LimitRangeItem{{Type: corev1.LimitTypeContainer, Max: amounts("memory", most), Default: amounts("memory", most)}} // as the API server fills it in
+		r := &Reconciler{Tools: world.Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}}
+		ran, err := prepare.Preparing{World: &world.World{Tools: &r.Tools}}.RanWith(t.Context(), cluster)
+		require.NoError(t, err)
+		require.Equal(t, "3.6.11", ran.Version)
+		require.Len(t, ran.Resources.Limits, want, "a range up to %s", most)
+	}
+}

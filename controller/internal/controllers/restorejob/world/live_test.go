@@ -1,0 +1,60 @@
+package world
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+)
+
+// Of a control plane that was made since the snapshot nothing is written back: it runs on, and one that another restore has left asleep sleeps on.
+func TestALaterControlPlaneIsLeftAlone(t *testing.T) {
+	plane := &kamajiv1alpha1.TenantControlPlane{}
+	plane.Status.Storage.Setup.Schema = "b"
+	for _, c := range []struct {
+		found *record.Findings
+		late  bool
+	}{{nil, false}, {&record.Findings{Tenants: []string{"a", "b"}}, false}, {&record.Findings{Tenants: []string{"a", "c"}}, true}, {&record.Findings{MoreTenants: true}, false}} {
+		require.Equal(t, c.late, late(&record.Record{Findings: c.found}, plane))
+	}
+}
+
+func TestWhoseKeysAreRestored(t *testing.T) {
+	plane := func(name, store, schema string) kamajiv1alpha1.TenantControlPlane {
+		p := kamajiv1alpha1.TenantControlPlane{}
+		p.Namespace, p.Name = "a", name
+		p.Status.Storage.DataStoreName, p.Status.Storage.Setup.Schema = store, schema
+		return p
+	}
+	planes := []kamajiv1alpha1.TenantControlPlane{plane("kube", "here", "a_kube"), plane("moved", "there", "a_moved"), plane("young", "", ""), plane("kube.b", "here", "a_kube.b"), plane("twin", "here", "a_twin"), plane("twin", "here", "b_twin")}
+	planes[5].Namespace = "b"
+	for _, c := range []struct {
+		ask, want record.Options
+		say       string
+	}{
+		{record.Options{ControlPlane: "a/kube"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{record.Options{ControlPlane: "kube"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{record.Options{ControlPlane: "b/twin"}, record.Options{ControlPlane: "b/twin", Prefix: "/b_twin/"}, ""},
+		{record.Options{Prefix: "/a_kube.b/"}, record.Options{ControlPlane: "a/kube.b", Prefix: "/a_kube.b/"}, ""},
+		{record.Options{Prefix: "/a_kube/"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{record.Options{Prefix: "/apps/config/"}, record.Options{Prefix: "/apps/config/"}, ""},
+		{record.Options{Prefix: "/a/"}, record.Options{Prefix: "/a/"}, ""},
+		{ask: record.Options{ControlPlane: "a/moved"}, say: "there are: a/kube, a/kube.b, a/twin, b/twin"},
+		{ask: record.Options{ControlPlane: "twin"}, say: "more than one on this etcd is called twin: give one of a/twin, b/twin"},
+		{ask: record.Options{ControlPlane: "a/kub"}, say: "spec.options.controlPlane: a/kub is no TenantControlPlane"},
+		{ask: record.Options{Prefix: "/a_kube/configmaps/"}, say: "Give controlPlane: a/kube in its place"},
+		{ask: record.Options{Prefix: "/a_young/"}, say: "TenantControlPlane a/young has its keys below /a_young/"},
+	} {
+		o := c.ask
+		problem := choose(&o, []string{"here"}, planes)
+		if c.say != "" {
+			require.NotNil(t, problem, "%+v", c.ask)
+			require.Contains(t, problem.Message, c.say)
+			continue
+		}
+		require.Nil(t, problem)
+		require.Equal(t, c.want, o)
+	}
+}

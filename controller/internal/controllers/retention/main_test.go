@@ -1,0 +1,18 @@
+package retention
+
+import (
+	"os"
+	"testing"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
+)
+
+var platform = shared.ControlPlane{Name: "retention"}
+
+func TestMain(m *testing.M) {
+	tabletest.Flip(Table)
+	code := m.Run()
+	platform.Stop()
+	os.Exit(code)
+}

@@ -1,0 +1,210 @@
+package retention
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+)
+
+var keepOne = map[string]string{"retention.maxCount": "1"}
+
+// replaceCluster deletes the EtcdCluster and creates another one, which is empty unless edit says otherwise.
+func (s *stage) replaceCluster(edit func(*unstructured.Unstructured)) {
+	s.Helper()
+	cluster := etcdv1alpha2.WholeCluster()
+	cluster.SetNamespace(s.namespace)
+	cluster.SetName("etcd")
+	require.NoError(s, client.IgnoreNotFound(s.Delete(s.Context(), cluster)))
+	cluster.Object["spec"] = map[string]any{"version": "3.6.11"}
+	if edit != nil {
+		edit(cluster)
+	}
+	require.NoError(s, s.Create(s.Context(), cluster))
+	s.lineage = lineage.OfCluster(cluster)
+}
+
+// restored makes a cluster bootstrap from a snapshot of a lineage. Earlier releases recorded no lineage.
+func restored(from string) func(*unstructured.Unstructured) {
+	return func(cluster *unstructured.Unstructured) {
+		_ = unstructured.SetNestedMap(cluster.Object, map[string]any{
+			"endpoint": "http://s3.example", "bucket": "b", "key": "prepared.db", "credentialsSecretRef": map[string]any{"name": "creds"},
+		}, "spec", "bootstrap", "restore", "source", "s3")
+		lineage.Stamp(cluster, from)
+	}
+}
+
+// enforce lets the hour of notice pass, and returns the marked Backups.
+func (s *stage) enforce() []string {
+	s.Helper()
+	s.rest()
+	s.now = s.now.Add(notice)
+	return s.rest()
+}
+
+// unmanaged returns the reason and message of the condition, or "".
+func (s *stage) unmanaged() string {
+	s.Helper()
+	require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(s.plan), s.plan))
+	if c := meta.FindStatusCondition(s.plan.Status.Conditions, backupsv1alpha1.ConditionUnmanagedBackups); c != nil {
+		return c.Reason + ": " + c.Message
+	}
+	return ""
+}
+
+func (s *stage) counted(reason string) int {
+	return int(testutil.ToFloat64(metrics.UnmanagedBackups.WithLabelValues(s.namespace, "etcd", reason)))
+}
+
+func TestAnEmptyClusterDisplacesNoBackupOfAnEarlierLineage(t *testing.T) {
+	s := newStage(t, keepOne)
+	s.backups(1)
+	earlier := s.lineage
+	s.replaceCluster(func(cluster *unstructured.Unstructured) { // with the annotations of a restored cluster, as copied to Git
+		restored(earlier)(cluster)
+		unstructured.RemoveNestedField(cluster.Object, "spec", "bootstrap")
+	})
+	s.run("empty", s.now)
+	require.Empty(t, s.enforce())
+	require.Contains(t, s.unmanaged(), "EarlierLineage: No retention rule applies to 1 Backup")
+	require.Contains(t, s.unmanaged(), "cozy-etcd.io/release-lineages="+earlier)
+
+	s.run("later", s.now)
+	require.Equal(t, []string{"empty"}, s.rest(), "the rules still apply to the current lineage")
+	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "true")
+	require.Equal(t, []string{"empty"}, s.rest())
+	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "other, "+strings.ToUpper(lineage.Short(earlier)))
+	require.Equal(t, []string{"b0", "empty"}, s.rest())
+	require.Empty(t, s.unmanaged())
+}
+
+func TestARestoredClusterContinuesItsLineage(t *testing.T) {
+	s := newStage(t, keepOne)
+	s.backups(2)
+	data := s.lineage
+	s.replaceCluster(nil)
+	empty := s.lineage
+	s.run("empty", s.now)
+	s.replaceCluster(restored(data))
+	require.Equal(t, []string{"b1"}, s.enforce())
+	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, empty)
+	require.Equal(t, []string{"b1"}, s.rest(), "a released lineage does not displace the current one")
+	s.run("after", s.now)
+	require.Equal(t, []string{"b0", "b1", "empty"}, s.rest())
+}
+
+// load creates Backups as release f25a9c6 wrote them.
+func (s *stage) load(names ...string) {
+	s.Helper()
+	for _, name := range names {
+		raw, err := os.ReadFile("testdata/f25a9c6/" + name + ".json")
+		require.NoError(s, err)
+		b := &backupsv1alpha1.Backup{}
+		require.NoError(s, json.Unmarshal(raw, b))
+		b.Namespace, s.aliases[b.Name] = s.namespace, name
+		require.NoError(s, s.Create(s.Context(), b))
+	}
+}
+
+func TestBackupsOfAnEarlierReleaseJoinARestoredCluster(t *testing.T) {
+	s := newStage(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
+	s.replaceCluster(restored(""))
+	s.load("marked", "scheduled", "safety")
+	require.NoError(t, s.r.census(t.Context(), s.namespace))
+	s.replaceCluster(restored(s.lineage)) // the first restore after the upgrade
+	s.backups(1)
+	require.Equal(t, []string{"marked", "safety", "scheduled"}, s.enforce())
+	require.Equal(t, "undo", backupstrategy.SafetyFor(s.get("safety")))
+}
+
+func TestBackupsOfAnEarlierReleaseDoNotJoinAYoungerEmptyCluster(t *testing.T) {
+	s := newStage(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
+	s.load("marked", "scheduled", "safety", "imported")
+	s.run("of-this-cluster", s.now.Add(-day), func(r *backupstrategy.BackupRequest) { r.Facts = backupstrategy.Facts{ClusterUID: s.lineage} })
+	s.backups(1)
+	require.NoError(t, s.r.census(t.Context(), s.namespace))
+	require.Equal(t, []string{"of-this-cluster"}, s.enforce(), "the mark of the earlier release is removed")
+	require.Contains(t, s.unmanaged(), "4 of an earlier lineage")
+}
+
+func TestNoRuleDeletesAnImportedBackupUntilItIsAdopted(t *testing.T) {
+	s := newStage(t, keepOne)
+	imported := func(r *backupstrategy.BackupRequest) {
+		r.Labels = map[string]string{backupsv1alpha1.LabelImported: "true"}
+	}
+	s.run("older", s.now.Add(-3*day), imported)
+	s.run("own", s.now.Add(-2*day))
+	s.run("newer", s.now.Add(-day), imported)
+	require.Empty(t, s.enforce(), "an imported Backup displaces none either")
+	require.Contains(t, s.unmanaged(), "NotAdopted: No retention rule applies to 2 Backups")
+	adopted := s.get("older")
+	delete(adopted.Labels, backupsv1alpha1.LabelImported)
+	require.NoError(t, s.Update(t.Context(), adopted))
+	require.Equal(t, []string{"older"}, s.rest())
+}
+
+func TestOnlyScheduledRunsCountAgainstAPlan(t *testing.T) {
+	s := newStage(t, map[string]string{"retention.maxCount": "2"})
+	s.now = s.now.Add(-day)
+	s.backups(2)
+	s.now = s.now.Add(day)
+	for _, name := range []string{"manual", "nightly-1", "nightly-x7k2p", "nightly-20261120", fmt.Sprint("nightly-", s.now.Unix())} {
+		s.backup(name, "nightly", s.now.Add(-time.Hour))
+	}
+	require.Empty(t, s.enforce())
+	s.backup(fmt.Sprintf("nightly-%d-again", s.now.Add(-5*time.Hour).Unix()/60), "nightly", s.now)
+	require.Equal(t, []string{"b1"}, s.rest(), "the replacement of a damaged run counts")
+}
+
+func TestAHalfRestoredBackupDisplacesNoOther(t *testing.T) {
+	s := newStage(t, keepOne)
+	s.backups(1)
+	s.run("half", s.now, func(r *backupstrategy.BackupRequest) {
+		r.Facts.ControlPlanes = backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{{Name: "kube", HalfRestored: true}})
+	})
+	require.Empty(t, s.enforce())
+	s.run("repaired", s.now)
+	require.Equal(t, []string{"b0", "half"}, s.rest())
+}
+
+func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
+	s := newStage(t, keepOne)
+	s.backups(3)
+	require.NoError(t, s.Delete(t.Context(), s.plan))
+	require.NoError(t, s.r.census(t.Context(), s.namespace))
+	require.Equal(t, 3, s.counted(backupsv1alpha1.ReasonPlanNotFound), "also while there is no Plan at all")
+
+	s.plan = &backupsv1alpha1.Plan{ObjectMeta: s.meta("daily"), Spec: s.plan.Spec}
+	require.NoError(t, s.Create(t.Context(), s.plan))
+	s.run("renamed", s.now)
+	pinned := s.get("b0")
+	pinned.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "false"}
+	require.NoError(t, s.Update(t.Context(), pinned))
+	require.Empty(t, s.enforce())
+	require.Contains(t, s.unmanaged(), `PlanNotFound: No retention rule applies to 2 Backups: 2 of Plan "nightly"`)
+
+	require.NoError(t, s.DeleteAllOf(t.Context(), &backupsv1alpha1.Backup{}, client.InNamespace(s.namespace)))
+	require.NoError(t, s.r.census(t.Context(), s.namespace))
+	require.Zero(t, s.counted(backupsv1alpha1.ReasonPlanNotFound))
+}
+
+func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
+	b := &backupsv1alpha1.Backup{}
+	require.False(t, pinned(b))
+	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
+	require.True(t, pinned(b))
+}

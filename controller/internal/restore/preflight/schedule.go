@@ -1,0 +1,74 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+)
+
+// +kubebuilder:rbac:groups="",resources=nodes,verbs=list
+
+// CheckNodes refuses to replace a cluster that has quorum if not all of its new members could be scheduled.
+// A cluster without quorum is not checked: any member that starts is an improvement.
+func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, readyMembers int64) error {
+	replicas := int(ptr.Deref(cluster.Spec.Replicas, defaultReplicas))
+	if int(readyMembers) <= replicas/2 {
+		return nil
+	}
+	pod, err := c.modelPod(ctx, cluster)
+	if pod == nil {
+		return err
+	}
+	nodes := &corev1.NodeList{}
+	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+	if err := c.Reader.List(ctx, nodes, fromWatchCache); apierrors.IsForbidden(err) {
+		return nil // the role predates this permission
+	} else if err != nil {
+		return fmt.Errorf("list Nodes: %w", err)
+	}
+	if !slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName }) {
+		return nil
+	}
+	candidate := pods.Candidate{Pod: pod}
+	for placed := range replicas {
+		node := candidate.Place(nodes.Items)
+		if node == "" {
+			return fault.Terminalf(backupsv1alpha1.ReasonMembersUnschedulable,
+				"only %d of %d new members could be scheduled: %s. Make a node available (if it is cordoned, uncordon it), "+
+					"or relax the affinity or topology spread constraints", placed, replicas, candidate.Unschedulable(nodes.Items))
+		}
+		peer := pod.DeepCopy()
+		peer.Spec.NodeName = node
+		candidate.Peers = append(candidate.Peers, peer)
+	}
+	return nil
+}
+
+// modelPod returns a scheduled member's Pod, which shows what admission adds, with the cluster's current placement and resources.
+// It returns nil if no member is scheduled.
+func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (*corev1.Pod, error) {
+	list := &corev1.PodList{}
+	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}
+	if err := c.Reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
+		return nil, fmt.Errorf("list member Pods: %w", err)
+	}
+	i := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return ofMember(&p, cluster.Name) && p.Spec.NodeName != "" })
+	if i < 0 {
+		return nil, nil
+	}
+	pod := &list.Items[i]
+	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = cluster.Spec.Affinity, cluster.Spec.TopologySpreadConstraints
+	pod.Spec.Containers = []corev1.Container{{Resources: cluster.Spec.Resources}}
+	return pod, nil
+}

@@ -1,0 +1,98 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// Retention counts only BackupJobs that are named like scheduled runs: after the Plan and a recent minute.
+var (
+	oldRun   = fmt.Sprint("nightly-", time.Now().Unix()/60-2)
+	youngRun = fmt.Sprint("nightly-", time.Now().Unix()/60-1)
+)
+
+// upkeep has one Backup verified, while another goes by the rules of a Plan: marked, then removed with its object and its job.
+var upkeep = drama{
+	name: "upkeep",
+	prepare: func(ctx context.Context, s *scenario) {
+		plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "nightly", Annotations: map[string]string{"cozy-etcd.io/retention.maxCount": "1"}}}
+		plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: harness.ReleaseName}
+		plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "etcd-s3", "0 0 29 2 *" // no run comes in between
+		require.NoError(s.t, s.tenant.Client.Create(ctx, plan))
+		for _, name := range []string{oldRun, youngRun} {
+			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
+			job.Spec.ApplicationRef, job.Spec.BackupClassName, job.Spec.PlanRef = plan.Spec.ApplicationRef, plan.Spec.BackupClassName, &corev1.LocalObjectReference{Name: plan.Name}
+			require.NoError(s.t, s.tenant.Client.Create(ctx, job))
+			_, err := s.tenant.AwaitBackup(ctx, name, time.Minute)
+			require.NoError(s.t, err)
+			require.NoError(s.t, s.tenant.AwaitProof(ctx, name, backupsv1alpha1.ProofStored, time.Minute))
+		}
+		require.NoError(s.t, s.awaitRetention(ctx, "1 go: "+oldRun))
+	},
+	create: func(ctx context.Context, s *scenario) error {
+		return errors.Join(s.beginRetention(ctx), s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextProof, "now"))
+	},
+	await: func(ctx context.Context, s *scenario) error {
+		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: oldRun}
+		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
+			wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+				return apierrors.IsNotFound(s.tenant.Client.Get(ctx, old, &backupsv1alpha1.Backup{})), nil
+			}), s.awaitRetention(ctx, "no Backup is to go now"))
+	},
+}
+
+func (s *scenario) plan(ctx context.Context) (*backupsv1alpha1.Plan, *metav1.Condition, error) {
+	plan := &backupsv1alpha1.Plan{}
+	err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "nightly"}, plan)
+	return plan, meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention), err
+}
+
+func (s *scenario) awaitRetention(ctx context.Context, says string) error {
+	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+		_, c, err := s.plan(ctx)
+		return c != nil && strings.HasSuffix(c.Message, says), err
+	})
+}
+
+// beginRetention spares the hour for which new rules are only shown: the condition is the controller's memory of when that began.
+func (s *scenario) beginRetention(ctx context.Context) error {
+	plan, c, err := s.plan(ctx)
+	if err != nil {
+		return err
+	}
+	before := plan.DeepCopy()
+	c.Message = regexp.MustCompile(`from [^ ]+: `).ReplaceAllString(c.Message, "from 2020-01-01T00:00:00Z: ")
+	if err := s.tenant.Client.Status().Patch(ctx, plan, client.MergeFrom(before)); err != nil {
+		return err
+	}
+	return s.annotate(ctx, plan, plan.Name, "example.org/look", "again")
+}
+
+func (s *scenario) annotate(ctx context.Context, o client.Object, name, key, value string) error {
+	o.SetNamespace(s.tenant.Namespace)
+	o.SetName(name)
+	return s.tenant.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)))
+}
+
+// Proof, retention and removal that are disturbed at any write end like those that are not: one Backup is gone with all that belongs to it, and no other.
+func TestUpkeepDisturbedAtEachWrite(t *testing.T) {
+	replay(t, upkeep, 1)
+	require.Contains(t, ends[upkeep.key()].writes, "DELETE s3 object")
+}
