@@ -56,44 +56,68 @@ linters:
           list-mode: strict
           files: ["**/controller/internal/etcd/quorum/**", "**/controller/fault/**", "!$test"]
           allow: [$gostd]
-        # Decisions know facts and what follows from them, and no client; of the record they know its types.
-        facts:
-          list-mode: strict
-          files: ["**/controller/internal/runtime/seen/**", "**/controller/internal/controllers/restorejob/state/**", "!$test"]
-          allow: [$gostd, k8s.io/apimachinery/pkg/runtime$, k8s.io/apimachinery/pkg/api/resource, k8s.io/apimachinery/pkg/util/validation, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum, github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen]
-        decide:
-          list-mode: strict
-          files: ["**/controller/internal/*/decide.go", "**/controller/internal/*/seen.go", "**/controller/internal/*/rows*.go", "**/controller/internal/*/outcomes.go"]
-          allow: [$gostd, github.com/cozy-etcd/cozy-etcd/controller/api, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine, github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural, github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum]
-        # Imports point down: state, world, step, the phases, the reconciler; and no room knows an operation.
-        world:
-          files: ["**/controller/internal/controllers/restorejob/world/**", "!$test"]
+        # Each group imports only the groups below it: controllers, restore, backup, platform, etcd, runtime.
+        layer-controllers:
+          files:
+            - "**/controller/internal/controllers/**"
+            - "!**/controllers/restorejob/**"
+            - "!**/controllers/opsrequest/**"
+            - "!$test"
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step, desc: reading comes before deciding}
-        phases:
-          files: ["**/controller/internal/controllers/restorejob/step/**", "**/controller/internal/controllers/restorejob/prepare/**", "**/controller/internal/controllers/restorejob/replace/**", "**/controller/internal/controllers/restorejob/finish/**", "!$test"]
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        layer-restorejob:
+          list-mode: lax
+          files: ["**/controller/internal/controllers/restorejob/**", "!$test"]
+          allow: [github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare, desc: a phase knows no other}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace, desc: a phase knows no other}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish, desc: a phase knows no other}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        layer-opsrequest:
+          list-mode: lax
+          files: ["**/controller/internal/controllers/opsrequest/**", "!$test"]
+          allow: [github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        layer-restore:
+          files: ["**/controller/internal/restore/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
+        layer-backup:
+          files: ["**/controller/internal/backup/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
+        layer-platform:
+          files: ["**/controller/internal/platform/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup, desc: a higher layer}
+        layer-etcd:
+          files: ["**/controller/internal/etcd/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/platform, desc: a higher layer}
+        layer-runtime:
+          files: ["**/controller/internal/runtime/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/platform, desc: a higher layer}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/etcd, desc: a higher layer}
         adapters:
-          files: ["**/controller/**", "**/backupstrategy/**", "!**/controller/internal/etcd/**", "!**/backupstrategy/store/s3/**", "!$test"]
+          files: ["**/controller/**", "**/backupstrategy/**", "!**/controller/internal/etcd/*.go", "!**/backupstrategy/store/s3/**", "!$test"]
           deny:
             - {pkg: go.etcd.io/etcd/client, desc: only controller/internal/etcd talks to etcd}
             - {pkg: github.com/aws, desc: only backupstrategy/store/s3 talks to S3}
-        rooms:
-          files: ["**/controller/internal/**", "!**/controller/internal/controllers/restorejob/**", "!$test"]
+        # Observed state is plain data, so that rules can be tested without a cluster.
+        observed:
+          files: ["**/controller/internal/runtime/observed/**", "**/controller/internal/controllers/restorejob/state/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob, desc: only the program knows an operation}
-        reconcilers:
-          files: ["**/controller/internal/**", "!$test"]
-          deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backup$, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest$, desc: only the program knows an operation}
-            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changes, desc: only the program knows an operation}
+            - {pkg: sigs.k8s.io/controller-runtime, desc: observed state has no clients}
+            - {pkg: k8s.io/client-go, desc: observed state has no clients}
         strategy:
           files: ["**/backupstrategy/**", "!$test"]
           deny:

@@ -154,7 +154,10 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 			named = append(named, filepath.Base(name))
 		}
 	}
-	for _, parent := range []string{"controller/cmd", "controller/internal", "controller/internal/controllers/restorejob"} {
+	for _, parent := range []string{
+		"controller/cmd", "controller/internal", "controller/internal/controllers", "controller/internal/controllers/restorejob", "controller/internal/restore",
+		"controller/internal/backup", "controller/internal/platform", "controller/internal/etcd", "controller/internal/runtime",
+	} {
 		packages, err := os.ReadDir("../" + parent)
 		require.NoError(t, err)
 		require.NotEmpty(t, packages)

@@ -11,11 +11,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -32,14 +33,14 @@ type Safety struct {
 	Key                   string
 }
 
-func (s Safety) record(job *backupsv1alpha1.RestoreJob) *record.Record {
-	return &record.Record{
+func (s Safety) record(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
+	return &checkpoint.Checkpoint{
 		Application: s.Application, Strategy: s.Strategy, Parameters: s.Parameters,
-		Source: record.Source{
+		Source: location.Source{
 			Endpoint: s.Beside.Endpoint, Bucket: s.Beside.Bucket, Key: s.Key, Region: s.Beside.Region, ForcePathStyle: s.Beside.ForcePathStyle,
 			CredentialsSecretName: s.Beside.CredentialsSecretName,
 		},
-		Safety: &record.Safety{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
+		Safety: &checkpoint.Safety{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
 	}
 }
 
@@ -59,7 +60,7 @@ func (s Safety) Backup(job *backupsv1alpha1.RestoreJob, snapshot *etcdv1alpha2.E
 
 // Suspension is the merge patch that pauses a HelmRelease.
 func Suspension(finalizers []string, by types.UID, suspended bool) map[string]any {
-	return hold.Suspension(finalizers, by, suspended)
+	return flux.Suspension(finalizers, by, suspended)
 }
 
 // SaveStatus writes the status of BackupJobs, RestoreJobs, Plans, BackupClasses and strategies.
@@ -70,5 +71,5 @@ func SaveStatus(ctx context.Context, c client.Client, before, after client.Objec
 
 // Keep gives a Backup that is there its status.
 func Keep(ctx context.Context, c client.Client, request backupstrategy.BackupRequest) error {
-	return safekeep.Maker{Client: c, Reader: c}.Keep(ctx, request)
+	return snapshots.Maker{Client: c, Reader: c}.Keep(ctx, request)
 }

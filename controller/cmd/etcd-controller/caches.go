@@ -22,16 +22,16 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
 // cacheSelectors keep out of the cache what nobody reads.
 func cacheSelectors(own string) map[client.Object]cache.ByObject {
 	selectors := restorejob.CacheSelectors()
-	maps.Copy(selectors, shelf.CacheSelectors())
-	selectors[&coordinationv1.Lease{}] = cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", guard.LeaseName)}
-	selectors[&batchv1.Job{}] = cache.ByObject{Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{guard.LabelHandBack: "true"})}
+	maps.Copy(selectors, jobcache.CacheSelectors())
+	selectors[&coordinationv1.Lease{}] = cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", cozystack.LeaseName)}
+	selectors[&batchv1.Job{}] = cache.ByObject{Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"})}
 	return selectors
 }
 

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // handBack runs in the chart's hook, beside the controller.
@@ -20,5 +20,5 @@ func handBack(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	say := func(text string) { fmt.Fprintln(os.Stdout, text) } // Helm shows it as it is
-	return guard.HandBack{Reader: reader, Say: say, Every: 5 * time.Second}.Wait(ctx)
+	return cozystack.HandBack{Reader: reader, Say: say, Every: 5 * time.Second}.Wait(ctx)
 }

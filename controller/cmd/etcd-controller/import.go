@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 )
 
 // importCommand is the first word of the command line that looks through a bucket, in place of running the controller.
@@ -69,7 +69,7 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	places, err := inventory.PlacesOf(ctx, c, i.class)
+	places, err := importer.PlacesOf(ctx, c, i.class)
 	if err != nil {
 		return err
 	}
@@ -84,13 +84,13 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle, CredentialsFrom: "the environment",
 		AccessKeyID: string(keys[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(keys[etcdv1alpha2.SecretAccessKeyKey]),
 	})
-	report, found := inventory.Report{DryRun: i.dryRun}, &inventory.Inventory{Bucket: bucket, Places: places, Newest: i.newest, Namespace: i.tenant}
+	report, found := importer.Report{DryRun: i.dryRun}, &importer.Inventory{Bucket: bucket, Places: places, Newest: i.newest, Namespace: i.tenant}
 	found.Lineage = i.lineage
 	if report.Items, err = found.Find(ctx); err != nil {
 		return i.explain(err)
 	}
 	report.Skipped = found.Skipped
-	keeper := inventory.Keeper{Client: c, DryRun: i.dryRun}
+	keeper := importer.Keeper{Client: c, DryRun: i.dryRun}
 	if i.writeKeys {
 		keeper.Keys = keys
 	}

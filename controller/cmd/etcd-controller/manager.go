@@ -13,9 +13,9 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
 )
 
 // leaderElectionID names the Lease in the controller's namespace.
@@ -33,7 +33,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.QPS = -1
 	stop := 30 * time.Second
 	w := &watches{patience: watchPatience}
-	clearing, kinds := shelf.NewClearing(time.Now()), &shelf.EarlyMapper{}
+	clearing, kinds := jobcache.NewClearing(time.Now()), &jobcache.EarlyMapper{}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                        api.NewScheme(),
 		Metrics:                       metricsserver.Options{BindAddress: o.metricsAddress},
@@ -44,7 +44,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 		LeaderElectionReleaseOnCancel: true,
 		GracefulShutdownTimeout:       &stop,
 		Controller:                    ctrlconfig.Controller{CacheSyncTimeout: kindsPatience},
-		Client:                        shelf.ClientOptions(),
+		Client:                        jobcache.ClientOptions(),
 		MapperProvider:                kinds.Provide,
 		Cache: cache.Options{
 			ByObject:         cacheSelectors(o.namespace),
@@ -81,7 +81,7 @@ func setupLimits(mgr ctrl.Manager) error {
 
 // setup adds the guard and the reconcilers.
 func setup(mgr ctrl.Manager, o options, w *watches) error {
-	g := &guard.Guard{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Namespace: o.stockDriver, Own: o.namespace}
+	g := &cozystack.Guard{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Namespace: o.stockDriver, Own: o.namespace}
 	if err := g.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the guard: %w", err)
 	}

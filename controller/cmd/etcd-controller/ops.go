@@ -9,33 +9,33 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defrag"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/upkeep"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/operator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // setupOps adds the reconciler of EtcdOpsRequests, where the API server has them.
-func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, g *guard.Guard) error {
+func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *verifier.Prover, g *cozystack.Guard) error {
 	if len(absent(mgr.GetRESTMapper(), opsKinds)) > 0 {
 		return nil
 	}
 	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
-	ask := &members.Asker{Reader: live, Dialer: dialer, Logins: dialer, Upkeep: dialer, TLS: members.FromSecrets(live)}
+	ask := &members.Asker{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
 	r := &opsrequest.Reconciler{
-		Tools: operation.Tools{
-			Client: mgr.GetClient(), Reader: live, Leaders: dialer, Alarms: dialer, Trust: dialer, Passwords: dialer, Preflight: &preflight.Checks{Reader: live},
-			Snapshots: dialer, Places: source.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: prover,
+		Dependencies: handler.Dependencies{
+			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
+			Places: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: prover,
 			Ask: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, prover), Prover: prover, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
@@ -44,21 +44,21 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Pro
 	if err := r.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up EtcdOpsRequests: %w", err)
 	}
-	edits := &changes.Reconciler{
+	edits := &drift.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, prover),
 	}
 	if err := edits.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up requests that follow from edits: %w", err)
 	}
-	if err := (&upkeep.Reconciler{Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}).SetupWithManager(mgr); err != nil {
+	if err := (&defrag.Reconciler{Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}).SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up defragmentation by schedule: %w", err)
 	}
 	return nil
 }
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
-func restorableMinors(mgr ctrl.Manager, o options, prover *proof.Prover) func(context.Context) ([]string, error) {
-	abilities := operator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+func restorableMinors(mgr ctrl.Manager, o options, prover *verifier.Prover) func(context.Context) ([]string, error) {
+	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
 	return func(ctx context.Context) ([]string, error) {
 		minors, err := abilities.Minors(ctx)
 		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {

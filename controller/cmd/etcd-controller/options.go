@@ -13,9 +13,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -55,14 +55,14 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.restoreMinors, "operator-restore-minors", "3.6", "comma-separated etcd minors that the running etcd-operator can restore, where --operator-deployment does not tell; others are refused before anything is touched")
 	fs.Func("operator-deployment", "NAMESPACE/NAME of the etcd-operator's Deployment: its image's tag and the kinds of its chart tell which etcd minors it can restore (default: nobody looks)", named(&o.operator))
 	fs.Func("credentials-source", "NAMESPACE/NAME of the platform's S3 credentials: jobs get a copy called "+credentials.CopyName+" in their namespace, as from Cozystack's own driver (default: nobody copies)", named(&o.credentials))
-	fs.StringVar(&o.stockDriver, "stock-driver-namespace", guard.DefaultNamespace, "where Cozystack's own backupstrategy-controller runs: while it holds its Lease there, nothing new is begun without the admission policies of charts/etcd-controller")
+	fs.StringVar(&o.stockDriver, "stock-driver-namespace", cozystack.DefaultNamespace, "where Cozystack's own backupstrategy-controller runs: while it holds its Lease there, nothing new is begun without the admission policies of charts/etcd-controller")
 	fs.BoolVar(&o.handBack, "hand-back", false, "only wait until no job is under way that the controllers have begun, and name those that are: the Job of charts/etcd-controller does so before the chart goes")
 	fs.DurationVar(&o.queueLimit, "queue-limit", lock.DefaultQueueLimit, "a BackupJob or RestoreJob fails this long after its creation if it has not got the lock of its application")
 	fs.BoolVar(&o.missingFence, "allow-missing-fence", false, "restore even where the admission policy of charts/etcd-controller does not work: an edit of the application may then bring up an empty cluster")
 	fs.BoolVar(&o.mend, "mend-certificates", true, "add the name that the etcd-operator's snapshot Jobs dial to the Certificate etcd-server of a tenant where it lacks it; false fails the job instead")
 	fs.Var(&o.resolve, "etcd-resolve", "PATTERN=HOST:PORT, repeatable: connect there for etcd hosts that match, and still verify the certificate against the host name; for port-forwards and tests")
 	fs.IntVar(&o.maxSnapshots, "max-running-snapshots", backupjob.DefaultMaxRunning, "snapshots under way at once, over all namespaces")
-	fs.IntVar(&o.maxChanging, "max-changing-clusters", changes.DefaultAtOnce,
+	fs.IntVar(&o.maxChanging, "max-changing-clusters", drift.DefaultAtOnce,
 		"clusters that are changed automatically at the same time, at most one per namespace, newest edit first; 0 requires manual approval")
 	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,
 		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the operator recreates them")

@@ -8,37 +8,32 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/operator"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // restoreTools returns what restores and their prechecks work with.
-func restoreTools(mgr ctrl.Manager, o options, prover *proof.Prover) world.Tools {
-	records := &record.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
-	abilities := operator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+func restoreTools(mgr ctrl.Manager, o options, prover *verifier.Prover) world.Tools {
+	records := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
+	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
 	return world.Tools{
 		Client:           mgr.GetClient(),
 		Reader:           members.Whole{Reader: mgr.GetAPIReader()},
 		Records:          records,
-		Sources:          source.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
+		Sources:          location.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
 		Artifacts:        prover,
 		Background:       world.NewBackground(),
 		Dialer:           etcd.NetDialer{Resolve: o.resolve},
-		Keys:             etcd.NetDialer{Resolve: o.resolve},
-		Changes:          etcd.NetDialer{Resolve: o.resolve},
-		Alarms:           etcd.NetDialer{Resolve: o.resolve},
-		Upkeep:           etcd.NetDialer{Resolve: o.resolve},
-		Logins:           etcd.NetDialer{Resolve: o.resolve},
-		WriteBacks:       &writeback.Desk{Openings: prover, Spaces: etcd.NetDialer{Resolve: o.resolve}},
+		WriteBacks:       &keysync.Desk{Openings: prover, DialSpace: etcd.NetDialer{Resolve: o.resolve}.DialSpace},
 		TLS:              members.FromSecrets(mgr.GetAPIReader()),
 		Events:           mgr.GetEventRecorder("etcd-controller"),
 		Now:              time.Now,
@@ -52,7 +47,7 @@ func restoreTools(mgr ctrl.Manager, o options, prover *proof.Prover) world.Tools
 }
 
 // setupRestores adds the reconciler of RestoreJobs and the look-out for records that no job belongs to.
-func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *proof.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	r := &restorejob.Reconciler{
 		Tools:       restoreTools(mgr, o, prover),
 		Leases:      leases,
@@ -71,7 +66,7 @@ func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *proo
 	if err := (&restorejob.Seeds{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the release of restored members from their snapshots: %w", err)
 	}
-	if err := mgr.Add(&record.Sweeper{Store: r.Records, Jobs: mgr.GetAPIReader()}); err != nil {
+	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Records, Jobs: mgr.GetAPIReader()}); err != nil {
 		return fmt.Errorf("set up the look-out for left-over records: %w", err)
 	}
 	if err := mgr.Add(r.Copies()); err != nil {

@@ -7,9 +7,9 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/removal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupdeletion"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 )
 
@@ -20,9 +20,9 @@ func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler)
 	if err := chooser.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the choice of old Backups: %w", err)
 	}
-	remover := &removal.Reconciler{
+	remover := &backupdeletion.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
-		Sources: source.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: &proof.Prover{Reader: live, Credentials: copier(mgr, o)},
+		Sources: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: &verifier.Prover{Reader: live, Credentials: copier(mgr, o)},
 	}
 	if err := remover.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the removal of Backups: %w", err)

@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
 // byteSize is a flag of a Kubernetes quantity, such as 8Gi.
@@ -31,7 +31,7 @@ func (b *byteSize) Set(s string) error {
 }
 
 // newProver takes the scratch folder into use and removes what a controller that died has left there.
-func newProver(reader client.Reader, o options) (*proof.Prover, error) {
+func newProver(reader client.Reader, o options) (*verifier.Prover, error) {
 	scratch, err := artifact.NewScratch(o.scratchDir, int64(o.scratchLimit), 1)
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
@@ -40,7 +40,7 @@ func newProver(reader client.Reader, o options) (*proof.Prover, error) {
 	if dir == "" {
 		dir = etcdutlDir()
 	}
-	return &proof.Prover{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
+	return &verifier.Prover{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
 }
 
 // etcdutlDir is the first of the usual folders that has an etcdutl. A restore that finds none of its minor is refused, so a lack of them shows then.

@@ -7,11 +7,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// AlarmDialer opens connections that lift alarms.
-type AlarmDialer interface {
-	DialAlarms(target Target) (Alarms, error)
-}
-
 // Alarms lifts alarms of a cluster through one server.
 type Alarms interface {
 	// DisarmNoSpace lifts every alarm of a full database, also those of members that are gone, and no other. None is no error. It needs quorum.

@@ -13,11 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ChangeDialer opens connections that tell whether somebody writes.
-type ChangeDialer interface {
-	DialChanges(target Target) (Changes, error)
-}
-
 // Baseline describes the keys at one revision.
 type Baseline struct {
 	Revision int64

@@ -20,14 +20,7 @@ type NetDialer struct {
 }
 
 var (
-	_ Dialer       = NetDialer{}
-	_ KeyDialer    = NetDialer{}
-	_ AlarmDialer  = NetDialer{}
-	_ UpkeepDialer = NetDialer{}
-	_ LoginDialer  = NetDialer{}
-	_ SpaceDialer  = NetDialer{}
-
-	_ SnapshotDialer = NetDialer{}
+	_ Dialer = NetDialer{}
 )
 
 // Dial implements Dialer.

@@ -23,6 +23,28 @@ type Target struct {
 type Dialer interface {
 	// Dial returns a client of exactly one server. It does not wait for the connection; the first call does, within its context.
 	Dial(target Target) (Reader, error)
+	// DialAlarms opens a connection to lift alarms.
+	DialAlarms(target Target) (Alarms, error)
+	// DialChanges opens a connection to tell whether somebody writes.
+	DialChanges(target Target) (Changes, error)
+	// DialKeys opens a connection to list keys.
+	DialKeys(target Target) (Keys, error)
+	// DialLeader opens a connection to can hand the leadership over.
+	DialLeader(target Target) (Leader, error)
+	// DialLogin logs in at once where the target has a password, for a few seconds at most.
+	DialLogin(target Target) (Login, error)
+	// DialMaintenance opens a connection to repair a cluster and verify the result.
+	DialMaintenance(target Target) (Maintenance, error)
+	// DialPasswords logs in at once where the target has a password. ErrLoginRefused says that it is not the user's.
+	DialPasswords(ctx context.Context, target Target) (Passwords, error)
+	// DialSnapshot opens a connection to copy a server's database.
+	DialSnapshot(target Target) (Snapshots, error)
+	// DialSpace opens a connection to read and write keys.
+	DialSpace(target Target) (Space, error)
+	// Distrusts tells that a server says it does not know the authority of the target's certificate. It is false where the server cannot be asked, or minds something else.
+	Distrusts(ctx context.Context, target Target) bool
+	// DialUpkeep opens a connection to look after a server's database file.
+	DialUpkeep(target Target) (Upkeep, error)
 }
 
 // Reader reads facts from one server.

@@ -12,11 +12,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// KeyDialer opens connections that list keys.
-type KeyDialer interface {
-	DialKeys(target Target) (Keys, error)
-}
-
 // Keys lists keys of one server.
 type Keys interface {
 	// List gives all keys at one revision, the server's own at the first page, without their values. The server answers for itself, so it works without

@@ -2,11 +2,6 @@ package etcd
 
 import "context"
 
-// LeaderDialer opens connections that can hand the leadership over.
-type LeaderDialer interface {
-	DialLeader(target Target) (Leader, error)
-}
-
 // Leader is the server that leads.
 type Leader interface {
 	// MoveTo makes another voter the leader. Only the leader itself takes this request.

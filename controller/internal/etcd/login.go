@@ -6,12 +6,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// LoginDialer opens connections that read as a client does.
-type LoginDialer interface {
-	// DialLogin logs in at once where the target has a password, for a few seconds at most.
-	DialLogin(target Target) (Login, error)
-}
-
 // Login reads as the user of the target: that of its name and password, else that of its certificate's common name where auth is on.
 type Login interface {
 	// ReadOne reads the first key, without its value. It is linearizable, so it needs quorum, and right to read everything where auth is on. No key at all is

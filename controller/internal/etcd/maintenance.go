@@ -9,11 +9,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// MaintenanceDialer opens connections that repair a cluster and verify the result.
-type MaintenanceDialer interface {
-	DialMaintenance(target Target) (Maintenance, error)
-}
-
 // Maintenance repairs a cluster through one server.
 type Maintenance interface {
 	Alarms

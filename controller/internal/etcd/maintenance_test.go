@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 func maintenance(t *testing.T, args ...string) (*clientv3.Client, *reader, Target) {
@@ -35,7 +35,7 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	require.ErrorContains(t, r.ProbeWrite(ctx), "database space exceeded")
 	s, err := r.Status(ctx)
 	require.NoError(t, err)
-	require.Equal(t, []seen.Alarm{{Type: seen.AlarmNoSpace, MemberID: s.MemberID}}, seen.Answer{Alarms: s.Errors}.ActiveAlarms())
+	require.Equal(t, []observed.Alarm{{Type: observed.AlarmNoSpace, MemberID: s.MemberID}}, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
 	_, err = c.Compact(ctx, s.Revision) // like an automatic compaction, it does not commit when it has finished
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
@@ -80,8 +80,8 @@ func TestCORRUPTIsClearedOnlyForARemovedMember(t *testing.T) {
 	}
 	s, err = r.Status(ctx)
 	require.NoError(t, err)
-	want := []seen.Alarm{{Type: seen.AlarmCorrupt, MemberID: s.MemberID}, {Type: seen.AlarmCorrupt}}
-	require.ElementsMatch(t, want, seen.Answer{Alarms: s.Errors}.ActiveAlarms())
+	want := []observed.Alarm{{Type: observed.AlarmCorrupt, MemberID: s.MemberID}, {Type: observed.AlarmCorrupt}}
+	require.ElementsMatch(t, want, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
 }
 
 func TestRejectedCredentialsAreRecognized(t *testing.T) {

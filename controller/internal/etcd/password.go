@@ -15,12 +15,6 @@ var ErrLoginRefused = errors.New("etcd refuses the login")
 // PasswordTimeout bounds what is done about a password: a busy member takes seconds for each hash.
 const PasswordTimeout = 30 * time.Second
 
-// PasswordDialer opens connections that give users other passwords.
-type PasswordDialer interface {
-	// DialPasswords logs in at once where the target has a password. ErrLoginRefused says that it is not the user's.
-	DialPasswords(ctx context.Context, target Target) (Passwords, error)
-}
-
 // Passwords are those of etcd's users.
 type Passwords interface {
 	// Change needs the rights of root, and quorum. From then on the former password is refused. No error names either.

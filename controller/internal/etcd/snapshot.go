@@ -6,11 +6,6 @@ import (
 	"io"
 )
 
-// SnapshotDialer opens connections that copy a server's database.
-type SnapshotDialer interface {
-	DialSnapshot(target Target) (Snapshots, error)
-}
-
 // Snapshots copies the database of one server.
 type Snapshots interface {
 	// Snapshot writes the database as that server has it, and etcd's sha256 behind it. It needs no quorum.

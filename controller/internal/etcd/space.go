@@ -10,11 +10,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// SpaceDialer opens connections that read and write keys.
-type SpaceDialer interface {
-	DialSpace(target Target) (Space, error)
-}
-
 // Space is the key space of a cluster, read and written through one server. It needs quorum.
 type Space interface {
 	// Range returns the keys from ≤ key < to in order, with their values: etcd 3.7.0 omits the lease in a keys-only read.

@@ -19,12 +19,6 @@ import (
 // peerPort is where members listen for each other.
 const peerPort = 2380
 
-// TrustDialer asks servers whether they know who signed a certificate.
-type TrustDialer interface {
-	// Distrusts tells that a server says it does not know the authority of the target's certificate. It is false where the server cannot be asked, or minds something else.
-	Distrusts(ctx context.Context, target Target) bool
-}
-
 // Distrusts implements TrustDialer. A server may accept the handshake and refuse the certificate after it, so a request is made.
 func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
 	address := net.JoinHostPort(t.Host, strconv.Itoa(t.Port))

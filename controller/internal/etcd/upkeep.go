@@ -8,11 +8,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// UpkeepDialer opens connections that look after a server's database file.
-type UpkeepDialer interface {
-	DialUpkeep(target Target) (Upkeep, error)
-}
-
 // Upkeep looks after the database file of one server.
 type Upkeep interface {
 	// AwaitCompaction returns when the server has deleted all that it was to delete. The revision must be compacted already, as that of a prepared copy is:

@@ -11,7 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=create;delete
@@ -20,14 +20,14 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/finalizers,verbs=update
 
 // createSnapshot asks for the snapshot under the lock. What the members say comes first, as it may take minutes until they would let the operator's Job in.
-func (p *pass) createSnapshot(ctx context.Context) error {
+func (p *reconcileContext) createSnapshot(ctx context.Context) error {
 	r, job, o := p.Reconciler, p.job, &p.observation
 	facts, answer, err := r.maker(o).Inspect(ctx, o.whole)
 	if err != nil {
 		return err
 	}
 	// The operator's status of the members lags behind an alarm.
-	switch alarms := safekeep.AlarmsOf(answer, o.members); {
+	switch alarms := snapshots.AlarmsOf(answer, o.members); {
 	case alarms.Corrupt:
 		return fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(alarms.CorruptMember))
 	case alarms.NoSpace:
@@ -80,13 +80,13 @@ func (r *Reconciler) submitSnapshot(ctx context.Context, job *backupsv1alpha1.Ba
 	return r.maker(o).Submit(ctx, job, snapshot)
 }
 
-func (p *pass) deleteSnapshot(ctx context.Context) error {
+func (p *reconcileContext) deleteSnapshot(ctx context.Context) error {
 	err := p.Delete(ctx, p.snapshot, client.Preconditions{UID: &p.snapshot.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 	return client.IgnoreNotFound(err)
 }
 
 // keepSnapshot makes the Backup of a complete snapshot, or gives it its status.
-func (p *pass) keepSnapshot(ctx context.Context) error {
+func (p *reconcileContext) keepSnapshot(ctx context.Context) error {
 	request, err := backupstrategy.BackupOf(p.job, p.snapshot)
 	if err != nil {
 		return err
@@ -94,6 +94,6 @@ func (p *pass) keepSnapshot(ctx context.Context) error {
 	return p.maker(&p.observation).Keep(ctx, request)
 }
 
-func (r *Reconciler) maker(o *observation) safekeep.Maker {
-	return safekeep.Maker{Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, MendCertificates: r.MendCertificates}
+func (r *Reconciler) maker(o *observation) snapshots.Maker {
+	return snapshots.Maker{Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, MendCertificates: r.MendCertificates}
 }

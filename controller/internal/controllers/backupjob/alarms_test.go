@@ -14,7 +14,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -87,7 +87,7 @@ func TestAnAlarmEndsASnapshotThatCannotReachAMember(t *testing.T) {
 	snapshot := s.snapshot(j)
 	snapshot.Status.Phase = etcdv1alpha2.SnapshotStarted
 	require.NoError(t, s.Status().Update(t.Context(), snapshot))
-	s.r.Etcd, s.now = unready{alarmed{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(safekeep.Quiet)
+	s.r.Etcd, s.now = unready{alarmed{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(snapshots.Quiet)
 	s.noMemberReady()
 	s.rest(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonQuorumLost, "Raise spec.options.quotaBackendBytes")

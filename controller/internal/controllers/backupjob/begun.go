@@ -8,14 +8,14 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // Begun tells the guard who has begun a run.
-func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, guard.By) {
+func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
 	job := &backupsv1alpha1.BackupJob{}
 	if r.Get(ctx, key, job) != nil || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
-		return nil, guard.Nobody
+		return nil, cozystack.Nobody
 	}
-	return job, guard.BackupJobBy(job)
+	return job, cozystack.BackupJobBy(job)
 }

@@ -21,7 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
 // calls notes requests to the API server, watches apart.
@@ -128,7 +128,7 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 		s.requireSucceeded(j)
 		require.Contains(t, <-s.recorder.Events, backupsv1alpha1.ReasonSucceeded)
 		require.Empty(t, s.recorder.Events)
-		over := shelf.Reconciler{Client: through, Reader: through, Now: func() time.Time { return s.now.Add(time.Hour) }}
+		over := jobcache.Reconciler{Client: through, Reader: through, Now: func() time.Time { return s.now.Add(time.Hour) }}
 		_, err := over.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 		require.NoError(t, err)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
 // setStatusSubresource switches the status subresource of Backup and waits until the API server acts accordingly.
@@ -69,12 +69,12 @@ func serveApplications(t *testing.T) {
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			mapper, err := apiutil.NewDynamicRESTMapper(platform(t).Config, web) // a new one, as it remembers what was served
-			return err == nil && !served(mapper, source.ApplicationKind)
+			return err == nil && !served(mapper, location.ApplicationKind)
 		}, time.Minute, 50*time.Millisecond)
 	})
 	require.Eventually(t, func() bool {
 		list := &unstructured.UnstructuredList{}
-		list.SetGroupVersionKind(source.ApplicationKind)
+		list.SetGroupVersionKind(location.ApplicationKind)
 		return c.List(ctx, list) == nil
 	}, time.Minute, 50*time.Millisecond)
 }
@@ -82,7 +82,7 @@ func serveApplications(t *testing.T) {
 func TestApplicationFromCozystacksAPI(t *testing.T) {
 	s := newStage(t)
 	serveApplications(t)
-	require.Eventually(t, func() bool { return served(platform(t).Client.RESTMapper(), source.ApplicationKind) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return served(platform(t).Client.RESTMapper(), location.ApplicationKind) }, time.Minute, 50*time.Millisecond)
 	s.r.apps = true
 	j := s.jobOf("nothing", "nightly")
 	s.rest(j)
@@ -106,7 +106,7 @@ func TestApplicationFromCozystacksAPI(t *testing.T) {
 	strategy.Spec.Template.Destination.S3.Key = "{{ .Application.metadata.namespace }}/{{ .Application.metadata.labels.tier }}"
 	require.NoError(t, s.Update(t.Context(), strategy))
 	application := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"size": "4Gi"}}}
-	application.SetGroupVersionKind(source.ApplicationKind)
+	application.SetGroupVersionKind(location.ApplicationKind)
 	application.SetNamespace(s.namespace)
 	application.SetName("etcd")
 	application.SetLabels(map[string]string{"tier": "gold"})

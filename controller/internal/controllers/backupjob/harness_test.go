@@ -20,8 +20,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -42,12 +43,12 @@ type stage struct {
 }
 
 // Confirm plays the object store.
-func (s *stage) Confirm(context.Context, string, record.Source, record.Prepared) error {
+func (s *stage) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
 	return s.refusal
 }
 
 // Takes plays the object store.
-func (s *stage) Takes(context.Context, string, record.Source) error { return s.closed }
+func (s *stage) Takes(context.Context, string, location.Source) error { return s.closed }
 
 // newStage has a class, a strategy, credentials and a cluster with three ready voters.
 func newStage(t *testing.T) *stage {
@@ -80,7 +81,10 @@ func (s *stage) reconciler(c client.Client) *Reconciler {
 }
 
 // answering is an etcd that answers at once.
-type answering struct{ etcd.Reader }
+type answering struct {
+	etcd.Dialer
+	etcd.Reader
+}
 
 func (a answering) Dial(etcd.Target) (etcd.Reader, error) { return a, nil }
 func (answering) Close() error                            { return nil }
@@ -89,7 +93,7 @@ func (answering) Status(context.Context) (etcd.Status, error) {
 }
 
 // silent is an etcd that cannot be reached.
-type silent struct{}
+type silent struct{ etcd.Dialer }
 
 func (silent) Dial(etcd.Target) (etcd.Reader, error) { return nil, errors.New("no route") }
 

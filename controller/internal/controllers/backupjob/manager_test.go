@@ -20,16 +20,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // untimed leaves of a reconciler's timers only the one that repeats a pass after a conflict.
 func untimed(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		result, err := inner.Reconcile(ctx, request)
-		if result.RequeueAfter > engine.AfterConflict {
+		if result.RequeueAfter > statemachine.AfterConflict {
 			result.RequeueAfter = 0
 		}
 		return result, err
@@ -42,7 +42,7 @@ func (s *stage) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler) 
 	access := rest.CopyConfig(platform(s.T).Config)
 	access.Wrap(s.calls.count)
 	mgr, err := ctrl.NewManager(access, ctrl.Options{
-		Scheme: api.NewScheme(), Client: shelf.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(s, err)
 	leases, err := lock.NewCache(mgr, nil)

@@ -20,7 +20,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -34,7 +34,7 @@ import (
 
 // observation is what Decide sees, and the objects behind it that act needs.
 type observation struct {
-	seen        Seen
+	seen        Observed
 	row         backupsv1alpha1.BackupClassStrategy
 	strategy    *strategyv1alpha1.Etcd
 	destination backupstrategy.Destination
@@ -48,7 +48,7 @@ type observation struct {
 
 // observe looks only as far as a decision can depend on what it finds: a job that is over costs no read, one that has not started only cached ones.
 func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob) (observation, error) {
-	o := observation{seen: Seen{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
+	o := observation{seen: Observed{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
 	o.secrets = r.looks.For(r.APIReader, job.CreationTimestamp.Time, o.seen.Now)
 	o.seen.Snapshot.Name = backupstrategy.SnapshotName(job)
 	o.seen.Application.Name, o.seen.Application.Supported = job.Spec.ApplicationRef.Name, backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
@@ -119,7 +119,7 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	case err == nil:
 		o.snapshot = snapshot
 		observeSnapshot(job, snapshot, f)
-		if f.Ours && !job.Status.Phase.Terminal() && safekeep.InTrouble(snapshot, o.seen.Now) {
+		if f.Ours && !job.Status.Phase.Terminal() && snapshots.InTrouble(snapshot, o.seen.Now) {
 			f.Detail += r.maker(o).Trouble(ctx, snapshot, r.place(ctx, job), o.seen.Now)
 			f.Phase = snapshot.Status.Phase
 			if err := r.observeSnapshotSource(ctx, job, o); err != nil {
@@ -133,7 +133,7 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	switch {
 	case err == nil:
 		o.seen.Backup.Exists = true
-		o.seen.Backup.Ours = safekeep.Holds(backup, f.Name)
+		o.seen.Backup.Ours = snapshots.Holds(backup, f.Name)
 		o.seen.Backup.Ready = backup.Status.Phase == backupsv1alpha1.BackupReady
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %s/%s: %w", job.Namespace, job.Name, err)

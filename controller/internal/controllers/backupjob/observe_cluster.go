@@ -16,7 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -58,10 +58,10 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 
 // application is what templates see. Nil means that there is none, or that they need no more than the names of a cluster that is there.
 func (r *Reconciler) application(ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation) (map[string]any, error) {
-	if o.cluster != nil && source.NeedsOnlyNames(o.strategy) {
+	if o.cluster != nil && location.NeedsOnlyNames(o.strategy) {
 		return nil, nil
 	}
-	return source.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Of(ctx, job.Spec.ApplicationRef, key)
+	return location.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Of(ctx, job.Spec.ApplicationRef, key)
 }
 
 // lostReasons are the operator's words for a cluster that cannot serve. Others, such as Paused or a seed that is still awaited, pass by themselves.

@@ -24,8 +24,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func (s *stage) lease() *coordinationv1.Lease {
@@ -128,7 +128,7 @@ func TestC33TheLockIsTakenAgainstAStaleCache(t *testing.T) {
 	})
 	s.pass(second)
 	require.NotNil(t, second.Status.StartedAt)
-	require.Equal(t, engine.AfterConflict, s.pass(second).RequeueAfter)
+	require.Equal(t, statemachine.AfterConflict, s.pass(second).RequeueAfter)
 	require.Len(t, s.snapshots(), 1)
 	require.Equal(t, "first", s.holder())
 }

@@ -14,12 +14,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/ages"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lastbackup"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Defaults of the limits. The deadline leaves the operator's own 30 minutes for a snapshot Job, and a while for what comes before it.
@@ -44,7 +44,7 @@ type Reconciler struct {
 	// MendCertificates lets snapshots add a name to a server certificate that lacks it.
 	MendCertificates bool
 	// Store is asked why a snapshot fails.
-	Store safekeep.Store
+	Store snapshots.Store
 	// Locks of the applications. Its Leases may come from a cache.
 	Locks *lock.Store
 	// Leases, where set, is the cache whose Leases wake the runs that wait.
@@ -63,17 +63,17 @@ type Reconciler struct {
 
 	slots  slots
 	stores stores
-	ages   ages.Ages
+	ages   lastbackup.Ages
 	looks  credentials.Looks
 	// flux and apps tell whether HelmReleases and Cozystack's own application API are served.
 	flux, apps bool
 
 	once      sync.Once
-	operation engine.Operation[*backupsv1alpha1.BackupJob, Seen, *pass, Stage]
+	operation statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]
 }
 
-// pass is one look at a BackupJob.
-type pass struct {
+// reconcileContext is one look at a BackupJob.
+type reconcileContext struct {
 	*Reconciler
 	observation
 	job *backupsv1alpha1.BackupJob
@@ -86,29 +86,29 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*backupsv1alpha1.BackupJob, Seen, *pass, Stage]{
+	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
 		Client: r.Client, Now: r.Now, Table: Table,
 		New: func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
-		Status: func(job *backupsv1alpha1.BackupJob) engine.Status {
+		Status: func(job *backupsv1alpha1.BackupJob) statemachine.Status {
 			s := &job.Status
-			return engine.Status{Phase: (*string)(&s.Phase), Phases: engine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
+			return statemachine.Status{Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
 		},
 		Observe: r.look,
-		Hooks: engine.Hooks[*backupsv1alpha1.BackupJob, Seen, *pass, Stage]{
-			Unread: unread, UnreadDeadline: unreadDeadline, Abandon: abandon,
-			Overcome: overcome, Show: show, Told: r.tell, Deadline: Seen.lookBy,
+		Hooks: statemachine.Hooks[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
+			OnObserveError: unread, ObserveDeadline: unreadDeadline, Abandon: abandon,
+			OnActionError: overcome, UpdateStatus: show, AfterStatusPatch: r.tell, Deadline: Observed.lookBy,
 		},
 	}
 }
 
-func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.BackupJob) (Seen, *pass, error) {
+func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.BackupJob) (Observed, *reconcileContext, error) {
 	o, err := r.observe(ctx, job)
-	return o.seen, &pass{r, o, job}, err
+	return o.seen, &reconcileContext{r, o, job}, err
 }
 
 func (r *Reconciler) limits() Limits {
 	return Limits{
-		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, Quiet: safekeep.Quiet,
+		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, Quiet: snapshots.Quiet,
 		MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning), Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// Seen is everything that a decision rests on: facts about one BackupJob at one moment. What was not looked at is zero; observe looks only as far as a
+// Observed is everything that a decision rests on: facts about one BackupJob at one moment. What was not looked at is zero; observe looks only as far as a
 // decision can depend on it.
-type Seen struct {
+type Observed struct {
 	Now         time.Time
 	Limits      Limits
 	Job         JobFacts
@@ -148,14 +148,14 @@ type BackupFacts struct {
 	Ready  bool
 }
 
-func (s Seen) deadline() time.Time { return s.start().Add(s.Limits.Deadline) }
+func (s Observed) deadline() time.Time { return s.start().Add(s.Limits.Deadline) }
 
 // skew is how far the clocks of the controller and of the API server may be apart without a word.
 const skew = 5 * time.Minute
 
 // start is startedAt, as far as the API server's clock bears it out: a run starts between its creation and the end of its queue. A controller whose clock was
 // wrong when it wrote startedAt neither ends a run at once nor keeps it for ever. A creation that is yet to come bears nothing out.
-func (s Seen) start() time.Time {
+func (s Observed) start() time.Time {
 	switch at := s.Job.StartedAt; {
 	case s.Job.CreatedAt.IsZero(), s.Job.CreatedAt.After(s.Now.Add(skew)):
 		return at
@@ -168,48 +168,48 @@ func (s Seen) start() time.Time {
 	}
 }
 
-func (s Seen) started() bool { return !s.Job.StartedAt.IsZero() }
+func (s Observed) started() bool { return !s.Job.StartedAt.IsZero() }
 
 // anothers tells that another driver has begun the run, by a strategy of its own. It may be off for a while only, and goes on then.
-func (s Seen) anothers() bool {
+func (s Observed) anothers() bool {
 	return s.Resolution.State == UnsupportedStrategy && s.started() && !s.Job.Ours
 }
 
 // queued tells that the run has to wait for the lock before it starts.
-func (s Seen) queued() bool { return !s.started() && s.Queue.Ahead != "" }
+func (s Observed) queued() bool { return !s.started() && s.Queue.Ahead != "" }
 
-func (s Seen) queueEnd() time.Time { return s.Job.CreatedAt.Add(s.Limits.Queue) }
+func (s Observed) queueEnd() time.Time { return s.Job.CreatedAt.Add(s.Limits.Queue) }
 
 // bootstrapping tells that a class or strategy that is absent may still come.
-func (s Seen) bootstrapping() bool {
+func (s Observed) bootstrapping() bool {
 	return !s.Resolution.Impossible && s.Now.Before(s.bootstrapEnd())
 }
 
-func (s Seen) bootstrapEnd() time.Time { return s.start().Add(s.Limits.Bootstrap) }
+func (s Observed) bootstrapEnd() time.Time { return s.start().Add(s.Limits.Bootstrap) }
 
 // following tells that the run is past the creation of its snapshot.
-func (s Seen) following() bool { return s.Snapshot.Requested || s.Snapshot.Exists }
+func (s Observed) following() bool { return s.Snapshot.Requested || s.Snapshot.Exists }
 
 // reachable tells that there is a cluster to look at and a place to store its snapshot.
-func (s Seen) reachable() bool {
+func (s Observed) reachable() bool {
 	return s.Application.Supported && !s.Application.Gone && s.Cluster.Found && s.Destination == nil
 }
 
-func (s Seen) complete() bool {
+func (s Observed) complete() bool {
 	return s.Snapshot.Exists && s.Snapshot.Ours && s.Snapshot.Phase == etcdv1alpha2.SnapshotComplete
 }
 
-func (s Seen) unfinished() bool {
+func (s Observed) unfinished() bool {
 	return s.Snapshot.Exists && s.Snapshot.Phase != etcdv1alpha2.SnapshotComplete && s.Snapshot.Phase != etcdv1alpha2.SnapshotFailed
 }
 
 // inTime tells that the snapshot was complete before the deadline: a controller that was away meanwhile does not throw it away.
-func (s Seen) inTime() bool {
+func (s Observed) inTime() bool {
 	return s.complete() && !s.Snapshot.FinishedAt.IsZero() && s.Snapshot.FinishedAt.Before(s.deadline())
 }
 
 // evidentlyLost tells that waiting for a quorum is in vain: the operator gave the cluster up, or has reported the loss for a while.
-func (s Seen) evidentlyLost() bool {
+func (s Observed) evidentlyLost() bool {
 	if s.Cluster.EndedPods > 0 {
 		return false // the members return with their data when the Pods are recreated
 	}
@@ -224,12 +224,14 @@ func (s Seen) evidentlyLost() bool {
 }
 
 // unreachable reports that the Pod of a slow snapshot has no ready member to connect to, and that waiting will not change that.
-func (s Seen) unreachable() bool {
+func (s Observed) unreachable() bool {
 	c := s.Cluster
 	return s.unfinished() && c.Found && !c.Quorum.CanServe() && (c.Full || c.Corrupt || s.evidentlyLost())
 }
 
 // full tells that no slot is free for another snapshot.
-func (s Seen) full() bool { return s.Queue.Running >= s.Limits.MaxRunning || s.storeFull() }
+func (s Observed) full() bool { return s.Queue.Running >= s.Limits.MaxRunning || s.storeFull() }
 
-func (s Seen) storeFull() bool { return s.Limits.AtStore > 0 && s.Queue.AtStore >= s.Limits.AtStore }
+func (s Observed) storeFull() bool {
+	return s.Limits.AtStore > 0 && s.Queue.AtStore >= s.Limits.AtStore
+}

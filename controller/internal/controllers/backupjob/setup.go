@@ -20,9 +20,9 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // SetupWithManager watches BackupJobs, what they make, and everything that they may wait for, except Secrets. Whether HelmReleases and Cozystack's
@@ -30,7 +30,7 @@ import (
 // later, the process ends and starts anew.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.flux = served(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
-	r.apps = served(mgr.GetRESTMapper(), source.ApplicationKind)
+	r.apps = served(mgr.GetRESTMapper(), location.ApplicationKind)
 	inNamespace := func(_ context.Context, o client.Object) []client.ListOption {
 		return []client.ListOption{client.InNamespace(o.GetNamespace())}
 	}
@@ -55,7 +55,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := r.ages.SetupWithManager(mgr, r.wrap); err != nil {
 		return err
 	}
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r))
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r))
 }
 
 func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {

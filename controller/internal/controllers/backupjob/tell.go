@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -19,8 +19,8 @@ import (
 
 // overcome ends a run whose Backup the API server forbids, whatever the table says of a snapshot that was complete in time: a quota or a policy is nothing that the
 // run can outwait.
-func overcome(s Seen, _ *pass, d Decision, err error) (Decision, bool) {
-	if d.Deed.Name != deedKeep || !apierrors.IsForbidden(err) || s.Now.Before(s.deadline()) {
+func overcome(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
+	if d.Action.Name != deedKeep || !apierrors.IsForbidden(err) || s.Now.Before(s.deadline()) {
 		return d, false
 	}
 	s.Job.Blocker = err.Error()
@@ -28,12 +28,12 @@ func overcome(s Seen, _ *pass, d Decision, err error) (Decision, bool) {
 }
 
 // unread reports that the state of a run cannot be read.
-func unread(s Seen, err error) (Decision, bool) {
+func unread(s Observed, err error) (Decision, bool) {
 	return wait(StageNone, 0, backupsv1alpha1.ReasonRetrying, "%s", err.Error()), !s.Job.Phase.Terminal()
 }
 
 // unreadDeadline is when a run whose state cannot be read fails.
-func unreadDeadline(_ *backupsv1alpha1.BackupJob, s Seen) time.Time {
+func unreadDeadline(_ *backupsv1alpha1.BackupJob, s Observed) time.Time {
 	if s.started() {
 		return s.deadline()
 	}
@@ -41,7 +41,7 @@ func unreadDeadline(_ *backupsv1alpha1.BackupJob, s Seen) time.Time {
 }
 
 // abandon fails a run whose state still cannot be read at its deadline. A deleted job needs no cleanup.
-func abandon(s Seen, _ *pass, u engine.Unreadable) (Decision, bool) {
+func abandon(s Observed, _ *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
 	cause := backupsv1alpha1.ReasonRetrying + ": " + u.Err.Error()
 	s.Queue.Ahead, s.Job.Blocker = cause, cause
 	if !s.started() {
@@ -51,7 +51,7 @@ func abandon(s Seen, _ *pass, u engine.Unreadable) (Decision, bool) {
 }
 
 // lookBy is when a run is looked at whatever the watches say: its deadline.
-func (s Seen) lookBy() time.Time {
+func (s Observed) lookBy() time.Time {
 	if !s.started() {
 		return time.Time{}
 	}
@@ -59,8 +59,8 @@ func (s Seen) lookBy() time.Time {
 }
 
 // show writes the conditions that a decision's stage implies, and at the end the Backup.
-func show(job *backupsv1alpha1.BackupJob, s Seen, _ *pass, d Decision, c status.Conditions) {
-	if d.Verb == engine.Succeed && d.Reason != backupsv1alpha1.ReasonClusterParked {
+func show(job *backupsv1alpha1.BackupJob, s Observed, _ *reconcileContext, d Decision, c status.Conditions) {
+	if d.Verb == statemachine.Succeed && d.Reason != backupsv1alpha1.ReasonClusterParked {
 		job.Status.BackupRef = &corev1.LocalObjectReference{Name: s.Backup.Name}
 	}
 	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionResolved) == nil { // by which the run is known as one of ours from its first status on
@@ -84,7 +84,7 @@ func show(job *backupsv1alpha1.BackupJob, s Seen, _ *pass, d Decision, c status.
 }
 
 // tell makes the events and counts of what was saved.
-func (r *Reconciler) tell(before, after *backupsv1alpha1.BackupJob, _ *pass, d Decision, news bool) {
+func (r *Reconciler) tell(before, after *backupsv1alpha1.BackupJob, _ *reconcileContext, d Decision, news bool) {
 	if !news {
 		return
 	}
@@ -104,7 +104,7 @@ func (r *Reconciler) tell(before, after *backupsv1alpha1.BackupJob, _ *pass, d D
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Failed).Inc()
 		r.event(after, corev1.EventTypeWarning, d)
 	default:
-		if d.Verb == engine.Wait && blocks(d) && readyReason(before) != d.Reason {
+		if d.Verb == statemachine.Wait && blocks(d) && readyReason(before) != d.Reason {
 			r.event(after, corev1.EventTypeWarning, d)
 		}
 	}
@@ -112,7 +112,7 @@ func (r *Reconciler) tell(before, after *backupsv1alpha1.BackupJob, _ *pass, d D
 
 // blocks tells a wait for something that is missing from the ordinary waits: for the operator, and for one's turn.
 func blocks(d Decision) bool {
-	return d.Row != "SnapshotRunning" && d.Reason != backupsv1alpha1.ReasonWaitingForWindow && d.Reason != backupsv1alpha1.ReasonWaitingForLock && d.Reason != backupsv1alpha1.ReasonWaitingForSlot
+	return d.Rule != "SnapshotRunning" && d.Reason != backupsv1alpha1.ReasonWaitingForWindow && d.Reason != backupsv1alpha1.ReasonWaitingForLock && d.Reason != backupsv1alpha1.ReasonWaitingForSlot
 }
 
 func readyReason(job *backupsv1alpha1.BackupJob) string {
@@ -123,5 +123,5 @@ func readyReason(job *backupsv1alpha1.BackupJob) string {
 }
 
 func (r *Reconciler) event(job *backupsv1alpha1.BackupJob, kind string, d Decision) {
-	r.Events.Eventf(job, nil, kind, d.Reason, "Backup", "%s", engine.Note(d.Message))
+	r.Events.Eventf(job, nil, kind, d.Reason, "Backup", "%s", statemachine.Note(d.Message))
 }

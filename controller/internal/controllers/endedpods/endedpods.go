@@ -18,9 +18,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups="",resources=pods,verbs=get;list;watch;delete
@@ -53,7 +53,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 			owner := metav1.GetControllerOf(pod)
 			return owner != nil && owner.Kind == "EtcdMember"
 		})))
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
 }
 
 // Reconcile deletes a member's Pod if it has ended and no data is lost with it.
@@ -63,7 +63,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	name := pod.Labels[etcdv1alpha2.LabelCluster]
-	if !drift.PodEnded(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
+	if !specdiff.PodEnded(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
 		return ctrl.Result{}, nil
 	}
 	if left := pod.CreationTimestamp.Add(minAge).Sub(r.Now()); left > 0 {
@@ -74,11 +74,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err != nil || !cluster.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	members, err := drift.Members(ctx, r.Reader, cluster)
+	members, err := specdiff.Members(ctx, r.Reader, cluster)
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	i := slices.IndexFunc(members, func(m drift.Member) bool { return metav1.IsControlledBy(pod, m) })
+	i := slices.IndexFunc(members, func(m specdiff.Member) bool { return metav1.IsControlledBy(pod, m) })
 	if i < 0 || !members[i].DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
@@ -97,7 +97,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // blocker explains why a member's Pod must be kept, or returns an empty string. A member that loses its data with its Pod has to be
 // replaced, which requires a quorum of the other members.
-func blocker(m drift.Member, members []drift.Member, pod *corev1.Pod) string {
+func blocker(m specdiff.Member, members []specdiff.Member, pod *corev1.Pod) string {
 	var loss string
 	switch {
 	case m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory && m.Status.PodUID != string(pod.UID):
@@ -110,8 +110,8 @@ func blocker(m drift.Member, members []drift.Member, pod *corev1.Pod) string {
 	default:
 		return ""
 	}
-	voters := len(slices.DeleteFunc(slices.Clone(members), func(o drift.Member) bool { return !o.Status.IsVoter }))
-	if _, serving := drift.Count(members); serving < quorum.Of(voters) {
+	voters := len(slices.DeleteFunc(slices.Clone(members), func(o specdiff.Member) bool { return !o.Status.IsVoter }))
+	if _, serving := specdiff.Count(members); serving < quorum.Of(voters) {
 		return fmt.Sprintf("%s, and the member cannot be replaced without a quorum (ready voters: %d of %d)", loss, serving, voters)
 	}
 	return ""

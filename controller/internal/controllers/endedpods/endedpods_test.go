@@ -16,13 +16,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // objectsOf builds a cluster with one member per phase. The members' status still says Ready, as it does before the operator notices.
-func objectsOf(phases []corev1.PodPhase, edit func(drift.Member)) []client.Object {
+func objectsOf(phases []corev1.PodPhase, edit func(specdiff.Member)) []client.Object {
 	child := func(name string, owner client.Object, kind string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{
 			Namespace: "tenant", Name: name, UID: types.UID(kind + name), Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
@@ -33,7 +33,7 @@ func objectsOf(phases []corev1.PodPhase, edit func(drift.Member)) []client.Objec
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "cluster"}}
 	objects := []client.Object{cluster}
 	for i, phase := range phases {
-		m := drift.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: child(fmt.Sprint("etcd-", i), cluster, "EtcdCluster")}}
+		m := specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: child(fmt.Sprint("etcd-", i), cluster, "EtcdCluster")}}
 		m.Pod = &corev1.Pod{ObjectMeta: child(m.Name, m.EtcdMember, "EtcdMember"), Status: corev1.PodStatus{Phase: phase}}
 		m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: child("data-"+m.Name, m.EtcdMember, "EtcdMember")}
 		m.Status.IsVoter, m.Status.PodUID = true, string(m.Pod.UID)
@@ -48,11 +48,11 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 	all := []corev1.PodPhase{corev1.PodSucceeded, corev1.PodFailed, corev1.PodFailed}
 	one := []corev1.PodPhase{corev1.PodFailed, corev1.PodRunning, corev1.PodPending, corev1.PodRunning, corev1.PodRunning}
 	two := []corev1.PodPhase{corev1.PodFailed, corev1.PodFailed, corev1.PodRunning}
-	onDisk := func(drift.Member) {}
-	inMemory := func(m drift.Member) { m.Spec.Storage.Medium = etcdv1alpha2.StorageMediumMemory }
+	onDisk := func(specdiff.Member) {}
+	inMemory := func(m specdiff.Member) { m.Spec.Storage.Medium = etcdv1alpha2.StorageMediumMemory }
 	for name, c := range map[string]struct {
 		phases  []corev1.PodPhase
-		edit    func(drift.Member)
+		edit    func(specdiff.Member)
 		left    int
 		event   string
 		recheck bool
@@ -61,12 +61,12 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 		"one has ended":             {one, onDisk, 4, ReasonEndedPodDeleted, false},
 		"in memory, with quorum":    {one, inMemory, 4, ReasonEndedPodDeleted, false},
 		"in memory, without quorum": {two, inMemory, 3, "ready voters: 1 of 3", true},
-		"in memory, not recorded":   {one, func(m drift.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
-		"claims being deleted": {all, func(m drift.Member) {
+		"in memory, not recorded":   {one, func(m specdiff.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
+		"claims being deleted": {all, func(m specdiff.Member) {
 			m.Claim.DeletionTimestamp, m.Claim.Finalizers = &metav1.Time{Time: now}, []string{"kubernetes.io/pvc-protection"}
 		}, 3, "data-etcd-0 is being deleted", true},
-		"just created":        {all, func(m drift.Member) { m.Pod.CreationTimestamp.Time = now }, 3, "", true},
-		"owned by other kind": {all, func(m drift.Member) { m.Pod.OwnerReferences[0].UID = "job" }, 3, "", false},
+		"just created":        {all, func(m specdiff.Member) { m.Pod.CreationTimestamp.Time = now }, 3, "", true},
+		"owned by other kind": {all, func(m specdiff.Member) { m.Pod.OwnerReferences[0].UID = "job" }, 3, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objectsOf(c.phases, c.edit)...).Build()

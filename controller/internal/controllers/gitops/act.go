@@ -16,24 +16,26 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // fieldOwner is the name under which Etcds are followed.
 const fieldOwner = client.FieldOwner("cozy-etcd-gitops")
 
-func (p *pass) hold(ctx context.Context) error { return p.patchEtcd(ctx, controllerutil.AddFinalizer) }
-func (p *pass) letGo(ctx context.Context) error {
+func (p *reconcileContext) hold(ctx context.Context) error {
+	return p.patchEtcd(ctx, controllerutil.AddFinalizer)
+}
+func (p *reconcileContext) letGo(ctx context.Context) error {
 	return client.IgnoreNotFound(p.patchEtcd(ctx, controllerutil.RemoveFinalizer))
 }
 
-func (p *pass) patchEtcd(ctx context.Context, change func(client.Object, string) bool) error {
+func (p *reconcileContext) patchEtcd(ctx context.Context, change func(client.Object, string) bool) error {
 	before := p.etcd.DeepCopy()
 	change(p.etcd, gitopsv1alpha1.Finalizer)
 	return p.Client.Patch(ctx, p.etcd, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
 }
 
-func (p *pass) newCluster(spec map[string]any) *unstructured.Unstructured {
+func (p *reconcileContext) newCluster(spec map[string]any) *unstructured.Unstructured {
 	u := etcdv1alpha2.WholeCluster()
 	u.SetNamespace(p.etcd.Namespace)
 	u.SetName(p.etcd.Name)
@@ -43,8 +45,8 @@ func (p *pass) newCluster(spec map[string]any) *unstructured.Unstructured {
 }
 
 // create makes the cluster as the spec has it, and not as the dry run answered: defaults are the API server's own.
-func (p *pass) create(ctx context.Context) error {
-	return engine.Refused(p.Client.Create(ctx, p.wanted, fieldOwner), gitopsv1alpha1.ReasonSpecRefused, "create the EtcdCluster")
+func (p *reconcileContext) create(ctx context.Context) error {
+	return statemachine.ClassifyAPIError(p.Client.Create(ctx, p.wanted, fieldOwner), gitopsv1alpha1.ReasonSpecRefused, "create the EtcdCluster")
 }
 
 // Annotations by which Helm and Argo CD leave an object alone that is no longer in what they render.
@@ -68,7 +70,7 @@ var mirrored = []string{
 }
 
 // markOn says on a cluster whose it is, and keeps it from being pruned. A release's labels come along: by them a restore finds the HelmRelease.
-func (p *pass) markOn(u *unstructured.Unstructured) {
+func (p *reconcileContext) markOn(u *unstructured.Unstructured) {
 	labels, annotations := u.GetLabels(), u.GetAnnotations()
 	if annotations == nil {
 		annotations = map[string]string{}
@@ -108,13 +110,13 @@ func with(options, one string) string {
 	return options + "," + one
 }
 
-func (p *pass) marked() bool {
+func (p *reconcileContext) marked() bool {
 	u := p.live.DeepCopy()
 	p.markOn(u)
 	return maps.Equal(u.GetLabels(), p.live.GetLabels()) && maps.Equal(u.GetAnnotations(), p.live.GetAnnotations())
 }
 
-func (p *pass) mark(ctx context.Context) error {
+func (p *reconcileContext) mark(ctx context.Context) error {
 	return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
 		p.markOn(u)
 		return nil
@@ -122,12 +124,12 @@ func (p *pass) mark(ctx context.Context) error {
 }
 
 // write gives the cluster the next part of the spec.
-func (p *pass) write(ctx context.Context) error {
+func (p *reconcileContext) write(ctx context.Context) error {
 	return p.patchCluster(ctx, func(u *unstructured.Unstructured) error { return p.next.copy(p.wanted, u) })
 }
 
 // withdraw gives the cluster the value back that its members run with.
-func (p *pass) withdraw(ctx context.Context) error {
+func (p *reconcileContext) withdraw(ctx context.Context) error {
 	return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
 		spec, _ := p.former(p.next.what)
 		raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
@@ -139,27 +141,27 @@ func (p *pass) withdraw(ctx context.Context) error {
 }
 
 // ask makes the request of the next step. One that is there already has not reached the cache yet.
-func (p *pass) ask(ctx context.Context) error {
+func (p *reconcileContext) ask(ctx context.Context) error {
 	return client.IgnoreAlreadyExists(p.Client.Create(ctx, p.asked, fieldOwner))
 }
 
 // retract deletes exactly the version that was read: the request may have begun since.
-func (p *pass) retract(ctx context.Context) error {
+func (p *reconcileContext) retract(ctx context.Context) error {
 	return client.IgnoreNotFound(p.Client.Delete(ctx, p.obsolete, client.Preconditions{UID: &p.obsolete.UID, ResourceVersion: &p.obsolete.ResourceVersion}))
 }
 
 // patchCluster changes exactly the version that was read: a restore may have begun to capture it.
-func (p *pass) patchCluster(ctx context.Context, change func(*unstructured.Unstructured) error) error {
+func (p *reconcileContext) patchCluster(ctx context.Context, change func(*unstructured.Unstructured) error) error {
 	u := p.live.DeepCopy()
 	if err := change(u); err != nil {
 		return err
 	}
 	err := p.Client.Patch(ctx, u, client.MergeFromWithOptions(p.live, client.MergeFromWithOptimisticLock{}), fieldOwner)
-	return engine.Refused(err, gitopsv1alpha1.ReasonSpecRefused, "change the EtcdCluster")
+	return statemachine.ClassifyAPIError(err, gitopsv1alpha1.ReasonSpecRefused, "change the EtcdCluster")
 }
 
 // deleteCluster deletes exactly the cluster that was looked at.
-func (p *pass) deleteCluster(ctx context.Context) error {
+func (p *reconcileContext) deleteCluster(ctx context.Context) error {
 	uid := p.live.GetUID()
 	err := p.Client.Delete(ctx, p.live, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {

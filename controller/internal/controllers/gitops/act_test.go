@@ -11,7 +11,7 @@ import (
 
 // The schedule of the Etcd is that of the cluster, and goes with it.
 func TestTheScheduleFollowsGit(t *testing.T) {
-	p := &pass{etcd: &gitopsv1alpha1.Etcd{}, live: etcdv1alpha2.WholeCluster()}
+	p := &reconcileContext{etcd: &gitopsv1alpha1.Etcd{}, live: etcdv1alpha2.WholeCluster()}
 	p.markOn(p.live)
 	require.True(t, p.marked())
 	p.etcd.Annotations = map[string]string{gitopsv1alpha1.AnnotationDefragment: "@hourly"}

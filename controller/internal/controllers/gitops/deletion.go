@@ -9,12 +9,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // observeDeletionPolicy reads whether the EtcdCluster is deleted with the Etcd.
-func (p *pass) observeDeletionPolicy() {
+func (p *reconcileContext) observeDeletionPolicy() {
 	switch policy := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationDeletionPolicy]); {
 	case policy == "" || strings.EqualFold(policy, gitopsv1alpha1.DeletionKeep):
 	case strings.EqualFold(policy, gitopsv1alpha1.DeletionDelete):
@@ -27,12 +27,12 @@ func (p *pass) observeDeletionPolicy() {
 
 // observeUsers finds the control planes whose data would be deleted with the cluster. The admission policy etcd-in-use.cozy-etcd.io
 // exempts the controller for the sake of restores, so the same check is made here on behalf of the user who deleted the Etcd.
-func (p *pass) observeUsers(ctx context.Context) error {
+func (p *reconcileContext) observeUsers(ctx context.Context) error {
 	s := &p.seen
 	if !s.Deleting || !s.Deletes || s.Cluster == nil || !s.Cluster.Started || deletionAllowed(p.etcd) || deletionAllowed(p.cluster) {
 		return nil
 	}
-	finder := &consumers.Finder{Reader: p.Reader}
+	finder := &kamaji.Finder{Reader: p.Reader}
 	stores, err := finder.DataStores(ctx, p.etcd.Namespace, p.etcd.Name)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (p *pass) observeUsers(ctx context.Context) error {
 		users.Insert(client.ObjectKeyFromObject(&planes[i]).String())
 	}
 	if users.Len() > 0 {
-		s.InUse = fmt.Sprintf("%s, such as %s", plural.Count(users.Len(), "control plane"), sets.List(users)[0])
+		s.InUse = fmt.Sprintf("%s, such as %s", text.Count(users.Len(), "control plane"), sets.List(users)[0])
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 func scaleTo(n int32) func(*gitopsv1alpha1.Etcd) {
@@ -97,7 +97,7 @@ func TestScalingUpFromZeroDoesNotWaitForARollout(t *testing.T) {
 func deniedUpdate(t *testing.T, replicas int32, reason string) *fakePlatform {
 	p := running(t, newEtcd(replicas, nil))
 	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.6.16" })
-	request, err := drift.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
+	request, err := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
 	require.NoError(t, err)
 	require.NoError(t, p.Create(t.Context(), request))
 	request.Status.Phase, request.Status.Conditions = opsv1alpha1.Denied, []metav1.Condition{{Type: "Ready", Reason: reason}}

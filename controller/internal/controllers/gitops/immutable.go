@@ -12,36 +12,36 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // immutable is a field that the API server lets nobody change of an EtcdCluster, and that a request brings.
 type immutable struct {
 	path string
 	// request is the one that was made, or a new one without a UID; nil where the members have what the field says.
-	request func(*pass, context.Context) (*opsv1alpha1.EtcdOpsRequest, error)
+	request func(*reconcileContext, context.Context) (*opsv1alpha1.EtcdOpsRequest, error)
 }
 
 // immutables are those in which the spec differs from the cluster, in the order in which they are brought. What no request can bring is left to the dry run, which refuses it.
-func (p *pass) immutables() (fields []immutable) {
+func (p *reconcileContext) immutables() (fields []immutable) {
 	if !p.seen.Cluster.Started {
 		return nil
 	}
 	want, has := p.etcd.Spec, p.cluster.Spec
-	if drift.OtherRootSecret(want, has) != "" {
-		fields = append(fields, immutable{"spec.auth", (*pass).rotation})
+	if specdiff.OtherRootSecret(want, has) != "" {
+		fields = append(fields, immutable{"spec.auth", (*reconcileContext).rotation})
 	}
 	if class := ptr.Deref(want.Storage.StorageClassName, ""); class != "" && class != ptr.Deref(has.Storage.StorageClassName, "") {
-		fields = append(fields, immutable{"spec.storage.storageClassName", (*pass).migration})
+		fields = append(fields, immutable{"spec.storage.storageClassName", (*reconcileContext).migration})
 	}
 	if want.TLS != nil && !equality.Semantic.DeepEqual(want.TLS, has.TLS) {
-		fields = append(fields, immutable{"spec.tls", (*pass).reconfiguration})
+		fields = append(fields, immutable{"spec.tls", (*reconcileContext).reconfiguration})
 	}
 	return fields
 }
 
 // keepImmutables leaves those fields of the wanted cluster as the live one has them.
-func (p *pass) keepImmutables() error {
+func (p *reconcileContext) keepImmutables() error {
 	for _, field := range p.immutables() {
 		path := strings.Split(field.path, ".")
 		unstructured.RemoveNestedField(p.wanted.Object, path...)
@@ -61,7 +61,7 @@ type ask struct {
 }
 
 // observeAsks finds the requests that the immutable fields ask for, and one of the Etcd's that is obsolete.
-func (p *pass) observeAsks(ctx context.Context) error {
+func (p *reconcileContext) observeAsks(ctx context.Context) error {
 	for _, field := range p.immutables() {
 		request, err := field.request(p, ctx)
 		if err != nil {
@@ -86,7 +86,7 @@ func (p *pass) observeAsks(ctx context.Context) error {
 }
 
 // isObsolete tells that a request has changed nothing, and that the spec asks for it no more, or that its denial is old enough for another attempt.
-func (p *pass) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
+func (p *reconcileContext) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if !metav1.IsControlledBy(r, p.etcd) || r.Status.StartedAt != nil || !r.DeletionTimestamp.IsZero() {
 		return false
 	}
@@ -98,7 +98,7 @@ func (p *pass) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
 }
 
 // observeAsk makes a request for an immutable field the next step.
-func (p *pass) observeAsk(a ask) {
+func (p *reconcileContext) observeAsk(a ask) {
 	step := &Step{Part: a.path, Asks: true, Mode: p.mode()}
 	switch {
 	case a.UID != "":
@@ -111,14 +111,14 @@ func (p *pass) observeAsk(a ask) {
 
 // rotation is named after the version of the Secret: a hash of the password would give a weak one away. Only the first attempt goes by itself, as whoever has
 // written the former password back would do so again.
-func (p *pass) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	p.seen.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
-	other := drift.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
-	secret, arrived, err := drift.Password(ctx, p.Reader, p.cluster, other)
+	other := specdiff.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
+	secret, arrived, err := specdiff.Password(ctx, p.Reader, p.cluster, other)
 	if err != nil || arrived {
 		return nil, err
 	}
-	edit := drift.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.mode(), p.etcd.Generation}}
+	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.mode(), p.etcd.Generation}}
 	first, err := edit.Request(p.cluster)
 	if err != nil {
 		return nil, err

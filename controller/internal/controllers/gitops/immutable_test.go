@@ -17,28 +17,28 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // migrating is a commit of StorageClass fast, for volumes of the default class slow. The BackupClasses, by name, each back up one kind. The API server is a double.
-func migrating(classes map[string]string) *pass {
+func migrating(classes map[string]string) *reconcileContext {
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	for name, kind := range classes {
 		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{StrategyRef: backupstrategy.StrategyRef("s3"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}}}
 		objects.WithObjects(class)
 	}
-	p := &pass{
+	p := &reconcileContext{
 		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
 		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wish"}},
 		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
-		members:    []drift.Member{{Claim: &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}}, {}},
+		members:    []specdiff.Member{{Claim: &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}}, {}},
 	}
 	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: ptr.To("fast"), Size: resource.MustParse("4Gi")}
 	return p
 }
 
-func decided(t *testing.T, p *pass) Decision {
+func decided(t *testing.T, p *reconcileContext) Decision {
 	t.Helper()
 	p.seen, p.asks, p.noBackupClass = seen(), nil, ""
 	require.NoError(t, p.observeAsks(t.Context()))
@@ -51,31 +51,31 @@ func decided(t *testing.T, p *pass) Decision {
 func TestWhichBackupClassKeepsTheData(t *testing.T) {
 	require.Contains(t, decided(t, migrating(map[string]string{"a": "Postgres"})).Message, "no BackupClass backs up etcds")
 	p := migrating(map[string]string{"a": "Postgres", "b": "Etcd"})
-	require.Equal(t, "Ask", decided(t, p).Row)
+	require.Equal(t, "Ask", decided(t, p).Rule)
 	require.Equal(t, "b", p.asked.Spec.BackupClassName)
 
 	p = migrating(map[string]string{"a": "Etcd", "b": "Etcd"})
 	require.Contains(t, decided(t, p).Message, "(a, b): name one")
 	p.etcd.Annotations = map[string]string{gitopsv1alpha1.AnnotationBackupClass: "a"}
-	require.Equal(t, "Ask", decided(t, p).Row)
+	require.Equal(t, "Ask", decided(t, p).Rule)
 	require.Equal(t, "a", p.asked.Spec.BackupClassName)
 }
 
 func TestTheDefaultClassSpeltOutIsNoMigration(t *testing.T) {
 	p := migrating(nil)
 	p.etcd.Spec.Storage.StorageClassName = ptr.To("slow")
-	require.Equal(t, "Current", decided(t, p).Row)
+	require.Equal(t, "Current", decided(t, p).Rule)
 }
 
 func TestWhatBecomesOfAMigration(t *testing.T) {
 	ago := func(d time.Duration) *metav1.Time { return &metav1.Time{Time: time.Now().Add(-d)} }
-	restored := func(p *pass) { p.cluster.UID = "second" }
-	reverted := func(p *pass) { p.etcd.Spec.Storage.StorageClassName = nil }
-	same := func(p *pass) { p.etcd.Spec.Storage.Size = resource.MustParse("4096Mi") }
+	restored := func(p *reconcileContext) { p.cluster.UID = "second" }
+	reverted := func(p *reconcileContext) { p.etcd.Spec.Storage.StorageClassName = nil }
+	same := func(p *reconcileContext) { p.etcd.Spec.Storage.Size = resource.MustParse("4096Mi") }
 	type status = opsv1alpha1.EtcdOpsRequestStatus
 	for name, c := range map[string]struct {
 		status status
-		then   func(*pass)
+		then   func(*reconcileContext)
 		row    string
 	}{
 		"proposed":                  {status{Phase: opsv1alpha1.Proposed}, same, "AwaitConfirmation"},
@@ -91,7 +91,7 @@ func TestWhatBecomesOfAMigration(t *testing.T) {
 		p.asked.UID, p.asked.Status = "request", c.status
 		p.requests = append(p.requests, *p.asked)
 		c.then(p)
-		require.Equal(t, c.row, decided(t, p).Row, name)
+		require.Equal(t, c.row, decided(t, p).Rule, name)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestAPasswordThatIsWrittenBackIsNotRotatedOnAndOn(t *testing.T) {
 		require.NoError(t, p.Client.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}))
 	}
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
-		require.Equal(t, "Ask", decided(t, p).Row)
+		require.Equal(t, "Ask", decided(t, p).Rule)
 		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.asked).Automatic)
 		p.asked.UID, p.asked.Status.Phase = "request", phase
 		p.requests = append(p.requests, *p.asked)

@@ -16,17 +16,17 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// pass is what one pass has read, and what it works with.
-type pass struct {
+// reconcileContext is what one pass has read, and what it works with.
+type reconcileContext struct {
 	*Reconciler
 	etcd     *gitopsv1alpha1.Etcd
 	live     *unstructured.Unstructured // nil where there is none
 	cluster  *etcdv1alpha2.EtcdCluster  // the same, as far as its type is known
 	wanted   *unstructured.Unstructured // as the API server would store it
-	members  []drift.Member
+	members  []specdiff.Member
 	requests []opsv1alpha1.EtcdOpsRequest // of this cluster and of this Etcd, the oldest first
 	next     *part
 	asks     []ask
@@ -34,12 +34,12 @@ type pass struct {
 	obsolete *opsv1alpha1.EtcdOpsRequest
 	// noBackupClass says why the data could be kept nowhere while the etcd is made anew.
 	noBackupClass string
-	seen          Seen
+	seen          Observed
 }
 
 // observe reads everything uncached but the requests, which are only told of.
-func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Seen, *pass, error) {
-	p := &pass{Reconciler: r, etcd: e}
+func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Observed, *reconcileContext, error) {
+	p := &reconcileContext{Reconciler: r, etcd: e}
 	s := &p.seen
 	s.Name, s.Deleting, s.Held = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
 	s.Unclear, s.Had = readable.Problem(e), e.Status.ClusterID != ""
@@ -62,7 +62,7 @@ func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Seen,
 }
 
 // observeRestore looks who replaces the cluster. A restore captures it, deletes it and makes it anew, and after one that has failed only another may do so.
-func (p *pass) observeRestore(ctx context.Context) error {
+func (p *reconcileContext) observeRestore(ctx context.Context) error {
 	l, err := p.Locks.Get(ctx, p.etcd.Namespace, p.etcd.Name)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (p *pass) observeRestore(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) observeCluster(ctx context.Context) error {
+func (p *reconcileContext) observeCluster(ctx context.Context) error {
 	live := etcdv1alpha2.WholeCluster()
 	err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.etcd), live)
 	if apierrors.IsNotFound(err) {
@@ -97,7 +97,7 @@ func (p *pass) observeCluster(ctx context.Context) error {
 	}
 	p.live = live
 	c := &Cluster{
-		Deleting: live.GetDeletionTimestamp() != nil, Marked: p.marked(), Started: p.cluster.Status.ClusterID != "", Wanted: drift.Replicas(p.cluster.Spec),
+		Deleting: live.GetDeletionTimestamp() != nil, Marked: p.marked(), Started: p.cluster.Status.ClusterID != "", Wanted: specdiff.Replicas(p.cluster.Spec),
 	}
 	for _, condition := range p.cluster.Status.Conditions {
 		if condition.Reason == etcdv1alpha2.ReasonBootstrapFailed {
@@ -109,17 +109,17 @@ func (p *pass) observeCluster(ctx context.Context) error {
 }
 
 // observeWish compares the spec with the cluster, and both with what members run.
-func (p *pass) observeWish(ctx context.Context) error {
+func (p *reconcileContext) observeWish(ctx context.Context) error {
 	if err := p.tryWish(ctx); err != nil || p.live == nil || p.wanted == nil {
 		return err
 	}
 	var err error
-	if p.members, err = drift.Members(ctx, p.Reader, p.cluster); err != nil {
+	if p.members, err = specdiff.Members(ctx, p.Reader, p.cluster); err != nil {
 		return err
 	}
 	c := p.seen.Cluster
-	c.Present, c.Ready = drift.Count(p.members)
-	c.StaleTarget = drift.StaleTarget(p.cluster)
+	c.Present, c.Ready = specdiff.Count(p.members)
+	c.StaleTarget = specdiff.StaleTarget(p.cluster)
 	if err := p.observeAsks(ctx); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (p *pass) observeWish(ctx context.Context) error {
 }
 
 // tryWish asks the API server what it would make of the spec. Where the EtcdCluster has the same already, it need not be asked.
-func (p *pass) tryWish(ctx context.Context) error {
+func (p *reconcileContext) tryWish(ctx context.Context) error {
 	if p.live != nil && sameSpec(p.etcd.Spec, p.cluster.Spec) {
 		p.wanted = p.live
 		return nil
@@ -169,14 +169,14 @@ func (p *pass) tryWish(ctx context.Context) error {
 }
 
 // classLeftOut adds the remedy for the revert of a commit that has named a StorageClass for the first time.
-func (p *pass) classLeftOut() string {
+func (p *reconcileContext) classLeftOut() string {
 	if p.cluster == nil || p.cluster.Spec.Storage.StorageClassName == nil || p.etcd.Spec.Storage.StorageClassName != nil {
 		return ""
 	}
 	return fmt.Sprintf(". Write %q as spec.storage.storageClassName, or the class to move to", *p.cluster.Spec.Storage.StorageClassName)
 }
 
-func (p *pass) shrinks() string {
+func (p *reconcileContext) shrinks() string {
 	want, has := p.etcd.Spec.Storage.Size, p.cluster.Spec.Storage.Size
 	if want.Cmp(has) >= 0 {
 		return ""
@@ -185,7 +185,7 @@ func (p *pass) shrinks() string {
 }
 
 // observeRequests reads those of the Etcd, and those of this very cluster: another one of the same name has others.
-func (p *pass) observeRequests(ctx context.Context) error {
+func (p *reconcileContext) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := p.Client.List(ctx, list, client.InNamespace(p.etcd.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: p.etcd.Name}); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)

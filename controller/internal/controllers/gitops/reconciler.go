@@ -20,9 +20,9 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds,verbs=get;list;watch;patch
@@ -40,7 +40,7 @@ type Reconciler struct {
 	Now    func() time.Time
 
 	once      sync.Once
-	operation engine.Operation[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]
+	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]
 }
 
 // Reconcile makes one pass over one Etcd.
@@ -53,11 +53,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{
+	r.operation = statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New:    func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
-		Status: func(e *gitopsv1alpha1.Etcd) engine.Status { return engine.Status{Conditions: &e.Status.Conditions} },
-		Hooks:  engine.Hooks[*gitopsv1alpha1.Etcd, Seen, *pass, gitopsv1alpha1.ChangeRequestStatus]{Live: r.Reader, Show: show, Told: r.tell},
+		New: func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
+		Status: func(e *gitopsv1alpha1.Etcd) statemachine.Status {
+			return statemachine.Status{Conditions: &e.Status.Conditions}
+		},
+		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]{APIReader: r.Reader, UpdateStatus: show, AfterStatusPatch: r.tell},
 	}
 }
 
@@ -86,15 +88,15 @@ func (r *Reconciler) part(ctx context.Context, key client.ObjectKey) error {
 }
 
 // tell leaves an event for each change of the cluster, and for each end.
-func (r *Reconciler) tell(_, after *gitopsv1alpha1.Etcd, _ *pass, d Decision, news bool) {
-	if !news || d.Verb == engine.Wait {
+func (r *Reconciler) tell(_, after *gitopsv1alpha1.Etcd, _ *reconcileContext, d Decision, news bool) {
+	if !news || d.Verb == statemachine.Wait {
 		return
 	}
 	kind := corev1.EventTypeNormal
-	if d.Verb == engine.Fail || d.Deed.Name == "Withdraw" {
+	if d.Verb == statemachine.Fail || d.Action.Name == "Withdraw" {
 		kind = corev1.EventTypeWarning
 	}
-	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", engine.Note(d.Message))
+	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", statemachine.Note(d.Message))
 }
 
 // concurrency of passes. Most of a pass is waiting for the API server.
@@ -112,5 +114,5 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
 		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }

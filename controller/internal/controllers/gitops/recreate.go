@@ -14,14 +14,14 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // migration is none where the spec only spells out the default class that the volumes have.
-func (p *pass) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+func (p *reconcileContext) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	want := p.etcd.Spec.Storage
-	has := func(m drift.Member) bool { return m.HasClass(*want.StorageClassName) }
-	if slices.ContainsFunc(p.members, has) && !slices.ContainsFunc(p.members, func(m drift.Member) bool { return m.Claim != nil && !has(m) }) {
+	has := func(m specdiff.Member) bool { return m.HasClass(*want.StorageClassName) }
+	if slices.ContainsFunc(p.members, has) && !slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.Claim != nil && !has(m) }) {
 		return nil, nil
 	}
 	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{
@@ -29,7 +29,7 @@ func (p *pass) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, erro
 	})
 }
 
-func (p *pass) reconfiguration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+func (p *reconcileContext) reconfiguration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReconfigureTLS, ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{TLS: *p.etcd.Spec.TLS}})
 }
 
@@ -39,7 +39,7 @@ func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
 }
 
 // recreation is never confirmed here: a commit is no word for an outage. One that has failed is found by what it brings, as its way back leaves a cluster with another UID.
-func (p *pass) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSpec) (request *opsv1alpha1.EtcdOpsRequest, err error) {
+func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSpec) (request *opsv1alpha1.EtcdOpsRequest, err error) {
 	if spec.BackupClassName, err = p.backupClass(ctx); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (p *pass) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSp
 			return r, nil
 		}
 	}
-	request, err = drift.Edit{Type: spec.Type, Wanted: brings(spec)}.Request(p.cluster, p.requests...)
+	request, err = specdiff.Edit{Type: spec.Type, Wanted: brings(spec)}.Request(p.cluster, p.requests...)
 	if err == nil && request.UID == "" {
 		spec.ClusterRef = request.Spec.ClusterRef
 		request.Spec = spec
@@ -60,7 +60,7 @@ func (p *pass) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSp
 }
 
 // backupClass is the one that the annotation names, or else the only one that backs up etcds. Where it is empty, noBackupClass says why.
-func (p *pass) backupClass(ctx context.Context) (string, error) {
+func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
 	if name := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationBackupClass]); name != "" {
 		return name, nil
 	}

@@ -5,24 +5,24 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // scales reports whether a request changes the number of members, which it does from one odd number to another.
 // Anything else, such as scaling to or from zero, is left to the operator.
-func (p *pass) scales(want etcdv1alpha2.EtcdClusterSpec) bool {
-	return p.seen.Cluster.Started && drift.Replicas(want)%2 == 1 && drift.Replicas(p.cluster.Spec)%2 == 1
+func (p *reconcileContext) scales(want etcdv1alpha2.EtcdClusterSpec) bool {
+	return p.seen.Cluster.Started && specdiff.Replicas(want)%2 == 1 && specdiff.Replicas(p.cluster.Spec)%2 == 1
 }
 
 // scalesOutFirst reports whether the commit adds the members without which a rolling restart would be denied.
-func (p *pass) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
-	return !drift.MayRestart(p.cluster) && drift.MayRestart(want)
+func (p *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
+	return !specdiff.MayRestart(p.cluster) && specdiff.MayRestart(want)
 }
 
 // scaling returns the scaling request of the current commit. Each commit has its own, so that a new commit retries a failed one.
-func (p *pass) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
-	to := drift.Replicas(p.etcd.Spec)
-	request, err := drift.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(to), p.etcd.Generation}}.Request(p.cluster, p.requests...)
+func (p *reconcileContext) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
+	to := specdiff.Replicas(p.etcd.Spec)
+	request, err := specdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(to), p.etcd.Generation}}.Request(p.cluster, p.requests...)
 	if err == nil && request.UID == "" {
 		request.Spec.HorizontalScaling, request.Spec.AllowDowntime = &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}, to == 1
 		autoApprove(request)
@@ -31,7 +31,7 @@ func (p *pass) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
 }
 
 // observeScaling makes that request the next step.
-func (p *pass) observeScaling(step *Step) (err error) {
+func (p *reconcileContext) observeScaling(step *Step) (err error) {
 	if p.asked, err = p.scaling(); err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (p *pass) observeScaling(step *Step) (err error) {
 }
 
 // supersededScaling reports whether a request is the scaling of an earlier commit that still waits for approval.
-func (p *pass) supersededScaling(r *opsv1alpha1.EtcdOpsRequest) bool {
+func (p *reconcileContext) supersededScaling(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if r.Spec.Type != opsv1alpha1.HorizontalScaling || !r.AwaitsWord() || r.Status.Phase.Terminal() || !r.DeletionTimestamp.IsZero() {
 		return false
 	}

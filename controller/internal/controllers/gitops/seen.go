@@ -5,8 +5,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// Seen is everything that a decision rests on: facts about one Etcd and its EtcdCluster at one moment.
-type Seen struct {
+// Observed is everything that a decision rests on: facts about one Etcd and its EtcdCluster at one moment.
+type Observed struct {
 	Name     string
 	Deleting bool
 	Deletes  bool     // the EtcdCluster goes with it
@@ -66,30 +66,30 @@ type Request struct {
 	Noted         bool   // in the status of this generation: what was denied goes with its value, and must not be made anew
 }
 
-func (s Seen) next() *Step { return s.Cluster.Next }
+func (s Observed) next() *Step { return s.Cluster.Next }
 
 // failed tells that members did not take what the spec says.
-func (s Seen) failed() bool {
+func (s Observed) failed() bool {
 	return s.next() != nil && s.next().Request != nil && s.next().Request.Failed
 }
 
 // unasked tells that the request for the next part is still to be made, and may be.
-func (s Seen) unasked() bool {
+func (s Observed) unasked() bool {
 	return s.next() != nil && s.next().Asks && s.next().Request == nil && s.next().Mode != opsv1alpha1.ChangesOff
 }
 
 // unconfirmed tells that the next part takes an outage, to which nobody has said yes.
-func (s Seen) unconfirmed() bool {
+func (s Observed) unconfirmed() bool {
 	return s.next() != nil && s.next().Request != nil && s.next().Request.Recreates
 }
 
 // incomplete reports whether members are still to be added or removed.
-func (s Seen) incomplete() bool {
+func (s Observed) incomplete() bool {
 	return s.Cluster.Ready < s.Cluster.Wanted || s.Cluster.Present > s.Cluster.Wanted
 }
 
 // awaitsMembers reports whether the operator has to catch up before the next part is written, or before the spec counts as rolled out.
-func (s Seen) awaitsMembers() bool {
+func (s Observed) awaitsMembers() bool {
 	if s.next() == nil {
 		return s.incomplete() || s.Cluster.StaleTarget != ""
 	}
@@ -97,4 +97,4 @@ func (s Seen) awaitsMembers() bool {
 }
 
 // serves tells that a quorum is there.
-func (s Seen) serves() bool { return s.Cluster.Ready >= quorum.Of(s.Cluster.Wanted) }
+func (s Observed) serves() bool { return s.Cluster.Ready >= quorum.Of(s.Cluster.Wanted) }

@@ -8,7 +8,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -16,7 +16,7 @@ import (
 const maxGenerations = 10
 
 // show writes the status of the cluster, and how far the spec has come.
-func show(e *gitopsv1alpha1.Etcd, s Seen, p *pass, d Decision, _ status.Conditions) {
+func show(e *gitopsv1alpha1.Etcd, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	st := &e.Status
 	ours := slices.DeleteFunc(slices.Clone(st.Conditions), func(c metav1.Condition) bool { return !own(c) })
 	if p.cluster != nil {
@@ -32,7 +32,7 @@ func show(e *gitopsv1alpha1.Etcd, s Seen, p *pass, d Decision, _ status.Conditio
 	}
 	if p.requests != nil {
 		ended := ""
-		if d.Row == "Note" {
+		if d.Rule == "Note" {
 			ended = s.next().Request.Name
 		}
 		st.GitOps.Generations = history(st.GitOps.Generations, e, p.requests, ended)
@@ -91,7 +91,7 @@ func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 func shown(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
 	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
 	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
-		now.Reason, now.Message = drift.ReasonOf(r), status.Brief(r.Status.Message)
+		now.Reason, now.Message = specdiff.ReasonOf(r), status.Brief(r.Status.Message)
 	}
 	if now.Phase == "" {
 		now.Phase = opsv1alpha1.Pending

@@ -26,7 +26,7 @@ func TestADenialCountsForTheCommitThatMeetsIt(t *testing.T) {
 	require.True(t, noted(e, "r"))
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
-	require.NotNil(t, (&pass{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).denied("r"), "though the request is gone by now")
+	require.NotNil(t, (&reconcileContext{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).denied("r"), "though the request is gone by now")
 }
 
 func TestRequestsThatHaveLeftTheHistoryStayOut(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // observeStep finds the first part that the cluster or its members do not have.
-func (p *pass) observeStep(ctx context.Context) error {
+func (p *reconcileContext) observeStep(ctx context.Context) error {
 	want, err := etcdv1alpha2.ClusterOf(p.wanted)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func (p *pass) observeStep(ctx context.Context) error {
 	edits := p.edits(want)
 	// A new version waits for all members. A revert does not: the version that it takes back may be why a member is down.
 	upgrades := p.seen.Cluster.Started &&
-		!slices.ContainsFunc(p.members, func(m drift.Member) bool { return m.RunningVersion() == want.Spec.Version })
+		!slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.RunningVersion() == want.Spec.Version })
 	for i, one := range parts {
 		step := &Step{Part: one.String(), Written: one.same(want.Spec, p.cluster.Spec), Last: i == len(parts)-1 && upgrades}
 		at, err := p.editOf(ctx, one.what, edits)
@@ -52,19 +52,19 @@ func (p *pass) observeStep(ctx context.Context) error {
 }
 
 // edits returns the parts of the spec that have to be rolled out to running members before the next part is written.
-func (p *pass) edits(want *etcdv1alpha2.EtcdCluster) []drift.Edit {
+func (p *reconcileContext) edits(want *etcdv1alpha2.EtcdCluster) []specdiff.Edit {
 	if !p.seen.Cluster.Started {
 		return nil
 	}
-	edits := drift.Edits(want.Spec, drift.Active(p.cluster, p.members))
+	edits := specdiff.Edits(want.Spec, specdiff.Active(p.cluster, p.members))
 	if p.scalesOutFirst(want) {
-		return slices.DeleteFunc(edits, func(e drift.Edit) bool { return e.Type != opsv1alpha1.VolumeExpansion })
+		return slices.DeleteFunc(edits, func(e specdiff.Edit) bool { return e.Type != opsv1alpha1.VolumeExpansion })
 	}
 	return edits
 }
 
 // migrateInstead keeps volumes from growing that are to be left: their class may not allow it, and the new ones have the new size.
-func (p *pass) migrateInstead() {
+func (p *reconcileContext) migrateInstead() {
 	for _, a := range p.asks {
 		if p.next.what == opsv1alpha1.VolumeExpansion && a.Spec.Type == opsv1alpha1.StorageMigration {
 			p.observeAsk(a)
@@ -73,7 +73,7 @@ func (p *pass) migrateInstead() {
 }
 
 // mode is annotation cozy-etcd.io/changes; empty where it leaves changes to the controller.
-func (p *pass) mode() string {
+func (p *reconcileContext) mode() string {
 	if mode := p.cluster.Annotations[opsv1alpha1.AnnotationChanges]; mode != opsv1alpha1.ChangesAutomatic {
 		return mode
 	}
@@ -81,7 +81,7 @@ func (p *pass) mode() string {
 }
 
 // observeLast finds what is left once the members have all parts: a request that is still at work, or else an immutable field.
-func (p *pass) observeLast() {
+func (p *reconcileContext) observeLast() {
 	if len(p.asks) > 0 { // last, so that no other commit waits for a confirmation
 		p.observeAsk(p.asks[0])
 	}
@@ -93,12 +93,12 @@ func (p *pass) observeLast() {
 }
 
 // editOf finds the edit of a type that a request has to bring; -1 where there is none. Resources belong to an autoscaler where there is one.
-func (p *pass) editOf(ctx context.Context, what opsv1alpha1.Type, edits []drift.Edit) (int, error) {
-	at := slices.IndexFunc(edits, func(e drift.Edit) bool { return e.Type == what })
+func (p *reconcileContext) editOf(ctx context.Context, what opsv1alpha1.Type, edits []specdiff.Edit) (int, error) {
+	at := slices.IndexFunc(edits, func(e specdiff.Edit) bool { return e.Type == what })
 	if at < 0 || what != opsv1alpha1.VerticalScaling {
 		return at, nil
 	}
-	autoscaler, err := drift.Autoscaler(ctx, p.Reader, p.cluster)
+	autoscaler, err := specdiff.Autoscaler(ctx, p.Reader, p.cluster)
 	if err != nil || autoscaler != "" {
 		return -1, err
 	}
@@ -106,7 +106,7 @@ func (p *pass) editOf(ctx context.Context, what opsv1alpha1.Type, edits []drift.
 }
 
 // observeEdit looks how far the request for an edit is, and what the members have instead.
-func (p *pass) observeEdit(step *Step, edit drift.Edit) error {
+func (p *reconcileContext) observeEdit(step *Step, edit specdiff.Edit) error {
 	request, err := edit.Request(p.cluster, p.requests...)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (p *pass) observeEdit(step *Step, edit drift.Edit) error {
 	switch {
 	case request.UID == "":
 		step.Request = p.denied(request.Name)
-	case request.Status.Phase == opsv1alpha1.Denied && drift.DenialLifted(p.cluster, p.members, drift.ReasonOf(request), request.Status.CompletedAt):
+	case request.Status.Phase == opsv1alpha1.Denied && specdiff.DenialLifted(p.cluster, p.members, specdiff.ReasonOf(request), request.Status.CompletedAt):
 		// It is about to be recreated.
 	default:
 		step.Request = requestOf(request)
@@ -148,7 +148,7 @@ func noted(e *gitopsv1alpha1.Etcd, name string) bool {
 const deniedFor = 10 * time.Minute
 
 // denied remembers a request that went with the value that was taken back from the EtcdCluster; nil where none was denied for this generation, or long ago.
-func (p *pass) denied(name string) *Request {
+func (p *reconcileContext) denied(name string) *Request {
 	var since *metav1.Time
 	if c := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Stalled); c != nil {
 		since = &c.LastTransitionTime
@@ -158,7 +158,7 @@ func (p *pass) denied(name string) *Request {
 			if g.Generation != p.etcd.Generation || r.Name != name || r.Phase != opsv1alpha1.Denied {
 				continue
 			}
-			if since != nil && p.Now().Sub(since.Time) >= deniedFor || drift.DenialLifted(p.cluster, p.members, r.Reason, since) {
+			if since != nil && p.Now().Sub(since.Time) >= deniedFor || specdiff.DenialLifted(p.cluster, p.members, r.Reason, since) {
 				return nil
 			}
 			return &Request{Name: name, Message: r.Message, Failed: true}
@@ -168,7 +168,7 @@ func (p *pass) denied(name string) *Request {
 }
 
 // former is the cluster's spec with one part as its members run it. It is none where they differ among themselves.
-func (p *pass) former(what opsv1alpha1.Type) (etcdv1alpha2.EtcdClusterSpec, bool) {
+func (p *reconcileContext) former(what opsv1alpha1.Type) (etcdv1alpha2.EtcdClusterSpec, bool) {
 	spec := p.cluster.Spec
 	if len(p.members) == 0 {
 		return spec, false
@@ -181,5 +181,5 @@ func (p *pass) former(what opsv1alpha1.Type) (etcdv1alpha2.EtcdClusterSpec, bool
 	case opsv1alpha1.UpdateVersion:
 		spec.Version = first.Version
 	}
-	return spec, !slices.ContainsFunc(drift.Edits(spec, p.members), func(e drift.Edit) bool { return e.Type == what })
+	return spec, !slices.ContainsFunc(specdiff.Edits(spec, p.members), func(e specdiff.Edit) bool { return e.Type == what })
 }

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // The limits are those of charts/etcd.
@@ -23,7 +23,7 @@ const (
 
 // invalid applies the checks of charts/etcd, which an Etcd that is committed directly has not passed. A value that the running cluster
 // already has is accepted, so that it does not block other changes.
-func (p *pass) invalid() string {
+func (p *reconcileContext) invalid() string {
 	found := problems(p.etcd.Spec)
 	if p.cluster != nil {
 		existing := problems(p.cluster.Spec)
@@ -33,7 +33,7 @@ func (p *pass) invalid() string {
 }
 
 func problems(spec etcdv1alpha2.EtcdClusterSpec) (found []string) {
-	if n := drift.Replicas(spec); !slices.Contains([]int{0, 1, 3, 5, 7}, n) {
+	if n := specdiff.Replicas(spec); !slices.Contains([]int{0, 1, 3, 5, 7}, n) {
 		found = append(found, fmt.Sprintf("spec.replicas is %d: use 1, 3, 5 or 7, or 0 to stop the cluster", n))
 	}
 	if v, err := version.ParseGeneric(spec.Version); err != nil || v.Major() != 3 || v.Minor() < 5 {

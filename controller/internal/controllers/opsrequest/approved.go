@@ -9,7 +9,7 @@ import (
 
 // limitToApprovedMinor keeps a request from following spec.version to a newer minor version than it was approved for: that upgrade cannot
 // be undone, and its backups may not be restorable. A member that is under way is first completed or rolled back with the version it has.
-func (p *pass) limitToApprovedMinor() {
+func (p *reconcileContext) limitToApprovedMinor() {
 	approved := p.Request.Annotations[opsv1alpha1.AnnotationForVersion]
 	was, errWas := version.ParseMajorMinor(approved)
 	is, errIs := version.ParseMajorMinor(p.Cluster.Spec.Version)
@@ -23,7 +23,7 @@ func (p *pass) limitToApprovedMinor() {
 			return
 		}
 	}
-	refusal := operation.Refuse(opsv1alpha1.ReasonOverruled, "this request is for version %s, and spec.version is now %s: "+
+	refusal := handler.Refuse(opsv1alpha1.ReasonOverruled, "this request is for version %s, and spec.version is now %s: "+
 		"a newer minor version gets a request of its own", approved, p.Cluster.Spec.Version)
 	if p.seen.Started.IsZero() {
 		p.seen.Refused = refusal

@@ -16,7 +16,7 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
 
 // blocker explains why no member may be taken down now. Unlike a refusal it may pass, so it is checked again before every member.
-func (p *pass) blocker() (*Refusal, error) {
+func (p *reconcileContext) blocker() (*Refusal, error) {
 	s := p.seen
 	if m := s.underWay(); m != nil {
 		if !m.former() || m.UnderWay.Back && !m.Healthy {
@@ -41,7 +41,7 @@ func (p *pass) blocker() (*Refusal, error) {
 }
 
 // restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for a known cause.
-func (p *pass) restartBlocker() (*Refusal, error) {
+func (p *reconcileContext) restartBlocker() (*Refusal, error) {
 	s := p.seen
 	if next := s.next(); next.NeedsRestart {
 		if refusal, err := p.restartRefusal(); refusal != nil || err != nil {
@@ -60,7 +60,7 @@ func (p *pass) restartBlocker() (*Refusal, error) {
 	return nil, nil
 }
 
-func (p *pass) cannotReturn(facts *Member) (*Refusal, error) {
+func (p *reconcileContext) cannotReturn(facts *Member) (*Refusal, error) {
 	if facts.Crashing {
 		return nil, nil // it is down already
 	}
@@ -74,7 +74,7 @@ func (p *pass) cannotReturn(facts *Member) (*Refusal, error) {
 }
 
 // operatorDefrag finds a running EtcdDefrag of the cluster. Only newer operators have that kind.
-func (p *pass) operatorDefrag() (*Refusal, error) {
+func (p *reconcileContext) operatorDefrag() (*Refusal, error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdDefragList"))
 	err := p.Reader.List(p.ctx, list, client.InNamespace(p.Cluster.Namespace))
@@ -88,7 +88,7 @@ func (p *pass) operatorDefrag() (*Refusal, error) {
 		cluster, _, _ := unstructured.NestedString(defrag.Object, "spec", "clusterRef", "name")
 		phase, _, _ := unstructured.NestedString(defrag.Object, "status", "phase")
 		if cluster == p.Cluster.Name && phase == "Running" {
-			return operation.Refuse(opsv1alpha1.ReasonDefragRunning,
+			return handler.Refuse(opsv1alpha1.ReasonDefragRunning,
 				"the etcd-operator is running EtcdDefrag %q. Wait until it has finished, or delete it", defrag.GetName()), nil
 		}
 	}

@@ -1,92 +1,92 @@
 package opsrequest
 
-import "github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+import "github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 
 type (
 	// Decision is what to do next.
-	Decision = engine.Decision[*pass, struct{}]
+	Decision = statemachine.Decision[*reconcileContext, struct{}]
 	// Row is one state of a request.
-	Row = engine.Row[Seen, *pass, struct{}]
+	Row = statemachine.Rule[Observed, *reconcileContext, struct{}]
 )
 
 // Table is what a request goes through.
-var Table = engine.Table[Seen, *pass, struct{}]{
-	{Name: "ended", When: func(s Seen) bool { return s.Ended }, Rows: []Row{
-		engine.On("Forget", func(s Seen) bool { return s.underWay() != nil }, forget),
-		engine.On("Wake", func(s Seen) bool { return s.Asleep && s.Kept }, wake),
-		engine.On("Unlock", func(s Seen) bool { return s.Lock.Mine }, unlock),
-		engine.On("LetGo", func(s Seen) bool { return s.Held }, letGo),
-		engine.On("Finished", always, rest),
+var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{
+	{Name: "ended", When: func(s Observed) bool { return s.Ended }, Rules: []Row{
+		statemachine.On("Forget", func(s Observed) bool { return s.underWay() != nil }, forget),
+		statemachine.On("Wake", func(s Observed) bool { return s.Asleep && s.Kept }, wake),
+		statemachine.On("Unlock", func(s Observed) bool { return s.Lock.Mine }, unlock),
+		statemachine.On("LetGo", func(s Observed) bool { return s.Held }, letGo),
+		statemachine.On("Finished", always, rest),
 	}},
-	{Name: "deleted before it began", When: func(s Seen) bool { return s.Deleting && s.Started.IsZero() }, Rows: []Row{
-		engine.On("UnlockUntouched", func(s Seen) bool { return s.Lock.Mine }, unlock),
-		engine.On("LetGoUntouched", func(s Seen) bool { return s.Held }, letGo),
-		engine.On("Gone", always, rest),
+	{Name: "deleted before it began", When: func(s Observed) bool { return s.Deleting && s.Started.IsZero() }, Rules: []Row{
+		statemachine.On("UnlockUntouched", func(s Observed) bool { return s.Lock.Mine }, unlock),
+		statemachine.On("LetGoUntouched", func(s Observed) bool { return s.Held }, letGo),
+		statemachine.On("Gone", always, rest),
 	}},
-	{Name: "waiting", When: func(s Seen) bool { return s.Started.IsZero() }, Rows: []Row{
-		engine.On("Superseded", func(s Seen) bool { return s.Newer != "" }, superseded),
-		engine.On("Proposed", func(s Seen) bool { return s.Proposed != "" && s.current() < s.total() }, proposed),
-		engine.On("Refused", func(s Seen) bool { return s.Refused != nil && (s.Gone == "" || !s.queued()) }, refused),
-		engine.On("Queue", Seen.queued, queue),
-		engine.On("ClearAlarmFirst", func(s Seen) bool { return s.Resolved != "" && s.Lock.Ahead == "" }, clearAlarm),
-		engine.On("NeverReady", func(s Seen) bool { return s.stood() && (s.incomplete() || s.unready()) }, neverReady),
-		engine.On("AwaitMembers", Seen.incomplete, awaitMembers),
-		engine.On("NothingToDo", func(s Seen) bool { return s.current() == s.total() }, successful),
-		engine.On("AwaitReady", Seen.unready, awaitReady),
-		engine.On("NeverUnblocked", func(s Seen) bool { return s.Blocked != nil && s.stood() }, neverUnblocked),
-		engine.On("AwaitUnblocked", func(s Seen) bool { return s.Blocked != nil }, awaitUnblocked),
-		engine.On("BeginLater", func(s Seen) bool { return s.Leaving != "" }, leave),
-		engine.On("Hold", func(s Seen) bool { return !s.Held }, hold),
-		engine.On("Lock", func(s Seen) bool { return !s.Lock.Mine }, takeLock),
-		engine.On("Start", always, start),
+	{Name: "waiting", When: func(s Observed) bool { return s.Started.IsZero() }, Rules: []Row{
+		statemachine.On("Superseded", func(s Observed) bool { return s.Newer != "" }, superseded),
+		statemachine.On("Proposed", func(s Observed) bool { return s.Proposed != "" && s.current() < s.total() }, proposed),
+		statemachine.On("Refused", func(s Observed) bool { return s.Refused != nil && (s.Gone == "" || !s.queued()) }, refused),
+		statemachine.On("Queue", Observed.queued, queue),
+		statemachine.On("ClearAlarmFirst", func(s Observed) bool { return s.Resolved != "" && s.Lock.Ahead == "" }, clearAlarm),
+		statemachine.On("NeverReady", func(s Observed) bool { return s.stood() && (s.incomplete() || s.unready()) }, neverReady),
+		statemachine.On("AwaitMembers", Observed.incomplete, awaitMembers),
+		statemachine.On("NothingToDo", func(s Observed) bool { return s.current() == s.total() }, successful),
+		statemachine.On("AwaitReady", Observed.unready, awaitReady),
+		statemachine.On("NeverUnblocked", func(s Observed) bool { return s.Blocked != nil && s.stood() }, neverUnblocked),
+		statemachine.On("AwaitUnblocked", func(s Observed) bool { return s.Blocked != nil }, awaitUnblocked),
+		statemachine.On("BeginLater", func(s Observed) bool { return s.Leaving != "" }, leave),
+		statemachine.On("Hold", func(s Observed) bool { return !s.Held }, hold),
+		statemachine.On("Lock", func(s Observed) bool { return !s.Lock.Mine }, takeLock),
+		statemachine.On("Start", always, start),
 	}},
-	{Name: "left to a RestoreJob", When: func(s Seen) bool { return s.Restore != nil }, Rows: []Row{
-		engine.On("Restored", func(s Seen) bool { return s.Restore.Ended && s.Restore.Succeeded }, madeAnew),
-		engine.On("NotRestored", func(s Seen) bool { return s.Restore.Ended }, notMadeAnew),
-		engine.On("HandOver", func(s Seen) bool { return s.Lock.Mine }, handOver),
-		engine.On("LeaveAlone", func(s Seen) bool { return s.Deleting && !s.Asleep }, leaveAlone),
-		engine.On("AwaitRestore", always, awaitRestore),
+	{Name: "left to a RestoreJob", When: func(s Observed) bool { return s.Restore != nil }, Rules: []Row{
+		statemachine.On("Restored", func(s Observed) bool { return s.Restore.Ended && s.Restore.Succeeded }, madeAnew),
+		statemachine.On("NotRestored", func(s Observed) bool { return s.Restore.Ended }, notMadeAnew),
+		statemachine.On("HandOver", func(s Observed) bool { return s.Lock.Mine }, handOver),
+		statemachine.On("LeaveAlone", func(s Observed) bool { return s.Deleting && !s.Asleep }, leaveAlone),
+		statemachine.On("AwaitRestore", always, awaitRestore),
 	}},
-	{Name: "without its cluster", When: func(s Seen) bool { return s.Gone != "" }, Rows: []Row{
-		engine.On("ClusterGone", always, clusterGone),
+	{Name: "without its cluster", When: func(s Observed) bool { return s.Gone != "" }, Rules: []Row{
+		statemachine.On("ClusterGone", always, clusterGone),
 	}},
-	{Name: "with a member under way", When: func(s Seen) bool { return s.underWay() != nil }, Rows: []Row{
-		engine.On("TryAgain", func(s Seen) bool { return s.Retries > 0 && s.gaveUp() && !s.Deleting }, tryAgain),
-		engine.On("NotBack", Seen.gaveUp, notBack),
-		engine.On("OverruledMidway", func(s Seen) bool { return s.Overruled != "" }, overruled),
-		engine.On("ChangeAgain", func(s Seen) bool { return s.underWay().UnderWay.Outdated && !s.underWay().UnderWay.Back }, changeAgain),
-		engine.On("Back", func(s Seen) bool { return s.arrived() && s.underWay().Healthy }, back),
-		engine.On("MendNext", func(s Seen) bool { return s.arrived() && s.healthy() == 0 && s.nextCrashes() }, mendNext),
-		engine.On("PutBack", func(s Seen) bool { return (s.late() || s.underWay().hopeless()) && !s.underWay().UnderWay.Back }, putBack),
-		engine.On("StepDown", func(s Seen) bool { return s.evictable() && s.underWay().Leads && s.heir() != nil }, moveLeader),
-		engine.On("Evict", Seen.evictable, evict),
-		engine.On("EvictAgain", func(s Seen) bool { return s.underWay().replaced() && s.underWay().Healthy }, again),
-		engine.On("AwaitMember", always, awaitMember),
+	{Name: "with a member under way", When: func(s Observed) bool { return s.underWay() != nil }, Rules: []Row{
+		statemachine.On("TryAgain", func(s Observed) bool { return s.Retries > 0 && s.gaveUp() && !s.Deleting }, tryAgain),
+		statemachine.On("NotBack", Observed.gaveUp, notBack),
+		statemachine.On("OverruledMidway", func(s Observed) bool { return s.Overruled != "" }, overruled),
+		statemachine.On("ChangeAgain", func(s Observed) bool { return s.underWay().UnderWay.Outdated && !s.underWay().UnderWay.Back }, changeAgain),
+		statemachine.On("Back", func(s Observed) bool { return s.arrived() && s.underWay().Healthy }, back),
+		statemachine.On("MendNext", func(s Observed) bool { return s.arrived() && s.healthy() == 0 && s.nextCrashes() }, mendNext),
+		statemachine.On("PutBack", func(s Observed) bool { return (s.late() || s.underWay().hopeless()) && !s.underWay().UnderWay.Back }, putBack),
+		statemachine.On("StepDown", func(s Observed) bool { return s.evictable() && s.underWay().Leads && s.heir() != nil }, moveLeader),
+		statemachine.On("Evict", Observed.evictable, evict),
+		statemachine.On("EvictAgain", func(s Observed) bool { return s.underWay().replaced() && s.underWay().Healthy }, again),
+		statemachine.On("AwaitMember", always, awaitMember),
 	}},
-	{Name: "between members", Rows: []Row{
-		engine.On("Settle", func(s Seen) bool { return s.Now.Before(s.Started.Add(startPause)) }, settle),
-		engine.On("Stopped", func(s Seen) bool { return s.Deleting && (s.HalfDone == "" || s.awaits() != "") }, stopped),
-		engine.On("Overruled", func(s Seen) bool { return s.Overruled != "" }, overruled),
-		engine.On("ClearAlarm", func(s Seen) bool { return s.Resolved != "" }, clearAlarm),
-		engine.On("Unmet", func(s Seen) bool { return s.Unmet != nil && s.current() == s.total() }, unmet),
-		engine.On("Removed", Seen.removed, memberRemoved),
-		engine.On("Successful", func(s Seen) bool {
+	{Name: "between members", Rules: []Row{
+		statemachine.On("Settle", func(s Observed) bool { return s.Now.Before(s.Started.Add(startPause)) }, settle),
+		statemachine.On("Stopped", func(s Observed) bool { return s.Deleting && (s.HalfDone == "" || s.awaits() != "") }, stopped),
+		statemachine.On("Overruled", func(s Observed) bool { return s.Overruled != "" }, overruled),
+		statemachine.On("ClearAlarm", func(s Observed) bool { return s.Resolved != "" }, clearAlarm),
+		statemachine.On("Unmet", func(s Observed) bool { return s.Unmet != nil && s.current() == s.total() }, unmet),
+		statemachine.On("Removed", Observed.removed, memberRemoved),
+		statemachine.On("Successful", func(s Observed) bool {
 			return s.Wide == "" && s.current() == s.total() && (s.Harmless || s.healthy() == s.total())
 		}, successful),
-		engine.On("GoOnLater", func(s Seen) bool { return s.Leaving != "" && s.HalfDone == "" && !s.Asleep }, leave),
-		engine.On("LockAgain", func(s Seen) bool { return !s.Lock.Mine && s.Lock.Ahead == "" }, takeLock),
-		engine.On("AwaitLock", func(s Seen) bool { return !s.Lock.Mine }, queue),
-		engine.On("Wide", func(s Seen) bool { return s.Wide != "" && s.Blocked == nil }, wide),
-		engine.On("NotInTime", func(s Seen) bool { return s.awaits() != "" && s.stood() }, notInTime),
-		engine.On("AwaitInPlace", func(s Seen) bool { return s.awaits() != "" }, awaitInPlace),
-		engine.On("BlockedTooLong", func(s Seen) bool { return s.Blocked != nil && s.stood() }, neverUnblocked),
-		engine.On("Blocked", func(s Seen) bool { return s.Blocked != nil }, awaitUnblocked),
-		engine.On("OthersNotHealthy", func(s Seen) bool { return !s.ready() && s.stood() }, othersNotHealthy),
-		engine.On("AwaitQuorum", func(s Seen) bool { return !s.ready() }, awaitQuorum),
-		engine.On("MoveLeader", func(s Seen) bool { return s.disrupts(s.next()) && s.next().Leads && s.heir() != nil }, moveLeader),
-		engine.On("InPlace", func(s Seen) bool { return s.InPlace && !s.next().NeedsRestart }, inPlace),
-		engine.On("Change", always, change),
+		statemachine.On("GoOnLater", func(s Observed) bool { return s.Leaving != "" && s.HalfDone == "" && !s.Asleep }, leave),
+		statemachine.On("LockAgain", func(s Observed) bool { return !s.Lock.Mine && s.Lock.Ahead == "" }, takeLock),
+		statemachine.On("AwaitLock", func(s Observed) bool { return !s.Lock.Mine }, queue),
+		statemachine.On("Wide", func(s Observed) bool { return s.Wide != "" && s.Blocked == nil }, wide),
+		statemachine.On("NotInTime", func(s Observed) bool { return s.awaits() != "" && s.stood() }, notInTime),
+		statemachine.On("AwaitInPlace", func(s Observed) bool { return s.awaits() != "" }, awaitInPlace),
+		statemachine.On("BlockedTooLong", func(s Observed) bool { return s.Blocked != nil && s.stood() }, neverUnblocked),
+		statemachine.On("Blocked", func(s Observed) bool { return s.Blocked != nil }, awaitUnblocked),
+		statemachine.On("OthersNotHealthy", func(s Observed) bool { return !s.ready() && s.stood() }, othersNotHealthy),
+		statemachine.On("AwaitQuorum", func(s Observed) bool { return !s.ready() }, awaitQuorum),
+		statemachine.On("MoveLeader", func(s Observed) bool { return s.disrupts(s.next()) && s.next().Leads && s.heir() != nil }, moveLeader),
+		statemachine.On("InPlace", func(s Observed) bool { return s.InPlace && !s.next().NeedsRestart }, inPlace),
+		statemachine.On("Change", always, change),
 	}},
 }
 
-func always(Seen) bool { return true }
+func always(Observed) bool { return true }

@@ -5,30 +5,30 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // disrupts reports whether the request makes this member unavailable for a while.
-func (s Seen) disrupts(m *Member) bool { return !s.Harmless || m.NeedsRestart || m.UnderWay != nil }
+func (s Observed) disrupts(m *Member) bool { return !s.Harmless || m.NeedsRestart || m.UnderWay != nil }
 
 // repairs reports whether the request replaces a member that is unhealthy already.
-func (s Seen) repairs() bool { return s.Replaces && s.next() != nil && !s.next().Healthy }
+func (s Observed) repairs() bool { return s.Replaces && s.next() != nil && !s.next().Healthy }
 
 // unready reports whether the health of the members keeps a request from starting.
-func (s Seen) unready() bool {
+func (s Observed) unready() bool {
 	return s.IfReady && s.away() && !s.repairs() || !s.Harmless && s.Target == 0 && s.next() != nil && !s.ready()
 }
 
 // removed reports whether a ReplaceMember has done all it can: the operator adds no member while another one is not ready.
-func (s Seen) removed() bool {
+func (s Observed) removed() bool {
 	broken := s.count(func(m Member) bool { return m.Broken })
 	return s.Replaces && s.next() == nil && broken > 0 && s.healthy()+broken == len(s.Members) && s.healthy() >= quorum.Of(s.voters())
 }
 
-func (s Seen) voters() int { return s.count(func(m Member) bool { return !m.Learner }) }
+func (s Observed) voters() int { return s.count(func(m Member) bool { return !m.Learner }) }
 
 // remedy advises how to make the unhealthy members healthy. It is empty if there are none.
-func (s Seen) remedy() string {
+func (s Observed) remedy() string {
 	var first *Member
 	for i := range s.Members {
 		if m := &s.Members[i]; !m.Healthy && (first == nil || m.Ended || m.Down && !first.Down) {
@@ -50,22 +50,22 @@ func (s Seen) remedy() string {
 	return fmt.Sprintf(". Bring member %[1]s back, or create a ReplaceMember request with spec.member: %[1]s", first.Name)
 }
 
-func (s Seen) alarms() string {
+func (s Observed) alarms() string {
 	if s.Alarms == "" {
 		return ""
 	}
 	return "; active alarms: " + s.Alarms
 }
 
-func clearAlarm(s Seen) Decision {
-	return do("ClearAlarm", (*pass).clearAlarm, opsv1alpha1.ReasonClearingAlarm, "clearing the %s alarm, whose cause is gone", s.Resolved)
+func clearAlarm(s Observed) Decision {
+	return do("ClearAlarm", (*reconcileContext).clearAlarm, opsv1alpha1.ReasonClearingAlarm, "clearing the %s alarm, whose cause is gone", s.Resolved)
 }
 
-func awaitUnblocked(s Seen) Decision {
+func awaitUnblocked(s Observed) Decision {
 	return wait(recheckOthers, s.Blocked.Reason, "waiting: %s", s.Blocked.Message)
 }
 
-func neverUnblocked(s Seen) Decision {
+func neverUnblocked(s Observed) Decision {
 	if s.Started.IsZero() {
 		return end(opsv1alpha1.Denied, s.Blocked.Reason, "nothing was changed after waiting for %s: %s", s.Timeout, s.Blocked.Message)
 	}
@@ -73,18 +73,18 @@ func neverUnblocked(s Seen) Decision {
 		s.state(), s.Timeout, s.Blocked.Message)
 }
 
-func memberRemoved(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Recheck: engine.Soon, Reason: opsv1alpha1.ReasonMemberRemoved, Message: fmt.Sprintf(
+func memberRemoved(s Observed) Decision {
+	return Decision{Verb: statemachine.Succeed, RequeueAfter: statemachine.Immediately, Reason: opsv1alpha1.ReasonMemberRemoved, Message: fmt.Sprintf(
 		"the member was removed, and %d of %d are healthy. The etcd-operator adds its replacement once all remaining members are ready%s%s",
 		s.healthy(), s.Wanted, s.trouble(""), s.remedy())}
 }
 
-func unmet(s Seen) Decision {
+func unmet(s Observed) Decision {
 	return end(opsv1alpha1.Failed, s.Unmet.Reason, "%s, but %s", s.state(), s.Unmet.Message)
 }
 
 // notEvicted ends a request whose member kept its Pod until the timeout.
-func notEvicted(s Seen) Decision {
+func notEvicted(s Observed) Decision {
 	m, reason, cause := s.underWay(), opsv1alpha1.ReasonMemberNotBack, "the quorum or a PodDisruptionBudget did not allow its eviction"
 	if s.Blocked != nil {
 		reason, cause = s.Blocked.Reason, s.Blocked.Message
@@ -94,7 +94,7 @@ func notEvicted(s Seen) Decision {
 }
 
 // abandon ends a request whose state cannot be read. A final phase releases the lock.
-func abandon(s Seen, p *pass, u engine.Unreadable) (Decision, bool) {
+func abandon(s Observed, p *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
 	switch {
 	case p.operation.Sleeps && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
 		return Decision{}, false

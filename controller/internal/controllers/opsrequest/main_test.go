@@ -7,7 +7,7 @@ import (
 	"github.com/go-logr/logr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 )
 
 func TestMain(m *testing.M) {

@@ -20,20 +20,20 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
-// pass is what one pass has read, and what it works with.
-type pass struct {
-	operation.World
-	operation operation.Operation
+// reconcileContext is what one pass has read, and what it works with.
+type reconcileContext struct {
+	handler.Context
+	operation handler.Handler
 	locks     *lock.Store
 	ctx       context.Context
 	lock      *lock.Lock
 	notes     map[string]*note // on members, by their names
-	seen      Seen
+	seen      Observed
 }
 
 // note is what stands on the member under way, in AnnotationUnderWay.
@@ -46,18 +46,18 @@ type note struct {
 	// Missed counts the Pods that came up without the new values.
 	Missed int `json:"missed,omitempty"`
 	// Former is what the member had before; nil where a restart changes nothing of it.
-	Former *operation.Values `json:"former,omitempty"`
+	Former *handler.Values `json:"former,omitempty"`
 	// Wanted is what the EtcdCluster said when the member was given its new values.
-	Wanted *operation.Values `json:"wanted,omitempty"`
+	Wanted *handler.Values `json:"wanted,omitempty"`
 }
 
 // defaultTimeout is that of the CRD, for requests without one.
 const defaultTimeout = 10 * time.Minute
 
 // observe reads everything uncached: a restart must not rest on a stale cache.
-func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) (Seen, *pass, error) {
-	p := &pass{
-		World:     operation.World{Tools: r.Tools, Request: request, Now: r.Now()},
+func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) (Observed, *reconcileContext, error) {
+	p := &reconcileContext{
+		Context:   handler.Context{Dependencies: r.Dependencies, Request: request, Now: r.Now()},
 		operation: operations[request.Spec.Type], locks: r.Locks, ctx: ctx, notes: map[string]*note{},
 	}
 	s := &p.seen
@@ -102,7 +102,7 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 }
 
 // observeProposal finds what speaks against a request, and what it would do.
-func (p *pass) observeProposal() (err error) {
+func (p *reconcileContext) observeProposal() (err error) {
 	s := &p.seen
 	if s.Started.IsZero() && !s.Ended && s.Refused == nil {
 		if s.Refused, err = p.refusal(); err != nil {
@@ -123,7 +123,7 @@ func (p *pass) observeProposal() (err error) {
 	return nil
 }
 
-func (p *pass) observeCluster() error {
+func (p *reconcileContext) observeCluster() error {
 	key := types.NamespacedName{Namespace: p.Request.Namespace, Name: p.Request.Spec.ClusterRef.Name}
 	whole := etcdv1alpha2.WholeCluster()
 	err := p.Reader.Get(p.ctx, key, whole)
@@ -141,7 +141,7 @@ func (p *pass) observeCluster() error {
 	}
 	p.Whole = whole
 	p.seen.Downtime = p.seen.Downtime || opsv1alpha1.DowntimeAllowed(p.Cluster.Annotations)
-	p.Size = blueprint.DefaultReplicas
+	p.Size = etcdv1alpha2.DefaultReplicas
 	if n := p.Cluster.Spec.Replicas; n != nil {
 		p.Size = int(*n)
 	}
@@ -154,7 +154,7 @@ func (p *pass) observeCluster() error {
 }
 
 // observeRestore looks for the RestoreJob that does the rest of the request.
-func (p *pass) observeRestore() error {
+func (p *reconcileContext) observeRestore() error {
 	if p.Request.Spec.BackupClassName == "" || p.seen.Started.IsZero() || p.seen.Ended {
 		return nil
 	}
@@ -174,17 +174,17 @@ func (p *pass) observeRestore() error {
 	return err
 }
 
-func (p *pass) observeMembers() error {
+func (p *reconcileContext) observeMembers() error {
 	if p.Cluster == nil {
 		return nil
 	}
-	found, err := drift.Members(p.ctx, p.Reader, p.Cluster)
+	found, err := specdiff.Members(p.ctx, p.Reader, p.Cluster)
 	if err != nil {
 		return err
 	}
 	for _, m := range found {
 		recorded := p.recorded(m.Name)
-		p.Members = append(p.Members, &operation.Member{Member: m, Done: recorded.Current, SizeBefore: recorded.DBSizeBefore})
+		p.Members = append(p.Members, &handler.Member{Member: m, Done: recorded.Current, SizeBefore: recorded.DBSizeBefore})
 		if n := noteOn(m.EtcdMember, p.Request.UID); n != nil {
 			p.notes[m.Name] = n
 			p.seen.Brings = n.Former != nil && (p.operation.Wish != nil || !equality.Semantic.DeepEqual(n.Former, n.Wanted))
@@ -197,10 +197,10 @@ func (p *pass) observeMembers() error {
 		p.seen.Wish = p.operation.Wish(p.Cluster.Spec)
 	}
 	if p.operation.Wide != nil {
-		p.seen.Wide = p.operation.Wide.Due(&p.World)
+		p.seen.Wide = p.operation.Wide.Due(&p.Context)
 	}
 	if p.operation.Overruled != nil && !p.seen.Started.IsZero() {
-		p.seen.Overruled = p.operation.Overruled(&p.World)
+		p.seen.Overruled = p.operation.Overruled(&p.Context)
 	}
 	p.limitToApprovedMinor()
 	for _, m := range p.Members {
@@ -210,7 +210,7 @@ func (p *pass) observeMembers() error {
 }
 
 // recorded returns what the status says about a member.
-func (p *pass) recorded(member string) opsv1alpha1.MemberStatus {
+func (p *reconcileContext) recorded(member string) opsv1alpha1.MemberStatus {
 	for _, s := range p.Request.Status.Members {
 		if s.Name == member {
 			return s
@@ -220,7 +220,7 @@ func (p *pass) recorded(member string) opsv1alpha1.MemberStatus {
 }
 
 // observeHealth asks the members for their status and alarms, and checks the nodes of those that do not respond.
-func (p *pass) observeHealth() (err error) {
+func (p *reconcileContext) observeHealth() (err error) {
 	s := &p.seen
 	if s.Ended {
 		return nil
@@ -230,7 +230,7 @@ func (p *pass) observeHealth() (err error) {
 		if m.Pod == nil || m.Answer.Responded() {
 			continue
 		}
-		if m.Stranded, err = p.Preflight.Endless(p.ctx, m.Pod, p.Now); err != nil {
+		if m.Stranded, err = pods.StuckTerminating(p.ctx, p.Preflight.Reader, m.Pod, p.Now); err != nil {
 			return err
 		}
 	}
@@ -239,13 +239,13 @@ func (p *pass) observeHealth() (err error) {
 		s.Resolved = alarm.Type
 	}
 	if p.operation.Unmet != nil {
-		s.Unmet = p.operation.Unmet(&p.World)
+		s.Unmet = p.operation.Unmet(&p.Context)
 	}
 	return nil
 }
 
 // observePlanes looks at the control planes that sleep for the request, or are to.
-func (p *pass) observePlanes() error {
+func (p *reconcileContext) observePlanes() error {
 	if !p.operation.Sleeps {
 		return nil
 	}
@@ -263,7 +263,7 @@ func noteOn(m *etcdv1alpha2.EtcdMember, request types.UID) *note {
 	return n
 }
 
-func (p *pass) factsOf(m *operation.Member) Member {
+func (p *reconcileContext) factsOf(m *handler.Member) Member {
 	f := Member{Name: m.Name, Leads: m.Answer.Leads, Trouble: p.Trouble(m), Down: m.Down()}
 	f.Healthy, f.Learner, f.Ended, f.Broken = f.Trouble == "", !m.Status.IsVoter, m.PodEnded(), p.broken(m)
 	if m.Pod != nil {
@@ -271,16 +271,16 @@ func (p *pass) factsOf(m *operation.Member) Member {
 		// A Pod counts its restarts for life, and is not ready without a quorum or with a full database either.
 		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, p.crashLoops)
 	}
-	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going && !f.Ended) && p.operation.Current(&p.World, m)
+	f.Current = (p.seen.InPlace || m.Pod != nil && !f.Going && !f.Ended) && p.operation.Current(&p.Context, m)
 	if r := p.seen.Restore; r != nil && r.Succeeded {
 		f.Current = true // it was made with what the request brings
 	}
 	switch {
 	case f.Current:
-	case p.operation.NeedsRestart != nil && p.operation.NeedsRestart(&p.World, m):
+	case p.operation.NeedsRestart != nil && p.operation.NeedsRestart(&p.Context, m):
 		f.NeedsRestart = true
 	case p.operation.Awaits != nil:
-		f.Awaits = p.operation.Awaits(&p.World, m)
+		f.Awaits = p.operation.Awaits(&p.Context, m)
 	case !p.seen.Started.IsZero() && m.CreationTimestamp.After(p.seen.Started):
 		f.Awaits = f.Trouble // the operator has made it with the new values: a restart would mend nothing
 	}
@@ -290,17 +290,17 @@ func (p *pass) factsOf(m *operation.Member) Member {
 	return f
 }
 
-func (p *pass) underWayOf(n *note) *UnderWay {
+func (p *reconcileContext) underWayOf(n *note) *UnderWay {
 	u := &UnderWay{At: n.At.Time, Pod: string(n.Pod), Back: n.Back, Missed: n.Missed}
 	u.Outdated = n.Wanted != nil && !equality.Semantic.DeepEqual(*n.Wanted, p.wanted())
 	if n.Former != nil && p.operation.Irreversible != nil {
-		u.Irreversible = p.operation.Irreversible(&p.World, *n.Former)
+		u.Irreversible = p.operation.Irreversible(&p.Context, *n.Former)
 	}
 	return u
 }
 
 // broken reports that a member is down or corrupt, and was not ready when the request started either.
-func (p *pass) broken(m *operation.Member) bool {
+func (p *reconcileContext) broken(m *handler.Member) bool {
 	since := m.CreationTimestamp
 	if ready := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady); ready != nil {
 		since = ready.LastTransitionTime
@@ -311,7 +311,7 @@ func (p *pass) broken(m *operation.Member) bool {
 // stableAfter is how long a container has to run for the kubelet to forget its crashes.
 const stableAfter = 10 * time.Minute
 
-func (p *pass) crashLoops(c corev1.ContainerStatus) bool {
+func (p *reconcileContext) crashLoops(c corev1.ContainerStatus) bool {
 	stable := c.State.Running != nil && p.Now.Sub(c.State.Running.StartedAt.Time) > stableAfter
 	return !c.Ready && c.RestartCount >= maxCrashes && !stable
 }

@@ -6,54 +6,54 @@ import (
 	"time"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-func do(name string, deed func(*pass) error, reason, format string, args ...any) Decision {
+func do(name string, deed func(*reconcileContext) error, reason, format string, args ...any) Decision {
 	return Decision{
-		Verb: engine.Do, Deed: engine.Deed[*pass]{Name: name, Do: inContext(deed)}, Recheck: engine.Soon, Reason: reason, Message: fmt.Sprintf(format, args...),
+		Verb: statemachine.Do, Action: statemachine.Action[*reconcileContext]{Name: name, Do: inContext(deed)}, RequeueAfter: statemachine.Immediately, Reason: reason, Message: fmt.Sprintf(format, args...),
 	}
 }
 
 func wait(recheck time.Duration, reason, format string, args ...any) Decision {
-	return Decision{Verb: engine.Wait, Recheck: recheck, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision{Verb: statemachine.Wait, RequeueAfter: recheck, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 func end(phase opsv1alpha1.Phase, reason, format string, args ...any) Decision {
-	return Decision{Verb: engine.Fail, Phase: string(phase), Recheck: engine.Soon, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision{Verb: statemachine.Fail, Phase: string(phase), RequeueAfter: statemachine.Immediately, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-func rest(Seen) Decision { return Decision{Verb: engine.Rest} }
+func rest(Observed) Decision { return Decision{Verb: statemachine.Idle} }
 
 func quiet(d Decision) Decision {
-	d.Quiet = true
+	d.SkipStatus = true
 	return d
 }
 
-func forget(s Seen) Decision {
-	return quiet(do("Forget", (*pass).forget, opsv1alpha1.ReasonChangingMember, "member %s is not under way any more", s.underWay().Name))
+func forget(s Observed) Decision {
+	return quiet(do("Forget", (*reconcileContext).forget, opsv1alpha1.ReasonChangingMember, "member %s is not under way any more", s.underWay().Name))
 }
 
-func wake(Seen) Decision {
-	return quiet(do("Wake", (*pass).wake, opsv1alpha1.ReasonWaitingForSleep, "giving the control planes their API servers back"))
+func wake(Observed) Decision {
+	return quiet(do("Wake", (*reconcileContext).wake, opsv1alpha1.ReasonWaitingForSleep, "giving the control planes their API servers back"))
 }
 
-func unlock(Seen) Decision {
-	return quiet(do("Unlock", (*pass).unlock, opsv1alpha1.ReasonWaitingForLock, "giving the lock of the application back"))
+func unlock(Observed) Decision {
+	return quiet(do("Unlock", (*reconcileContext).unlock, opsv1alpha1.ReasonWaitingForLock, "giving the lock of the application back"))
 }
 
-func letGo(Seen) Decision {
-	return quiet(do("LetGo", (*pass).letGo, opsv1alpha1.ReasonWaitingForLock, "the request is not held any longer"))
+func letGo(Observed) Decision {
+	return quiet(do("LetGo", (*reconcileContext).letGo, opsv1alpha1.ReasonWaitingForLock, "the request is not held any longer"))
 }
 
-func superseded(s Seen) Decision {
+func superseded(s Observed) Decision {
 	d := end(opsv1alpha1.Skipped, opsv1alpha1.ReasonSuperseded, "EtcdOpsRequest %q was made later and does the same", s.Newer)
-	d.Verb = engine.Succeed
+	d.Verb = statemachine.Succeed
 	return d
 }
 
-func proposed(s Seen) Decision {
+func proposed(s Observed) Decision {
 	d := wait(recheckProposed, opsv1alpha1.ReasonProposed, "%s", s.Proposed)
 	d.Phase = string(opsv1alpha1.Proposed)
 	switch {
@@ -70,62 +70,62 @@ func proposed(s Seen) Decision {
 // recheckProposed is for what speaks against a proposal, and has no watch.
 const recheckProposed = 10 * time.Minute
 
-func awaitReady(s Seen) Decision {
+func awaitReady(s Observed) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "waiting for healthy members%s%s", s.trouble(""), s.remedy())
 }
 
-func refused(s Seen) Decision {
+func refused(s Observed) Decision {
 	return end(opsv1alpha1.Denied, s.Refused.Reason, "%s", s.Refused.Message)
 }
 
-func awaitMembers(s Seen) Decision {
+func awaitMembers(s Observed) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "%d of %s exist: waiting for the others%s%s",
-		len(s.Members), plural.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
+		len(s.Members), text.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
 }
 
-func neverReady(s Seen) Decision {
+func neverReady(s Observed) Decision {
 	return end(opsv1alpha1.Denied, opsv1alpha1.ReasonOthersNotHealthy, "after %s, %d of %s are healthy%s. Nothing was changed%s",
-		s.Timeout, s.healthy(), plural.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
+		s.Timeout, s.healthy(), text.Count(s.Wanted, "member"), s.trouble(""), s.remedy())
 }
 
-func queue(s Seen) Decision {
+func queue(s Observed) Decision {
 	return wait(30*time.Second, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
 }
 
-func hold(Seen) Decision {
-	return quiet(do("Hold", (*pass).hold, opsv1alpha1.ReasonWaitingForLock, "holding the request until no member is under way"))
+func hold(Observed) Decision {
+	return quiet(do("Hold", (*reconcileContext).hold, opsv1alpha1.ReasonWaitingForLock, "holding the request until no member is under way"))
 }
 
-func takeLock(Seen) Decision {
-	return quiet(do("Lock", (*pass).takeLock, opsv1alpha1.ReasonWaitingForLock, "taking the lock of the application"))
+func takeLock(Observed) Decision {
+	return quiet(do("Lock", (*reconcileContext).takeLock, opsv1alpha1.ReasonWaitingForLock, "taking the lock of the application"))
 }
 
-func start(s Seen) Decision {
-	return Decision{Verb: engine.Intend, Starts: true, Recheck: startPause, Reason: opsv1alpha1.ReasonChangingMember, Message: s.state()}
+func start(s Observed) Decision {
+	return Decision{Verb: statemachine.Persist, Starts: true, RequeueAfter: startPause, Reason: opsv1alpha1.ReasonChangingMember, Message: s.state()}
 }
 
 // startPause keeps the first restart out of the second in which the request started: a Pod of that second would count as one that was there before.
 const startPause = time.Second
 
-func settle(s Seen) Decision {
+func settle(s Observed) Decision {
 	return quiet(wait(startPause, opsv1alpha1.ReasonChangingMember, "%s", s.state()))
 }
 
 // leave is for a controller that is about to be uninstalled: the member that it has restarted is back, and the next one would have nobody to look after it.
-func leave(s Seen) Decision {
+func leave(s Observed) Decision {
 	return wait(recheckLeaving, opsv1alpha1.ReasonControllerLeaves, "%s; the rest waits for the next controller: %s", s.state(), s.Leaving)
 }
 
-func clusterGone(s Seen) Decision {
+func clusterGone(s Observed) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonClusterNotFound, "%s%s", s.Gone, s.sleepsOn())
 }
 
 // values names what the member under way has got.
-func (s Seen) values() string {
+func (s Observed) values() string {
 	return cmp.Or(s.Wish, "the EtcdCluster's affinity, topologySpreadConstraints and imagePullSecrets")
 }
 
-func notBack(s Seen) Decision {
+func notBack(s Observed) Decision {
 	m, remedy := s.underWay(), "change the EtcdCluster"
 	if m.UnderWay.Pod == "" && m.Healthy {
 		return notEvicted(s)
@@ -137,15 +137,15 @@ func notBack(s Seen) Decision {
 		"%s, and create another request", m.Name, s.values(), s.state(), remedy)
 }
 
-func tryAgain(s Seen) Decision {
-	return do("Forget", (*pass).forget, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and is tried again: %d retries are left", s.underWay().Name, s.values(), s.Retries-1)
+func tryAgain(s Observed) Decision {
+	return do("Forget", (*reconcileContext).forget, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and is tried again: %d retries are left", s.underWay().Name, s.values(), s.Retries-1)
 }
 
-func changeAgain(s Seen) Decision {
-	return do("ChangeAgain", (*pass).changeAgain, opsv1alpha1.ReasonChangingMember, "the EtcdCluster was changed meanwhile: member %s gets %s anew", s.underWay().Name, s.values())
+func changeAgain(s Observed) Decision {
+	return do("ChangeAgain", (*reconcileContext).changeAgain, opsv1alpha1.ReasonChangingMember, "the EtcdCluster was changed meanwhile: member %s gets %s anew", s.underWay().Name, s.values())
 }
 
-func putBack(s Seen) Decision {
+func putBack(s Observed) Decision {
 	m := s.underWay()
 	switch {
 	case !s.Brings && m.former() && m.UnderWay.Missed == 0:
@@ -156,24 +156,24 @@ func putBack(s Seen) Decision {
 	case !s.Brings:
 		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back: %s. The others were left alone", m.Name, m.Trouble)
 	}
-	return do("PutBack", (*pass).putBack, opsv1alpha1.ReasonMemberNotBack, "member %s does not come back (%s): giving it its former values again", m.Name,
+	return do("PutBack", (*reconcileContext).putBack, opsv1alpha1.ReasonMemberNotBack, "member %s does not come back (%s): giving it its former values again", m.Name,
 		cmp.Or(m.Trouble, "it runs with other values"))
 }
 
-func back(s Seen) Decision {
-	return do("Forget", (*pass).forget, opsv1alpha1.ReasonChangingMember, "member %s is back; %s", s.underWay().Name, s.state())
+func back(s Observed) Decision {
+	return do("Forget", (*reconcileContext).forget, opsv1alpha1.ReasonChangingMember, "member %s is back; %s", s.underWay().Name, s.state())
 }
 
-func mendNext(s Seen) Decision {
-	return do("Forget", (*pass).forget, opsv1alpha1.ReasonChangingMember, "member %s was restarted, and has no quorum while %s crashes: that one is next", s.underWay().Name, s.next().Name)
+func mendNext(s Observed) Decision {
+	return do("Forget", (*reconcileContext).forget, opsv1alpha1.ReasonChangingMember, "member %s was restarted, and has no quorum while %s crashes: that one is next", s.underWay().Name, s.next().Name)
 }
 
-func evict(s Seen) Decision {
-	return quiet(do("Evict", (*pass).evict, opsv1alpha1.ReasonChangingMember, "restarting member %s", s.underWay().Name))
+func evict(s Observed) Decision {
+	return quiet(do("Evict", (*reconcileContext).evict, opsv1alpha1.ReasonChangingMember, "restarting member %s", s.underWay().Name))
 }
 
-func again(s Seen) Decision {
-	return quiet(do("Again", (*pass).again, opsv1alpha1.ReasonChangingMember, "the new Pod of member %s was made from former values: restarting it again", s.underWay().Name))
+func again(s Observed) Decision {
+	return quiet(do("Again", (*reconcileContext).again, opsv1alpha1.ReasonChangingMember, "the new Pod of member %s was made from former values: restarting it again", s.underWay().Name))
 }
 
 // Times between two looks: what a member says of itself has no watch.
@@ -187,7 +187,7 @@ const (
 // usualRestart is how long the passing states of a new Pod are kept out of the status. After that, its trouble is worth reporting.
 const usualRestart = 30 * time.Second
 
-func awaitMember(s Seen) Decision {
+func awaitMember(s Observed) Decision {
 	m := s.underWay()
 	d := wait(recheckMember, opsv1alpha1.ReasonWaitingForMember, "waiting for member %s: %s", m.Name, m.Trouble)
 	if !m.replaced() {
@@ -196,37 +196,37 @@ func awaitMember(s Seen) Decision {
 	if s.Blocked != nil {
 		return awaitUnblocked(s)
 	}
-	d.Steady = !m.replaced() || s.Now.Sub(m.UnderWay.At) < usualRestart
+	d.KeepMessage = !m.replaced() || s.Now.Sub(m.UnderWay.At) < usualRestart
 	return d
 }
 
-func stopped(s Seen) Decision {
+func stopped(s Observed) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonStopped, "the request was deleted: %s%s", s.state(), s.amiss())
 }
 
-func successful(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Recheck: engine.Soon, Reason: opsv1alpha1.ReasonAllMembersCurrent, Message: s.state() + s.alarms()}
+func successful(s Observed) Decision {
+	return Decision{Verb: statemachine.Succeed, RequeueAfter: statemachine.Immediately, Reason: opsv1alpha1.ReasonAllMembersCurrent, Message: s.state() + s.alarms()}
 }
 
-func awaitInPlace(s Seen) Decision {
+func awaitInPlace(s Observed) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.awaits(), s.state())
 }
 
-func notInTime(s Seen) Decision { return stuck(s, s.awaits()) }
+func notInTime(s Observed) Decision { return stuck(s, s.awaits()) }
 
-func stuck(s Seen, why string) Decision {
+func stuck(s Observed, why string) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonNotInTime, "nothing has gone on for %s: %s. %s, and the others were left alone%s", s.Timeout, why, s.state(), s.amiss())
 }
 
 // amiss is the last sentence of a request that stops halfway.
-func (s Seen) amiss() string {
+func (s Observed) amiss() string {
 	if s.HalfDone == "" {
 		return ""
 	}
 	return ". " + s.HalfDone
 }
 
-func othersNotHealthy(s Seen) Decision {
+func othersNotHealthy(s Observed) Decision {
 	if s.next() == nil {
 		return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOthersNotHealthy, "%s, but not all became healthy within %s%s%s",
 			s.state(), s.Timeout, s.trouble(""), s.remedy())
@@ -236,43 +236,43 @@ func othersNotHealthy(s Seen) Decision {
 		s.Timeout, s.trouble(""), s.state(), s.remedy())
 }
 
-func awaitQuorum(s Seen) Decision {
+func awaitQuorum(s Observed) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForQuorum, "%s; waiting for healthy members%s", s.state(), s.trouble(""))
 }
 
-func moveLeader(s Seen) Decision {
-	return do("MoveLeader", (*pass).moveLeader, opsv1alpha1.ReasonChangingMember, "member %s leads: handing that over first", s.turn().Name)
+func moveLeader(s Observed) Decision {
+	return do("MoveLeader", (*reconcileContext).moveLeader, opsv1alpha1.ReasonChangingMember, "member %s leads: handing that over first", s.turn().Name)
 }
 
-func inPlace(s Seen) Decision {
-	return do("InPlace", (*pass).inPlace, opsv1alpha1.ReasonChangingMember, "at work on member %s; %s", s.next().Name, s.state())
+func inPlace(s Observed) Decision {
+	return do("InPlace", (*reconcileContext).inPlace, opsv1alpha1.ReasonChangingMember, "at work on member %s; %s", s.next().Name, s.state())
 }
 
-func wide(s Seen) Decision {
-	return do("Wide", (*pass).wide, opsv1alpha1.ReasonChangingMember, "%s", s.Wide)
+func wide(s Observed) Decision {
+	return do("Wide", (*reconcileContext).wide, opsv1alpha1.ReasonChangingMember, "%s", s.Wide)
 }
 
-func overruled(s Seen) Decision {
+func overruled(s Observed) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonOverruled, "%s. %s", s.Overruled, s.state())
 }
 
-func change(s Seen) Decision {
-	return do("Change", (*pass).change, opsv1alpha1.ReasonChangingMember, "restarting member %s; %s", s.next().Name, s.state())
+func change(s Observed) Decision {
+	return do("Change", (*reconcileContext).change, opsv1alpha1.ReasonChangingMember, "restarting member %s; %s", s.next().Name, s.state())
 }
 
-func handOver(s Seen) Decision {
-	return do("Unlock", (*pass).unlock, opsv1alpha1.ReasonWaitingForRestore, "RestoreJob %q does the rest: giving it the lock of the application", s.Restore.Name)
+func handOver(s Observed) Decision {
+	return do("Unlock", (*reconcileContext).unlock, opsv1alpha1.ReasonWaitingForRestore, "RestoreJob %q does the rest: giving it the lock of the application", s.Restore.Name)
 }
 
-func awaitRestore(s Seen) Decision {
+func awaitRestore(s Observed) Decision {
 	return wait(recheckOthers, opsv1alpha1.ReasonWaitingForRestore, "RestoreJob %q does the rest: %s", s.Restore.Name, s.Restore.Message)
 }
 
-func madeAnew(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Recheck: engine.Soon, Reason: opsv1alpha1.ReasonRestored, Message: fmt.Sprintf("RestoreJob %q has made the etcd anew: %s", s.Restore.Name, s.Restore.Message)}
+func madeAnew(s Observed) Decision {
+	return Decision{Verb: statemachine.Succeed, RequeueAfter: statemachine.Immediately, Reason: opsv1alpha1.ReasonRestored, Message: fmt.Sprintf("RestoreJob %q has made the etcd anew: %s", s.Restore.Name, s.Restore.Message)}
 }
 
-func notMadeAnew(s Seen) Decision {
+func notMadeAnew(s Observed) Decision {
 	next := "The data are in the Backup of the same name" + s.sleepsOn()
 	if s.Kept {
 		next = "To try again, create another EtcdOpsRequest rather than a RestoreJob: that Backup lacks what is written from now on"
@@ -281,13 +281,13 @@ func notMadeAnew(s Seen) Decision {
 }
 
 // sleepsOn tells that control planes do not wake with the end of the request.
-func (s Seen) sleepsOn() string {
+func (s Observed) sleepsOn() string {
 	if !s.Asleep || s.Kept {
 		return ""
 	}
 	return ". The control planes sleep until a restore has succeeded"
 }
 
-func leaveAlone(s Seen) Decision {
+func leaveAlone(s Observed) Decision {
 	return end(opsv1alpha1.Failed, opsv1alpha1.ReasonStopped, "the request was deleted, and RestoreJob %q goes on by itself", s.Restore.Name)
 }

@@ -52,6 +52,7 @@ const (
 
 // played is a double of the world around requests: an API server that holds objects, the etcd-operator, and etcd. The clock is played, too.
 type played struct {
+	etcd.Dialer // nil: methods that the fake does not override must not be called
 	*testing.T
 	store      client.WithWatch // for everybody but the controller
 	controller *Reconciler
@@ -117,10 +118,10 @@ func (p *played) restart() {
 	p.dead = false
 	c := interceptor.NewClient(p.store, p.between())
 	now := func() time.Time { return p.now }
-	ask := &members.Asker{Reader: c, Dialer: p, Upkeep: p, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
+	ask := &members.Asker{Reader: c, Dialer: p, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
 	p.controller = &Reconciler{
-		Tools: operation.Tools{Client: c, Reader: c, Ask: ask, Leaders: p, Alarms: p, Trust: p, Preflight: &preflight.Checks{Reader: c}},
-		Locks: &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
+		Dependencies: handler.Dependencies{Client: c, Reader: c, Ask: ask, Dialer: p, Preflight: &preflight.Checks{Reader: c}},
+		Locks:        &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
 	}
 }
 

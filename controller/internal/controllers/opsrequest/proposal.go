@@ -15,9 +15,9 @@ import (
 const endAndCatchUp = 10 * time.Second
 
 // proposal tells what the request will do once somebody says go: to whom, in which order, and for how long.
-func (p *pass) proposal() string {
+func (p *reconcileContext) proposal() string {
 	if p.operation.Propose != nil {
-		return p.operation.Propose(&p.World)
+		return p.operation.Propose(&p.Context)
 	}
 	var names []string
 	var takes time.Duration

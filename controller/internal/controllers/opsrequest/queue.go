@@ -11,7 +11,7 @@ import (
 )
 
 // others are the requests for the same cluster that may go and have not ended.
-func (p *pass) others() ([]opsv1alpha1.EtcdOpsRequest, error) {
+func (p *reconcileContext) others() ([]opsv1alpha1.EtcdOpsRequest, error) {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := p.Reader.List(p.ctx, list, client.InNamespace(p.Request.Namespace)); err != nil {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
@@ -22,7 +22,7 @@ func (p *pass) others() ([]opsv1alpha1.EtcdOpsRequest, error) {
 }
 
 // observeRequests looks for a request that does the same and was made later.
-func (p *pass) observeRequests() error {
+func (p *reconcileContext) observeRequests() error {
 	if !p.seen.Started.IsZero() || p.seen.Ended {
 		return nil
 	}
@@ -40,7 +40,7 @@ func claim(r *opsv1alpha1.EtcdOpsRequest) lock.Claim {
 	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Begun: r.Status.StartedAt != nil}
 }
 
-func (p *pass) observeLock() error {
+func (p *reconcileContext) observeLock() error {
 	name := p.Request.Spec.ClusterRef.Name
 	l, err := p.locks.Get(p.ctx, p.Request.Namespace, name)
 	if err != nil {
@@ -59,7 +59,7 @@ func (p *pass) observeLock() error {
 }
 
 // rivals wait for the same lock. A request that waits for members before it begins does not: a later one may be what mends them.
-func (p *pass) rivals() ([]lock.Claim, error) {
+func (p *reconcileContext) rivals() ([]lock.Claim, error) {
 	claims, err := lock.RestoreClaims(p.ctx, p.Reader, p.Request.Namespace, p.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return nil, err

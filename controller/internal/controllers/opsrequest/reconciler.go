@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
+	ctrlhandler "sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -29,9 +29,9 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -44,7 +44,7 @@ import (
 
 // Reconciler runs EtcdOpsRequests.
 type Reconciler struct {
-	operation.Tools
+	handler.Dependencies
 	Locks  *lock.Store // read uncached
 	Leases cache.Cache // whose Leases wake the requests that wait; may be nil
 	Events events.EventRecorder
@@ -53,7 +53,7 @@ type Reconciler struct {
 	Leaving func(context.Context) string
 
 	once      sync.Once
-	operation engine.Operation[*opsv1alpha1.EtcdOpsRequest, Seen, *pass, struct{}]
+	operation statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, struct{}]
 }
 
 // Reconcile makes one pass over one request.
@@ -63,23 +63,23 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*opsv1alpha1.EtcdOpsRequest, Seen, *pass, struct{}]{
+	r.operation = statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, struct{}]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
-		Status: func(o *opsv1alpha1.EtcdOpsRequest) engine.Status {
+		Status: func(o *opsv1alpha1.EtcdOpsRequest) statemachine.Status {
 			s := &o.Status
-			return engine.Status{
+			return statemachine.Status{
 				Phase: (*string)(&s.Phase), Phases: phases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions,
 			}
 		},
-		Hooks: engine.Hooks[*opsv1alpha1.EtcdOpsRequest, Seen, *pass, struct{}]{
-			Live: r.Reader, Over: over, Ended: func(s Seen) bool { return s.Ended }, Overcome: giveUp, Show: show, Told: r.tell,
-			Abandon: abandon, UnreadDeadline: unreadDeadline,
+		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, struct{}]{
+			APIReader: r.Reader, Skip: over, Ended: func(s Observed) bool { return s.Ended }, OnActionError: giveUp, UpdateStatus: show, AfterStatusPatch: r.tell,
+			Abandon: abandon, ObserveDeadline: unreadDeadline,
 		},
 	}
 }
 
-var phases = engine.Phases{
+var phases = statemachine.Phases{
 	Pending: string(opsv1alpha1.Pending), Running: string(opsv1alpha1.Progressing), Succeeded: string(opsv1alpha1.Successful), Failed: string(opsv1alpha1.Failed),
 	Others: []string{string(opsv1alpha1.Denied), string(opsv1alpha1.Skipped)},
 }
@@ -91,11 +91,11 @@ func over(o *opsv1alpha1.EtcdOpsRequest) bool {
 
 // giveUp ends a request whose step has failed for as long as one member may take: while it holds the lock, there is no backup. A member under way, a RestoreJob
 // and control planes that sleep have limits of their own.
-func giveUp(s Seen, p *pass, _ Decision, err error) (Decision, bool) {
+func giveUp(s Observed, p *reconcileContext, _ Decision, err error) (Decision, bool) {
 	return stuck(s, err.Error()), s.stood() && !s.Ended && s.underWay() == nil && s.Restore == nil && !p.operation.Sleeps
 }
 
-func unreadDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Seen) time.Time {
+func unreadDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 	if s.Waiting.IsZero() {
 		return time.Time{}
 	}
@@ -105,28 +105,28 @@ func unreadDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Seen) time.Time {
 // stands tells that a pass has brought the request no further.
 func stands(d Decision) bool {
 	return d.Err != nil || d.Reason == opsv1alpha1.ReasonWaitingForQuorum ||
-		slices.Contains([]string{"AwaitInPlace", "AwaitMembers", "AwaitUnblocked", "Blocked"}, d.Row)
+		slices.Contains([]string{"AwaitInPlace", "AwaitMembers", "AwaitUnblocked", "Blocked"}, d.Rule)
 }
 
 // show writes how far the members are, and since when none can go.
-func show(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision, _ status.Conditions) {
+func show(o *opsv1alpha1.EtcdOpsRequest, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	switch {
 	case !stands(d):
 		o.Status.WaitingSince = nil
 	case o.Status.WaitingSince == nil:
 		o.Status.WaitingSince = &metav1.Time{Time: s.Now}
 	}
-	if !d.Unread { // incomplete facts would erase what the status records
+	if !d.ObserveFailed { // incomplete facts would erase what the status records
 		showProgress(o, s, p, d)
 	}
 }
 
-func showProgress(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision) {
+func showProgress(o *opsv1alpha1.EtcdOpsRequest, s Observed, p *reconcileContext, d Decision) {
 	before := o.Status.Members
 	o.Status.Members = nil
 	for i, m := range s.Members {
-		if d.Deed.Name == "InPlace" { // by this pass
-			m.Current = p.operation.Current(&p.World, p.Members[i])
+		if d.Action.Name == "InPlace" { // by this pass
+			m.Current = p.operation.Current(&p.Context, p.Members[i])
 			s.Members[i].Current = m.Current
 		}
 		one := opsv1alpha1.MemberStatus{Name: m.Name, Current: m.Current, Since: &metav1.Time{Time: s.Now}, Message: status.Brief(m.Trouble)}
@@ -139,7 +139,7 @@ func showProgress(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision) {
 		o.Status.Members = append(o.Status.Members, one)
 	}
 	if d.Starts && p.operation.Begins != nil {
-		p.operation.Begins(&p.World, &o.Status)
+		p.operation.Begins(&p.Context, &o.Status)
 	}
 	if s.Target > 0 && s.Overruled == "" {
 		o.Status.Replicas = int32(s.Wanted)
@@ -147,39 +147,39 @@ func showProgress(o *opsv1alpha1.EtcdOpsRequest, s Seen, p *pass, d Decision) {
 	if s.Restore != nil {
 		o.Status.RestoreJob = s.Restore.Name
 	}
-	if d.Row == "TryAgain" && d.Err == nil {
+	if d.Rule == "TryAgain" && d.Err == nil {
 		o.Status.Retries++
 	}
 	o.Status.Done = fmt.Sprintf("%d/%d", s.current(), s.total())
 }
 
 // tell leaves an event for the beginning of each member's restart, and for the end.
-func (r *Reconciler) tell(_, after *opsv1alpha1.EtcdOpsRequest, _ *pass, d Decision, news bool) {
-	if !news || (d.Deed.Name != "Change" && d.Deed.Name != "PutBack" && !after.Status.Phase.Terminal()) {
+func (r *Reconciler) tell(_, after *opsv1alpha1.EtcdOpsRequest, _ *reconcileContext, d Decision, news bool) {
+	if !news || (d.Action.Name != "Change" && d.Action.Name != "PutBack" && !after.Status.Phase.Terminal()) {
 		return
 	}
 	kind := corev1.EventTypeNormal
-	if d.Verb == engine.Fail || d.Deed.Name == "PutBack" {
+	if d.Verb == statemachine.Fail || d.Action.Name == "PutBack" {
 		kind = corev1.EventTypeWarning
 	}
-	r.Events.Eventf(after, nil, kind, d.Reason, "Change", "%s", engine.Note(after.Status.Message))
+	r.Events.Eventf(after, nil, kind, d.Reason, "Change", "%s", statemachine.Note(after.Status.Message))
 }
 
 // SetupWithManager watches requests and what they wait for.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	waiting := handler.EnqueueRequestsFromMapFunc(r.underWayIn)
+	waiting := ctrlhandler.EnqueueRequestsFromMapFunc(r.underWayIn)
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
 		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
 			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.Funcs{UpdateFunc: approvalChanged}))).
 		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
 		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
-		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
+		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, ctrlhandler.TypedEnqueueRequestsFromMapFunc(
 			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
 				return r.underWayIn(ctx, lease)
 			})))
 	}
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 
 func approvalChanged(e event.UpdateEvent) bool {

@@ -12,12 +12,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Refusal is why a request is not carried out.
-type Refusal = operation.Refusal
+type Refusal = handler.Refusal
 
 // unclear says what of a request cannot be meant: the API server may have accepted it by the rules of an earlier release. Nothing of it counts as left out.
 func unclear(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
@@ -34,14 +34,14 @@ func unclear(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 // invalidClusterRef refuses a name that the CRD of an earlier release accepted, and that no EtcdCluster can have.
 func invalidClusterRef(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	if name := r.Spec.ClusterRef.Name; len(validation.IsDNS1123Subdomain(name)) > 0 {
-		return operation.Refuse(opsv1alpha1.ReasonClusterNotFound, "spec.clusterRef.name: %q is not a valid name. Create another request "+
+		return handler.Refuse(opsv1alpha1.ReasonClusterNotFound, "spec.clusterRef.name: %q is not a valid name. Create another request "+
 			"with the name of an EtcdCluster in this namespace, such as etcd, without a namespace or kind", name)
 	}
 	return nil
 }
 
 // refusal says why a request is not carried out; nil where nothing speaks against it.
-func (p *pass) refusal() (*Refusal, error) {
+func (p *reconcileContext) refusal() (*Refusal, error) {
 	for _, check := range []func() (*Refusal, error){p.layoutRefusal, p.gitRefusal, p.healthRefusal, p.disruptionRefusal} {
 		if refusal, err := check(); refusal != nil || err != nil {
 			return refusal, err
@@ -50,12 +50,12 @@ func (p *pass) refusal() (*Refusal, error) {
 	if p.operation.Admit == nil {
 		return nil, nil
 	}
-	return p.operation.Admit(p.ctx, &p.World)
+	return p.operation.Admit(p.ctx, &p.Context)
 }
 
-func (p *pass) scales() bool { return p.Request.Spec.HorizontalScaling != nil }
+func (p *reconcileContext) scales() bool { return p.Request.Spec.HorizontalScaling != nil }
 
-func (p *pass) layoutRefusal() (*Refusal, error) {
+func (p *reconcileContext) layoutRefusal() (*Refusal, error) {
 	switch {
 	case p.seen.Wanted == 0 && (p.scales() || p.seen.HalfDone != "" || p.operation.Sleeps):
 		return &Refusal{Reason: opsv1alpha1.ReasonClusterParked, Message: "the cluster is parked (spec.replicas is 0): wake it first, with replicas 1 in the release"}, nil
@@ -68,7 +68,7 @@ func (p *pass) layoutRefusal() (*Refusal, error) {
 }
 
 // gitRefusal denies a manual request that would succeed without effect, because the value in Git is not on the EtcdCluster.
-func (p *pass) gitRefusal() (*Refusal, error) {
+func (p *reconcileContext) gitRefusal() (*Refusal, error) {
 	if p.operation.Wish == nil || p.seen.next() != nil || p.Request.Labels[opsv1alpha1.LabelEdited] != "" {
 		return nil, nil
 	}
@@ -76,23 +76,23 @@ func (p *pass) gitRefusal() (*Refusal, error) {
 	if desired == nil {
 		return nil, err
 	}
-	var running []drift.Member
+	var running []specdiff.Member
 	for _, m := range p.Members {
 		running = append(running, m.Member)
 	}
-	if !slices.ContainsFunc(drift.Edits(*desired, running), func(e drift.Edit) bool { return e.Type == p.Request.Spec.Type }) {
+	if !slices.ContainsFunc(specdiff.Edits(*desired, running), func(e specdiff.Edit) bool { return e.Type == p.Request.Spec.Type }) {
 		return nil, nil
 	}
-	return operation.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q has a change that is not on the EtcdCluster, so this request would change "+
+	return handler.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q has a change that is not on the EtcdCluster, so this request would change "+
 		"nothing. The Ready condition of the Etcd has the cause. For a single member, commit the annotation %s: \"true\" on the Etcd",
 		p.Cluster.Name, opsv1alpha1.AnnotationAllowDowntime), nil
 }
 
 // healthRefusal denies a request that cannot succeed until a user has repaired the cluster.
-func (p *pass) healthRefusal() (*Refusal, error) {
-	rejected := slices.IndexFunc(p.Members, func(m *operation.Member) bool { return m.Answer.Unauthorized })
+func (p *reconcileContext) healthRefusal() (*Refusal, error) {
+	rejected := slices.IndexFunc(p.Members, func(m *handler.Member) bool { return m.Answer.Unauthorized })
 	if rejected >= 0 && p.seen.healthy() == 0 && (!p.seen.Harmless || p.operation.Sleeps) {
-		return operation.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
+		return handler.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
 			"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names", p.Members[rejected].Answer.Error), nil
 	}
 	if corrupt := p.Corruption(); corrupt != nil && !p.seen.Replaces && (!p.seen.Harmless || p.operation.Sleeps) {
@@ -104,7 +104,7 @@ func (p *pass) healthRefusal() (*Refusal, error) {
 	return p.DatabaseFull(), nil
 }
 
-func (p *pass) disruptionRefusal() (*Refusal, error) {
+func (p *reconcileContext) disruptionRefusal() (*Refusal, error) {
 	if p.seen.Harmless {
 		return nil, nil
 	}
@@ -112,16 +112,16 @@ func (p *pass) disruptionRefusal() (*Refusal, error) {
 }
 
 // restartRefusal explains why no member may be started again.
-func (p *pass) restartRefusal() (*Refusal, error) {
+func (p *reconcileContext) restartRefusal() (*Refusal, error) {
 	onlyMember := p.seen.Replaces && len(p.Members) == 1 // has a refusal of its own, which allowing downtime would not lift
 	if p.seen.tooFew() && !p.seen.Downtime && !p.scales() && !onlyMember {
 		owner := "EtcdCluster"
 		if _, inGit := p.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; inGit {
 			owner = "Etcd"
 		}
-		return operation.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed, "an etcd of %s is unavailable while a member restarts or defragments. "+
+		return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed, "an etcd of %s is unavailable while a member restarts or defragments. "+
 			"To accept that, set the chart value allowDowntime: true, the annotation %s: \"true\" on the %s, or spec.allowDowntime in a "+
-			"manual request. Or scale to 3 members first", plural.Count(p.seen.total(), "member"), opsv1alpha1.AnnotationAllowDowntime, owner), nil
+			"manual request. Or scale to 3 members first", text.Count(p.seen.total(), "member"), opsv1alpha1.AnnotationAllowDowntime, owner), nil
 	}
 	// A member that runs has long read its Secrets; one that starts again reads them anew.
 	if err := etcd.CheckMemberSecrets(p.ctx, p.Reader, p.Cluster, p.Now); err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // operations are all types of requests.
-var operations = map[opsv1alpha1.Type]operation.Operation{
+var operations = map[opsv1alpha1.Type]handler.Handler{
 	opsv1alpha1.Restart:               restart.Operation,
 	opsv1alpha1.VerticalScaling:       verticalscaling.Operation,
 	opsv1alpha1.Reconfigure:           reconfigure.Operation,

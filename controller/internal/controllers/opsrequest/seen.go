@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// Seen is everything that a decision rests on: facts about one request and its cluster at one moment.
-type Seen struct {
+// Observed is everything that a decision rests on: facts about one request and its cluster at one moment.
+type Observed struct {
 	Now      time.Time
 	Wish     string // what members run with then, such as spec.version 3.6.16
 	Did      string // where there is no wish: what has become of a member, such as "were restarted"
@@ -110,7 +110,7 @@ type UnderWay struct {
 }
 
 // underWay is the member that is being restarted; nil between two.
-func (s Seen) underWay() *Member {
+func (s Observed) underWay() *Member {
 	for i := range s.Members {
 		if s.Members[i].UnderWay != nil {
 			return &s.Members[i]
@@ -126,16 +126,16 @@ func (m *Member) replaced() bool { return m.Pod != "" && m.Pod != m.UnderWay.Pod
 func (m *Member) former() bool { return m.Pod != "" && m.Pod == m.UnderWay.Pod && !m.Going }
 
 // gaveUp tells that the member under way has its former values again, or not even those bring it back.
-func (s Seen) gaveUp() bool {
+func (s Observed) gaveUp() bool {
 	return s.underWay().UnderWay.Back && (s.underWay().replaced() || s.late())
 }
 
 // late tells that the member under way has had its time.
-func (s Seen) late() bool { return s.Now.Sub(s.underWay().UnderWay.At) >= s.Timeout }
+func (s Observed) late() bool { return s.Now.Sub(s.underWay().UnderWay.At) >= s.Timeout }
 
 // arrived tells that a new Pod runs with the new values.
 // A change in place is completed after the restart.
-func (s Seen) arrived() bool {
+func (s Observed) arrived() bool {
 	m := s.underWay()
 	return m.replaced() && (m.Current || s.InPlace) && !m.Crashing
 }
@@ -147,21 +147,21 @@ const maxMissed = 3
 func (m *Member) hopeless() bool { return m.replaced() && m.Crashing || m.UnderWay.Missed >= maxMissed }
 
 // evictable tells that the Pod which has to go is there, and that the quorum does not need it.
-func (s Seen) evictable() bool {
+func (s Observed) evictable() bool {
 	m := s.underWay()
 	return m.former() && s.Blocked == nil && (s.spares(m) || m.UnderWay.Back && !m.Healthy)
 }
 
-func (s Seen) nextCrashes() bool { return s.next() != nil && s.next().Crashing }
+func (s Observed) nextCrashes() bool { return s.next() != nil && s.next().Crashing }
 
 // turn is the member that is under way, or else the next.
-func (s Seen) turn() *Member { return cmp.Or(s.underWay(), s.next()) }
+func (s Observed) turn() *Member { return cmp.Or(s.underWay(), s.next()) }
 
 // total counts members that are still to come, too: the operator may be replacing one.
-func (s Seen) total() int { return max(len(s.Members), s.Wanted, s.Target) }
+func (s Observed) total() int { return max(len(s.Members), s.Wanted, s.Target) }
 
 // next is the member to restart: those that crash or are unhealthy come first, and the leader the last. It is nil where all are current.
-func (s Seen) next() *Member {
+func (s Observed) next() *Member {
 	if order := s.order(); len(order) > 0 {
 		return order[0]
 	}
@@ -169,7 +169,7 @@ func (s Seen) next() *Member {
 }
 
 // order is that in which members have their turn, without those that are current.
-func (s Seen) order() []*Member {
+func (s Observed) order() []*Member {
 	var crashing, unhealthy, followers, leader []*Member
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
@@ -188,19 +188,21 @@ func (s Seen) order() []*Member {
 }
 
 // queued tells that somebody else goes first, and that there may be something to do then. A cluster that is gone may be one that they make anew.
-func (s Seen) queued() bool { return s.Lock.Ahead != "" && (s.Gone != "" || s.current() < s.total()) }
+func (s Observed) queued() bool {
+	return s.Lock.Ahead != "" && (s.Gone != "" || s.current() < s.total())
+}
 
 // incomplete tells that members are still to come, and that the request has nothing to do with that.
-func (s Seen) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" && !s.repairs() }
+func (s Observed) incomplete() bool { return len(s.Members) < s.Wanted && s.Wide == "" && !s.repairs() }
 
 // away tells that a member is not healthy, and not because it crashes, or so many others do that there is no quorum: that is what a change may mend.
-func (s Seen) away() bool {
+func (s Observed) away() bool {
 	others := s.count(func(m Member) bool { return !m.Crashing || s.InPlace })
 	return s.healthy() < others && others >= quorum.Of(s.total())
 }
 
 // awaits is what is waited for, with the member whose turn it is.
-func (s Seen) awaits() string {
+func (s Observed) awaits() string {
 	if next := s.next(); next != nil && next.Awaits != "" {
 		return "member " + next.Name + ": " + next.Awaits
 	} else if missing := s.total() - len(s.Members); next == nil && missing > 0 {
@@ -210,14 +212,14 @@ func (s Seen) awaits() string {
 }
 
 // stood tells that nothing has gone on for as long as one member may take.
-func (s Seen) stood() bool { return !s.Waiting.IsZero() && !s.Now.Before(s.Waiting.Add(s.Timeout)) }
+func (s Observed) stood() bool { return !s.Waiting.IsZero() && !s.Now.Before(s.Waiting.Add(s.Timeout)) }
 
 // ready tells that there is a next member, and that the others can do without it.
-func (s Seen) ready() bool { return s.next() != nil && s.spares(s.next()) }
+func (s Observed) ready() bool { return s.next() != nil && s.spares(s.next()) }
 
 // spares tells that the cluster serves without a member: the others that are healthy are a quorum of all. Where that cannot be, since there are too few members, all
 // others have to be healthy, and downtime must be allowed. Nobody misses the Pod of one that crashes again and again; its volume may be missed.
-func (s Seen) spares(m *Member) bool {
+func (s Observed) spares(m *Member) bool {
 	if m.Crashing && !s.InPlace || !s.disrupts(m) {
 		return true
 	}
@@ -237,10 +239,10 @@ func (s Seen) spares(m *Member) bool {
 }
 
 // tooFew tells that the cluster cannot lose a member without losing its quorum.
-func (s Seen) tooFew() bool { return s.total()-1 < quorum.Of(s.total()) }
+func (s Observed) tooFew() bool { return s.total()-1 < quorum.Of(s.total()) }
 
 // heir is who can lead next: a healthy member, one that is current before others.
-func (s Seen) heir() *Member {
+func (s Observed) heir() *Member {
 	var heir *Member
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Healthy && !m.Leads && (heir == nil || m.Current && !heir.Current) {
@@ -250,10 +252,10 @@ func (s Seen) heir() *Member {
 	return heir
 }
 
-func (s Seen) current() int { return s.count(func(m Member) bool { return m.Current }) }
-func (s Seen) healthy() int { return s.count(func(m Member) bool { return m.Healthy }) }
+func (s Observed) current() int { return s.count(func(m Member) bool { return m.Current }) }
+func (s Observed) healthy() int { return s.count(func(m Member) bool { return m.Healthy }) }
 
-func (s Seen) count(is func(Member) bool) int {
+func (s Observed) count(is func(Member) bool) int {
 	n := 0
 	for _, m := range s.Members {
 		if is(m) {
@@ -264,7 +266,7 @@ func (s Seen) count(is func(Member) bool) int {
 }
 
 // state says how far the members are.
-func (s Seen) state() string {
+func (s Observed) state() string {
 	did := s.Did
 	if s.Wish != "" {
 		did = "run with " + s.Wish
@@ -272,11 +274,11 @@ func (s Seen) state() string {
 	if len(s.Members) == 1 { // the verb is a plural
 		return fmt.Sprintf("members that %s: %d of 1", did, s.current())
 	}
-	return fmt.Sprintf("%d of %s %s", s.current(), plural.Count(len(s.Members), "member"), did)
+	return fmt.Sprintf("%d of %s %s", s.current(), text.Count(len(s.Members), "member"), did)
 }
 
 // trouble names the members that are not healthy, but for one.
-func (s Seen) trouble(but string) string {
+func (s Observed) trouble(but string) string {
 	text := ""
 	for _, m := range s.Members {
 		if !m.Healthy && m.Name != but {

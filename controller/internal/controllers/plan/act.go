@@ -16,7 +16,7 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/finalizers,verbs=update
 
 // createJob makes the job of the due tick. One that is there already, unknown to the cache, is looked at before anything is said about it.
-func (p *pass) createJob(ctx context.Context) error {
+func (p *reconcileContext) createJob(ctx context.Context) error {
 	err := p.Create(ctx, NewJob(p.plan, p.seen.Job))
 	switch {
 	case err == nil:

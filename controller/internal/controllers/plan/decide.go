@@ -5,11 +5,11 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Seen is everything that a decision rests on: facts about one Plan at one moment.
-type Seen struct {
+// Observed is everything that a decision rests on: facts about one Plan at one moment.
+type Observed struct {
 	Now         time.Time
 	Deleting    bool
 	Ours        bool   // its application is an Etcd of apps.cozystack.io
@@ -36,48 +36,48 @@ type Run struct {
 
 type (
 	// Decision is what to do next. Ready is True while the Plan makes its runs, whatever became of one.
-	Decision = engine.Decision[*pass, Run]
+	Decision = statemachine.Decision[*reconcileContext, Run]
 	// Row is one state of a Plan.
-	Row = engine.Row[Seen, *pass, Run]
+	Row = statemachine.Rule[Observed, *reconcileContext, Run]
 )
 
 // Table is what a Plan goes through.
-var Table = engine.Table[Seen, *pass, Run]{
-	{Name: "stopped", Rows: []Row{
-		engine.On("Deleting", func(s Seen) bool { return s.Deleting }, rest),
-		engine.On("Foreign", func(s Seen) bool { return !s.Ours }, rest),
-		engine.On("ScheduleInvalid", func(s Seen) bool { return s.Schedule != "" }, scheduleInvalid),
-		engine.On("ApplicationGone", func(s Seen) bool { return s.Gone }, applicationGone),
+var Table = statemachine.Table[Observed, *reconcileContext, Run]{
+	{Name: "stopped", Rules: []Row{
+		statemachine.On("Deleting", func(s Observed) bool { return s.Deleting }, rest),
+		statemachine.On("Foreign", func(s Observed) bool { return !s.Ours }, rest),
+		statemachine.On("ScheduleInvalid", func(s Observed) bool { return s.Schedule != "" }, scheduleInvalid),
+		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, applicationGone),
 	}},
-	{Name: "parked", When: func(s Seen) bool { return s.Parked && !s.JobExists }, Rows: []Row{
-		engine.On("Parked", func(s Seen) bool { return !s.Due.IsZero() || !s.Missed.IsZero() }, parked),
+	{Name: "parked", When: func(s Observed) bool { return s.Parked && !s.JobExists }, Rules: []Row{
+		statemachine.On("Parked", func(s Observed) bool { return !s.Due.IsZero() || !s.Missed.IsZero() }, parked),
 	}},
-	{Name: "due", When: func(s Seen) bool { return !s.Due.IsZero() }, Rows: []Row{
-		engine.On("Made", func(s Seen) bool { return s.JobExists }, made),
-		engine.On("Taken", func(s Seen) bool { return s.Taken }, taken),
-		engine.On("Jitter", func(s Seen) bool { return s.Now.Before(s.Due.Add(s.Jitter)) }, jitter),
-		engine.On("Skipped", func(s Seen) bool { return s.Active != "" }, skipped),
-		engine.On("Run", func(s Seen) bool { return s.Job != "" }, run),
+	{Name: "due", When: func(s Observed) bool { return !s.Due.IsZero() }, Rules: []Row{
+		statemachine.On("Made", func(s Observed) bool { return s.JobExists }, made),
+		statemachine.On("Taken", func(s Observed) bool { return s.Taken }, taken),
+		statemachine.On("Jitter", func(s Observed) bool { return s.Now.Before(s.Due.Add(s.Jitter)) }, jitter),
+		statemachine.On("Skipped", func(s Observed) bool { return s.Active != "" }, skipped),
+		statemachine.On("Run", func(s Observed) bool { return s.Job != "" }, run),
 	}},
-	{Name: "between runs", Rows: []Row{
-		engine.On("Missed", func(s Seen) bool { return !s.Missed.IsZero() }, missed),
-		engine.On("Idle", func(s Seen) bool { return !s.Next.IsZero() }, idle),
+	{Name: "between runs", Rules: []Row{
+		statemachine.On("Missed", func(s Observed) bool { return !s.Missed.IsZero() }, missed),
+		statemachine.On("Idle", func(s Observed) bool { return !s.Next.IsZero() }, idle),
 	}},
 }
 
-func rest(Seen) Decision { return Decision{Verb: engine.Rest} }
+func rest(Observed) Decision { return Decision{Verb: statemachine.Idle} }
 
-func scheduleInvalid(s Seen) Decision {
-	return Decision{Verb: engine.Fail, Reason: backupsv1alpha1.ReasonScheduleInvalid, Message: s.Schedule}
+func scheduleInvalid(s Observed) Decision {
+	return Decision{Verb: statemachine.Fail, Reason: backupsv1alpha1.ReasonScheduleInvalid, Message: s.Schedule}
 }
 
-func applicationGone(s Seen) Decision {
-	return Decision{Verb: engine.Fail, Reason: backupsv1alpha1.ReasonApplicationNotFound,
+func applicationGone(s Observed) Decision {
+	return Decision{Verb: statemachine.Fail, Reason: backupsv1alpha1.ReasonApplicationNotFound,
 		Message: fmt.Sprintf("spec.applicationRef.name: there is no etcd %q in this namespace: no runs until there is one", s.Application)}
 }
 
 // parked is no loss: nothing has changed since the cluster was parked.
-func parked(s Seen) Decision {
+func parked(s Observed) Decision {
 	d := record(s, backupsv1alpha1.ReasonClusterParked, "skipped, as EtcdCluster %q is parked (spec.replicas is 0)", s.Application)
 	if s.Due.IsZero() {
 		d.Detail.Tick = s.Now
@@ -85,25 +85,27 @@ func parked(s Seen) Decision {
 	return d
 }
 
-func made(s Seen) Decision { return record(s, backupsv1alpha1.ReasonScheduled, "BackupJob %q", s.Job) }
+func made(s Observed) Decision {
+	return record(s, backupsv1alpha1.ReasonScheduled, "BackupJob %q", s.Job)
+}
 
-func taken(s Seen) Decision {
+func taken(s Observed) Decision {
 	return record(s, backupsv1alpha1.ReasonRunSkipped, "skipped, as BackupJob %q has the name of this run and is not of this Plan: delete it", s.Job)
 }
 
-func jitter(s Seen) Decision { return ready(s.Due, s.Due.Add(s.Jitter).Sub(s.Now)) }
+func jitter(s Observed) Decision { return ready(s.Due, s.Due.Add(s.Jitter).Sub(s.Now)) }
 
-func skipped(s Seen) Decision {
+func skipped(s Observed) Decision {
 	return record(s, backupsv1alpha1.ReasonRunSkipped, "skipped, as %s is still under way", s.Active)
 }
 
-func run(s Seen) Decision {
+func run(s Observed) Decision {
 	d := made(s)
-	d.Deed = engine.Deed[*pass]{Name: "CreateJob", Do: (*pass).createJob}
+	d.Action = statemachine.Action[*reconcileContext]{Name: "CreateJob", Do: (*reconcileContext).createJob}
 	return d
 }
 
-func missed(s Seen) Decision {
+func missed(s Observed) Decision {
 	d := record(s, backupsv1alpha1.ReasonRunMissed, "the run of %s could not be started in time and is not made up for", s.Missed.UTC().Format(time.RFC3339))
 	if s.Trouble != "" {
 		d.Detail.Message += ": " + s.Trouble
@@ -112,17 +114,17 @@ func missed(s Seen) Decision {
 	return d
 }
 
-func idle(s Seen) Decision { return ready(s.Next, s.Next.Sub(s.Now)) }
+func idle(s Observed) Decision { return ready(s.Next, s.Next.Sub(s.Now)) }
 
 // record notes how the due tick was dealt with, and waits for the next one.
-func record(s Seen, reason, format string, args ...any) Decision {
+func record(s Observed, reason, format string, args ...any) Decision {
 	d := idle(s)
 	d.Detail = Run{Tick: s.Due, Reason: reason, Message: fmt.Sprintf(format, args...)}
 	return d
 }
 
 func ready(next time.Time, recheck time.Duration) Decision {
-	return Decision{Verb: engine.Succeed, Reason: backupsv1alpha1.ReasonScheduled, Message: nextRun(next), Recheck: recheck}
+	return Decision{Verb: statemachine.Succeed, Reason: backupsv1alpha1.ReasonScheduled, Message: nextRun(next), RequeueAfter: recheck}
 }
 
 // nextRunFormat is what Ready says while all is well.

@@ -27,7 +27,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // C61: a job that has the run's name by chance or by intent is not the run.
@@ -95,7 +95,7 @@ func TestAPassOnAnOldPlanIsRepeated(t *testing.T) {
 		},
 	})
 	s.r.operation.Client = s.r.Client
-	require.Equal(t, engine.AfterConflict, s.pass().RequeueAfter)
+	require.Equal(t, statemachine.AfterConflict, s.pass().RequeueAfter)
 	stale = false
 	s.pass()
 	require.Equal(t, backupsv1alpha1.ReasonScheduled, readyReason(s.plan))

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )

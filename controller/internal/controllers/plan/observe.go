@@ -15,7 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/application"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -26,8 +26,8 @@ import (
 // ConditionLastRun holds the last tick that was dealt with and how: its message begins with the tick in RFC 3339. It is the plan's memory.
 const ConditionLastRun = "LastRun"
 
-func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Seen, error) {
-	s := Seen{
+func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
+	s := Observed{
 		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Ours: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
 		Application: plan.Spec.ApplicationRef.Name,
 	}
@@ -63,8 +63,8 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (S
 	if err != nil || s.Active != "" {
 		return s, err // a restore takes the cluster away for a while
 	}
-	state, err := application.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
-	s.Gone, s.Parked = state == application.Gone, state == application.Parked
+	state, err := cozystack.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
+	s.Gone, s.Parked = state == cozystack.Gone, state == cozystack.Parked
 	return s, err
 }
 
@@ -159,7 +159,7 @@ func runs(j *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
 
 // observeRuns looks for the job of the due tick and for runs that are under way: an earlier one of this plan, or a restore. It returns the latest tick up to now
 // that has a job, where one was missed: else nobody asks for it.
-func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Seen) (last time.Time, err error) {
+func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (last time.Time, err error) {
 	jobs, err := r.jobs(ctx, plan.Namespace, s)
 	if err != nil {
 		return last, err
@@ -188,7 +188,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 }
 
 // jobs are those that are under way, the one of the due tick, and all others only where a tick was missed: what is over is in no cache.
-func (r *Reconciler) jobs(ctx context.Context, namespace string, s *Seen) ([]backupsv1alpha1.BackupJob, error) {
+func (r *Reconciler) jobs(ctx context.Context, namespace string, s *Observed) ([]backupsv1alpha1.BackupJob, error) {
 	var list backupsv1alpha1.BackupJobList
 	reader := client.Reader(r.Client)
 	if !s.Missed.IsZero() {

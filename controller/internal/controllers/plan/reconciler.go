@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Reconciler makes the BackupJobs of Plans.
@@ -32,14 +32,14 @@ type Reconciler struct {
 	flux bool // HelmReleases are served
 
 	once      sync.Once
-	operation engine.Operation[*backupsv1alpha1.Plan, Seen, *pass, Run]
+	operation statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]
 }
 
-// pass is one look at a Plan.
-type pass struct {
+// reconcileContext is one look at a Plan.
+type reconcileContext struct {
 	*Reconciler
 	plan *backupsv1alpha1.Plan
-	seen Seen
+	seen Observed
 }
 
 // Reconcile makes one pass over one Plan.
@@ -50,24 +50,24 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // assemble makes the operation of a Plan. It has no phase and no end: Ready is True while runs are made.
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*backupsv1alpha1.Plan, Seen, *pass, Run]{
+	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
 		Client: r.Client, Now: r.Now, Table: Table,
 		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
-		Status: func(plan *backupsv1alpha1.Plan) engine.Status {
-			return engine.Status{Conditions: &plan.Status.Conditions}
+		Status: func(plan *backupsv1alpha1.Plan) statemachine.Status {
+			return statemachine.Status{Conditions: &plan.Status.Conditions}
 		},
 		Observe: r.look,
-		Hooks: engine.Hooks[*backupsv1alpha1.Plan, Seen, *pass, Run]{
-			Gone: func(_ context.Context, plan types.NamespacedName) {
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
+			OnDeleted: func(_ context.Context, plan types.NamespacedName) {
 				metrics.PlanRunsSkipped.DeletePartialMatch(prometheus.Labels{"namespace": plan.Namespace, "plan": plan.Name})
 			},
-			Overcome: refuse, Show: lastRun, Told: r.tell,
-			Deadline: func(s Seen) time.Time { return s.Now.Add(lookAgain) },
+			OnActionError: refuse, UpdateStatus: lastRun, AfterStatusPatch: r.tell,
+			Deadline: func(s Observed) time.Time { return s.Now.Add(lookAgain) },
 		},
 	}
 }
 
-func (r *Reconciler) look(ctx context.Context, plan *backupsv1alpha1.Plan) (Seen, *pass, error) {
+func (r *Reconciler) look(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
 	seen, err := r.observe(ctx, plan)
-	return seen, &pass{Reconciler: r, plan: plan, seen: seen}, err
+	return seen, &reconcileContext{Reconciler: r, plan: plan, seen: seen}, err
 }

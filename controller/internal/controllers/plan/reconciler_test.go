@@ -23,8 +23,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
 )
 
 // stage is a namespace with an etcd and a plan of every quarter of an hour, and a reconciler whose clock the test sets.
@@ -327,7 +327,7 @@ func TestC61TwoSchedulers(t *testing.T) {
 func TestWatches(t *testing.T) {
 	s := newStage(t)
 	mgr, err := ctrl.NewManager(platform(t).Config, ctrl.Options{
-		Scheme: api.NewScheme(), Client: shelf.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(t, err)
 	r := &Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}

@@ -17,7 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // SetupWithManager watches Plans and the coming and going of applications. Ticks are timers. Jobs are read from the cache and need no watch of their own:
@@ -36,7 +36,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if r.Wrap != nil {
 		outer = r.Wrap(r)
 	}
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, outer)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, outer)
 }
 
 // plansOf enqueues the plans of the application that bears the object's name.

@@ -10,8 +10,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -21,18 +21,18 @@ import (
 const lookAgain = 2 * time.Minute
 
 // refuse records a run whose job the API server does not take: the next tick tries again.
-func refuse(s Seen, _ *pass, d Decision, err error) (Decision, bool) {
+func refuse(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
 	if fault.ClassOf(err) != fault.Terminal {
 		return d, false
 	}
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonFailed)
 	return Decision{
-		Row: d.Row, Verb: engine.Fail, Reason: reason, Message: err.Error(), Recheck: d.Recheck, Detail: Run{Tick: s.Due, Reason: reason, Message: err.Error()},
+		Rule: d.Rule, Verb: statemachine.Fail, Reason: reason, Message: err.Error(), RequeueAfter: d.RequeueAfter, Detail: Run{Tick: s.Due, Reason: reason, Message: err.Error()},
 	}, true
 }
 
 // lastRun keeps how the last tick was dealt with.
-func lastRun(_ *backupsv1alpha1.Plan, _ Seen, _ *pass, d Decision, conditions status.Conditions) {
+func lastRun(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
 	run := d.Detail
 	if run.Tick.IsZero() || d.Err != nil { // one that could not be made yet is tried again
 		return
@@ -45,21 +45,21 @@ func lastRun(_ *backupsv1alpha1.Plan, _ Seen, _ *pass, d Decision, conditions st
 }
 
 // tell makes the events and counts of a pass that changed something.
-func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *pass, d Decision, news bool) {
+func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, news bool) {
 	run := d.Detail
 	switch {
 	case !news || d.Err != nil:
 	case run.Reason == backupsv1alpha1.ReasonScheduled:
-		if d.Deed.Do != nil {
+		if d.Action.Do != nil {
 			r.Events.Eventf(before, nil, corev1.EventTypeNormal, run.Reason, "Plan", "%s", run.Message)
 		}
 	case run.Reason == backupsv1alpha1.ReasonClusterParked: // somebody wants it so
 	case !run.Tick.IsZero():
 		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
 		r.Events.Eventf(before, nil, corev1.EventTypeWarning, run.Reason, "Plan", "%s",
-			engine.Note(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
-	case d.Verb == engine.Fail && readyReason(before) != d.Reason:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", engine.Note(d.Message))
+			statemachine.Note(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
+	case d.Verb == statemachine.Fail && readyReason(before) != d.Reason:
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.Note(d.Message))
 	}
 }
 

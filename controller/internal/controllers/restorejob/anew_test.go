@@ -16,8 +16,8 @@ import (
 // writers is a double of etcd that tells when somebody wrote last.
 type writers struct{ at int64 }
 
-func (w writers) DialChanges(etcd.Target) (etcd.Changes, error) { return w, nil }
-func (writers) Close() error                                    { return nil }
+func (g *rig) DialChanges(etcd.Target) (etcd.Changes, error) { return g.writers, nil }
+func (writers) Close() error                                 { return nil }
 func (w writers) WrittenSince(_ context.Context, since etcd.Baseline) (int64, error) {
 	if since.UnleasedKeys == nil {
 		return 0, etcd.ErrCompacted

@@ -28,7 +28,7 @@ func TestAClusterThatIsDeletedDuringItsSafetySnapshotIsNotCalledAnother(t *testi
 
 func TestNoMessageSpeaksOfAClusterThatIsNotThere(t *testing.T) {
 	for _, c := range decideCases() {
-		if s := with(c.seen, func(s *state.Seen) { s.Cluster = nil }); state.Reversible(s) {
+		if s := with(c.seen, func(s *state.Observed) { s.Cluster = nil }); state.Reversible(s) {
 			require.NotContains(t, Decide(s).Message, "left as it is", c.name)
 		}
 	}

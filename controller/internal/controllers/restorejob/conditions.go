@@ -9,10 +9,10 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // telling writes the status.
@@ -21,17 +21,17 @@ type telling struct{ *world.World }
 // domainConditions say how far the restore has come. A condition that became true stays so, except for the suspension, which is undone at the end.
 func (w telling) domainConditions(c status.Conditions) {
 	s := w.Seen
-	if s.Record == nil {
+	if s.Checkpoint == nil {
 		return
 	}
 	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "sha256 %s of the spec from %s, in record %s",
-		s.Record.SHA256, w.Record.SpecFrom, record.Name(w.Job.UID))
+		s.Checkpoint.SHA256, w.Checkpoint.SpecFrom, checkpoint.Name(w.Job.UID))
 	w.wayBackConditions(c)
 	w.suspendedCondition(c)
 	w.reportedCondition(c)
 	w.consumersCondition(c)
 	w.fencedCondition(c)
-	if !s.Record.DeleteIntended {
+	if !s.Checkpoint.DeleteIntended {
 		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted) // of an intent that was taken back
 		return
 	}
@@ -39,8 +39,8 @@ func (w telling) domainConditions(c status.Conditions) {
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForDeletion, "%s", s.Remaining())
 		return
 	}
-	if s.Record.Outcome == nil || s.Ours() {
-		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone, "nothing is left of the former cluster %s", w.Record.OldUID)
+	if s.Checkpoint.Outcome == nil || s.Ours() {
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone, "nothing is left of the former cluster %s", w.Checkpoint.OldUID)
 	}
 	w.wholeConditions(c)
 }
@@ -48,10 +48,10 @@ func (w telling) domainConditions(c status.Conditions) {
 func (w telling) suspendedCondition(c status.Conditions) {
 	s := w.Seen
 	switch {
-	case s.Release == nil && !s.Record.HasRelease:
+	case s.Release == nil && !s.Checkpoint.HasRelease:
 		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionFalse, backupsv1alpha1.ReasonNoHelmRelease, "no HelmRelease manages the cluster")
-	case s.Release == nil || !s.Record.SuspendIntended:
-	case s.Release.Suspended && s.Record.WasSuspended:
+	case s.Release == nil || !s.Checkpoint.SuspendIntended:
+	case s.Release.Suspended && s.Checkpoint.WasSuspended:
 		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspendedBefore, "HelmRelease %q was suspended before and stays so", s.Release.Name)
 	case s.Release.Suspended:
 		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspended, "HelmRelease %q is suspended by this restore", s.Release.Name)
@@ -64,11 +64,11 @@ func (w telling) wholeConditions(c status.Conditions) {
 	s := w.Seen
 	switch {
 	case !s.Ours() || s.RollingBack():
-	case s.Record.Outcome != nil && s.Record.Outcome.Succeeded:
+	case s.Checkpoint.Outcome != nil && s.Checkpoint.Outcome.Succeeded:
 		w.servingCondition(c)
-		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionTrue, backupsv1alpha1.ReasonAllMembersAgree, "%s", s.Record.Outcome.Message)
-	case s.Record.Outcome != nil:
-		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, s.Record.Outcome.Reason, "%s", s.Record.Outcome.Message)
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionTrue, backupsv1alpha1.ReasonAllMembersAgree, "%s", s.Checkpoint.Outcome.Message)
+	case s.Checkpoint.Outcome != nil:
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, s.Checkpoint.Outcome.Reason, "%s", s.Checkpoint.Outcome.Message)
 	default:
 		if s.Serving() {
 			w.servingCondition(c)
@@ -81,27 +81,27 @@ func (w telling) wholeConditions(c status.Conditions) {
 func (w telling) servingCondition(c status.Conditions) {
 	if s := w.Seen; !s.Job.Serving {
 		c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionTrue, backupsv1alpha1.ReasonRestoredRevisionServed,
-			"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Record.Revision)
+			"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.Revision)
 	}
 }
 
 // reportedCondition says where the report is, and warns before the start of what does not come back.
 func (w telling) reportedCondition(c status.Conditions) {
-	f := w.Record.Findings
+	f := w.Checkpoint.Findings
 	if f == nil {
 		return
 	}
-	text := "the live keys were not compared"
+	message := "the live keys were not compared"
 	if s := f.Scope; s != nil {
-		text = fmt.Sprintf("below %s %s, %d %s and %d %s", w.Record.Prefix, vanishing(s.Vanish, "object"),
-			s.Appear, plural.Form(s.Appear, "appears", "appear"), s.Change, plural.Form(s.Change, "changes", "change"))
+		message = fmt.Sprintf("below %s %s, %d %s and %d %s", w.Checkpoint.Prefix, vanishing(s.Vanish, "object"),
+			s.Appear, text.Form(s.Appear, "appears", "appear"), s.Change, text.Form(s.Change, "changes", "change"))
 	} else if f.Vanish != nil && f.Appear != nil {
-		text = fmt.Sprintf("%s and %d %s", vanishing(f.Vanish.Keys, "key"), f.Appear.Keys, plural.Form(f.Appear.Keys, "appears", "appear"))
+		message = fmt.Sprintf("%s and %d %s", vanishing(f.Vanish.Keys, "key"), f.Appear.Keys, text.Form(f.Appear.Keys, "appears", "appear"))
 	}
 	switch {
-	case w.Record.Unreported != "" && w.Seen.Job.Reported:
-	case w.Record.Unreported != "":
-		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused, "%s; %s%s", w.Record.Unreported, text, f.Lost)
+	case w.Checkpoint.Unreported != "" && w.Seen.Job.Reported:
+	case w.Checkpoint.Unreported != "":
+		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused, "%s; %s%s", w.Checkpoint.Unreported, message, f.Lost)
 	case w.Report != nil:
 		reason, lost := backupsv1alpha1.ReasonReported, w.Report.Annotations[backupsv1alpha1.AnnotationLost]
 		if len(f.Warnings) > 0 {
@@ -111,12 +111,12 @@ func (w telling) reportedCondition(c status.Conditions) {
 			reason = backupsv1alpha1.ReasonControlPlanesLost
 		}
 		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
-			text, status.Brief(lost), w.Report.Name, w.Seen.Record.WarningsNote())
+			message, status.Brief(lost), w.Report.Name, w.Seen.Checkpoint.WarningsNote())
 	}
 }
 
 func vanishing(n int64, noun string) string {
-	return plural.Count(n, noun) + plural.Form(n, " vanishes", " vanish")
+	return text.Count(n, noun) + text.Form(n, " vanishes", " vanish")
 }
 
 // wayBackConditions say what there is to go back to, and whether it came to that.
@@ -128,7 +128,7 @@ func (w telling) wayBackConditions(c status.Conditions) {
 	case !f.Decided:
 	case f.Skipped != "":
 		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped, "there is no safety copy: %s", f.Skipped)
-	case f.Prepared || (f.Proven && s.Record.DeleteIntended):
+	case f.Prepared || (f.Proven && s.Checkpoint.DeleteIntended):
 		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored, "Backup %q holds the state before the restore", f.Backup)
 	default:
 		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionFalse, backupsv1alpha1.ReasonSnapshotRunning, "safety snapshot %q is under way", f.Name)
@@ -136,8 +136,8 @@ func (w telling) wayBackConditions(c status.Conditions) {
 	if !s.RollingBack() {
 		return
 	}
-	reason, message, back := backupsv1alpha1.ReasonRollingBack, s.Record.Cause, metav1.ConditionFalse
-	if o := s.Record.Outcome; o != nil {
+	reason, message, back := backupsv1alpha1.ReasonRollingBack, s.Checkpoint.Cause, metav1.ConditionFalse
+	if o := s.Checkpoint.Outcome; o != nil {
 		reason, message = o.Reason, o.Message
 	}
 	if reason == backupsv1alpha1.ReasonRolledBack {
@@ -162,31 +162,31 @@ func (w telling) fencedCondition(c status.Conditions) {
 			reason = backupsv1alpha1.ReasonFenceMissing
 		}
 		kept(metav1.ConditionFalse, reason, "the API server does not refuse an empty EtcdCluster yet")
-	case s.Record.DeleteIntended && s.Lock.Fenced && !state.Decided(s) && w.MissingFence && !s.Gates.Fenced:
+	case s.Checkpoint.DeleteIntended && s.Lock.Fenced && !state.Decided(s) && w.MissingFence && !s.Gates.Fenced:
 		kept(metav1.ConditionFalse, backupsv1alpha1.ReasonFenceMissing, "the API server does not refuse an empty EtcdCluster, which --allow-missing-fence lets pass: "+
 			"nobody may edit the application or resume its release now")
-	case s.Record.DeleteIntended && s.Lock.Fenced && (!w.MissingFence || s.Gates.Fenced):
+	case s.Checkpoint.DeleteIntended && s.Lock.Fenced && (!w.MissingFence || s.Gates.Fenced):
 		kept(metav1.ConditionTrue, backupsv1alpha1.ReasonFenced, "only this restore can create the EtcdCluster, by Lease %s", s.Lock.Name)
-	case state.Decided(s) && s.Record.DeleteIntended && !s.Lock.Fence:
+	case state.Decided(s) && s.Checkpoint.DeleteIntended && !s.Lock.Fence:
 		kept(metav1.ConditionFalse, backupsv1alpha1.ReasonFenceLifted, "anybody can create the EtcdCluster")
 	}
 }
 
 // consumersCondition shows the restart of the API servers, which is no part of the restore's own success.
 func (w telling) consumersCondition(c status.Conditions) {
-	o := w.Seen.Record.Outcome
-	if o == nil || !o.Returned() || w.Seen.Record.DryRun {
+	o := w.Seen.Checkpoint.Outcome
+	if o == nil || !o.Returned() || w.Seen.Checkpoint.DryRun {
 		return
 	}
 	kind := backupsv1alpha1.ConditionConsumersRestarted
-	if w.Seen.Record.KeepConsumers {
+	if w.Seen.Checkpoint.KeepConsumers {
 		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined, "spec.options.%s is false: restart the API servers that use this etcd by hand", state.OptionRestartConsumers)
 		return
 	}
-	if w.Record.Consumers == nil {
+	if w.Checkpoint.Consumers == nil {
 		return
 	}
-	count := restorereport.Count(w.Record.Consumers)
+	count := report.Count(w.Checkpoint.Consumers)
 	if count.Empty() {
 		return
 	}
@@ -200,15 +200,15 @@ func (w telling) consumersCondition(c status.Conditions) {
 	}
 }
 
-func firstTrouble(c restorereport.Consumers) string {
-	text := ""
+func firstTrouble(c report.Consumers) string {
+	message := ""
 	if len(c.Failed.Names) > 0 {
-		text += "; " + c.Failed.Names[0]
+		message += "; " + c.Failed.Names[0]
 	}
 	if len(c.Trouble) > 0 {
-		text += "; " + c.Trouble[0]
+		message += "; " + c.Trouble[0]
 	}
-	return text
+	return message
 }
 
 // leftBehind puts what a restore leaves as it is into words that stay true: nobody changes the conditions of a finished job when a person resumes the release, or

@@ -9,11 +9,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
 // Confirm implements Artifacts.
-func (g *rig) Confirm(ctx context.Context, ns string, source record.Source, prepared record.Prepared) error {
+func (g *rig) Confirm(ctx context.Context, ns string, source location.Source, prepared verifier.Prepared) error {
 	if err := g.artifact("confirm"); err != nil {
 		return err
 	}
@@ -27,7 +28,7 @@ func (g *rig) Confirm(ctx context.Context, ns string, source record.Source, prep
 }
 
 // Takes implements Artifacts.
-func (g *rig) Takes(context.Context, string, record.Source) error { return g.artifact("takes") }
+func (g *rig) Takes(context.Context, string, location.Source) error { return g.artifact("takes") }
 
 // What was proven and prepared may be gone minutes later, when the deletion has its turn.
 func TestNothingIsDeletedWithoutTheCopiesThatWerePrepared(t *testing.T) {

@@ -19,10 +19,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // kamajiRig plays Kamaji and the controllers of Deployments and PodDisruptionBudgets for control planes in namespaces of their own.
@@ -127,7 +126,7 @@ func (k *kamajiRig) step(want int) {
 	for plane, rs := range k.sets {
 		pods := k.pods(plane)
 		for i := range pods {
-			if !consumers.PodReady(&pods[i]) && !k.broken[plane] {
+			if !kamaji.PodReady(&pods[i]) && !k.broken[plane] {
 				k.running(&pods[i], true)
 			}
 		}
@@ -157,7 +156,7 @@ func (k *kamajiRig) drive(job string, want int, look func()) *backupsv1alpha1.Re
 		}
 		require.True(k.t, time.Now().Before(deadline), "%v %+v", err, j.Status)
 		look()
-		if res.RequeueAfter == engine.Soon && err == nil {
+		if res.RequeueAfter == statemachine.Immediately && err == nil {
 			continue
 		}
 		k.ops.step()
@@ -166,12 +165,12 @@ func (k *kamajiRig) drive(job string, want int, look func()) *backupsv1alpha1.Re
 	}
 }
 
-func (g *rig) report(job string) (restorereport.Report, *corev1.ConfigMap) {
+func (g *rig) report(job string) (report.Report, *corev1.ConfigMap) {
 	g.t.Helper()
 	cm := &corev1.ConfigMap{}
-	require.NoError(g.t, g.admin.Get(g.t.Context(), client.ObjectKey{Namespace: g.ns, Name: restorereport.ReportName(job)}, cm))
-	var r restorereport.Report
-	require.NoError(g.t, json.Unmarshal([]byte(cm.Data[restorereport.KeyJSON]), &r))
+	require.NoError(g.t, g.admin.Get(g.t.Context(), client.ObjectKey{Namespace: g.ns, Name: report.ReportName(job)}, cm))
+	var r report.Report
+	require.NoError(g.t, json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &r))
 	return r, cm
 }
 
@@ -195,7 +194,7 @@ func TestC32ConsumersAreRestartedOneByOne(t *testing.T) {
 		ready := 0
 		for _, plane := range []string{one, two} {
 			for _, p := range k.pods(plane) {
-				if consumers.PodReady(&p) {
+				if kamaji.PodReady(&p) {
 					ready++
 				}
 			}
@@ -255,7 +254,7 @@ func TestC32ARefusedEvictionIsReportedAndHarmless(t *testing.T) {
 	require.NotEqual(t, replaceable, k.uids(good))
 	r, cm := g.report("again")
 	require.Equal(t, 2, r.Consumers.Failed.Count)
-	require.Contains(t, cm.Data[restorereport.KeyText], "disruption budget")
+	require.Contains(t, cm.Data[report.KeyText], "disruption budget")
 	require.Contains(t, g.told(), backupsv1alpha1.ReasonConsumersNotRestarted)
 }
 
@@ -304,50 +303,50 @@ func TestC62KilledWhileConsumersRestart(t *testing.T) {
 
 func TestAdvance(t *testing.T) {
 	at := func(d time.Duration) *metav1.Time { m := metav1.NewTime(now.Add(-d)); return &m }
-	pod := func(plane, uid string, state record.ConsumerState, since *metav1.Time) record.ConsumerPod {
-		return record.ConsumerPod{Namespace: "n", ControlPlane: plane, Name: uid, UID: types.UID(uid), State: state, Since: since}
+	pod := func(plane, uid string, state kamaji.ConsumerState, since *metav1.Time) kamaji.ConsumerPod {
+		return kamaji.ConsumerPod{Namespace: "n", ControlPlane: plane, Name: uid, UID: types.UID(uid), State: state, Since: since}
 	}
-	list := func(pods ...record.ConsumerPod) *record.Consumers {
-		return &record.Consumers{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
+	list := func(pods ...kamaji.ConsumerPod) *kamaji.Consumers {
+		return &kamaji.Consumers{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
 	}
-	states := func(c *record.Consumers) string {
+	states := func(c *kamaji.Consumers) string {
 		s := ""
 		for _, p := range c.Pods {
 			s += string(p.State) + ";"
 		}
 		return s
 	}
-	refused := pod("a", "1", record.ConsumerPending, at(time.Minute))
+	refused := pod("a", "1", kamaji.ConsumerPending, at(time.Minute))
 	refused.TriedAt, refused.Message = at(time.Second), "budget"
 	again := refused
-	again.TriedAt = at(consumers.EvictionRetry)
+	again.TriedAt = at(kamaji.EvictionRetry)
 	tired := again
-	tired.Since = at(consumers.ConsumerPatience + time.Second)
+	tired.Since = at(kamaji.ConsumerPatience + time.Second)
 	for _, c := range []struct {
 		name    string
-		list    *record.Consumers
-		pods    []consumers.Pod
+		list    *kamaji.Consumers
+		pods    []kamaji.Pod
 		next    string
 		waiting string
 		states  string
 	}{
 		{"nobody", list(), nil, "", "", ""},
-		{"the first", list(pod("a", "1", "", nil), pod("a", "2", "", nil)), []consumers.Pod{{UID: "1", Ready: true}, {UID: "2", Ready: true}}, "n/1", "", ";;"},
-		{"it is going", list(pod("a", "1", "", nil)), []consumers.Pod{{UID: "1", Going: true}}, "", "", "Evicted;"},
+		{"the first", list(pod("a", "1", "", nil), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}, {UID: "2", Ready: true}}, "n/1", "", ";;"},
+		{"it is going", list(pod("a", "1", "", nil)), []kamaji.Pod{{UID: "1", Going: true}}, "", "", "Evicted;"},
 		{"it is gone", list(pod("a", "1", "", nil)), nil, "", "", "Evicted;"},
-		{"its replacement is not ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []consumers.Pod{{UID: "2", Ready: true}, {UID: "9"}}, "", "ready", "Evicted;;"},
-		{"it is", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []consumers.Pod{{UID: "2", Ready: true}, {UID: "9", Ready: true}}, "", "", "Restarted;;"},
-		{"the first replacement does not count twice", list(pod("a", "1", "Restarted", at(0)), pod("a", "2", "Evicted", at(0))), []consumers.Pod{{UID: "9", Ready: true}}, "", "ready", "Restarted;Evicted;"},
-		{"a Pod that is going is no replacement", list(pod("a", "1", "Evicted", at(0))), []consumers.Pod{{UID: "9", Ready: true, Going: true}}, "", "ready", "Evicted;"},
-		{"one that never gets ready spares the rest", list(pod("a", "1", "Evicted", at(consumers.ConsumerPatience+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "", "", "Failed;Failed;;"},
-		{"refused a moment ago", list(refused), []consumers.Pod{{UID: "1", Ready: true}}, "", "budget", ";"},
-		{"asked again", list(again), []consumers.Pod{{UID: "1", Ready: true}}, "n/1", "", ";"},
-		{"refused for too long", list(tired, pod("a", "2", "", nil)), []consumers.Pod{{UID: "1", Ready: true}}, "", "", "Failed;Failed;"},
-		{"too long altogether", &record.Consumers{StartedAt: *at(2 * consumers.ConsumersLimit), Pods: []record.ConsumerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)}}, nil, "", "", "Restarted;Failed;"},
+		{"its replacement is not ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "2", Ready: true}, {UID: "9"}}, "", "ready", "Evicted;;"},
+		{"it is", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "2", Ready: true}, {UID: "9", Ready: true}}, "", "", "Restarted;;"},
+		{"the first replacement does not count twice", list(pod("a", "1", "Restarted", at(0)), pod("a", "2", "Evicted", at(0))), []kamaji.Pod{{UID: "9", Ready: true}}, "", "ready", "Restarted;Evicted;"},
+		{"a Pod that is going is no replacement", list(pod("a", "1", "Evicted", at(0))), []kamaji.Pod{{UID: "9", Ready: true, Going: true}}, "", "ready", "Evicted;"},
+		{"one that never gets ready spares the rest", list(pod("a", "1", "Evicted", at(kamaji.ConsumerPatience+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "", "", "Failed;Failed;;"},
+		{"refused a moment ago", list(refused), []kamaji.Pod{{UID: "1", Ready: true}}, "", "budget", ";"},
+		{"asked again", list(again), []kamaji.Pod{{UID: "1", Ready: true}}, "n/1", "", ";"},
+		{"refused for too long", list(tired, pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}}, "", "", "Failed;Failed;"},
+		{"too long altogether", &kamaji.Consumers{StartedAt: *at(2 * kamaji.ConsumersLimit), Pods: []kamaji.ConsumerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)}}, nil, "", "", "Restarted;Failed;"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			was := states(c.list)
-			s := consumers.Advance(c.list, func(string, string) ([]consumers.Pod, error) { return c.pods, nil }, now)
+			s := kamaji.Advance(c.list, func(string, string) ([]kamaji.Pod, error) { return c.pods, nil }, now)
 			require.Equal(t, c.next, s.Next)
 			require.Contains(t, s.Waiting, c.waiting)
 			require.Equal(t, c.waiting == "", s.Waiting == "")

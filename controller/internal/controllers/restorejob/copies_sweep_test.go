@@ -18,22 +18,24 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/copies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
 // leftBy is what a restore leaves whose job is gone: a record with a copy at p/x.prepared-u.db. A fake client is enough, as a sweep only reads and writes objects.
-func leftBy(t *testing.T, change func(*record.Record), objects ...client.Object) *rig {
+func leftBy(t *testing.T, change func(*checkpoint.Checkpoint), objects ...client.Object) *rig {
 	t.Helper()
 	g := &rig{t: t, ns: "tenant", events: events.NewFakeRecorder(100), password: "p", background: world.NewBackground()}
 	g.admin = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 	g.create(append(objects, storeSecret("p"))...)
-	rec := &record.Record{
-		Job: record.Job{Namespace: g.ns, Name: "again", UID: "u"}, Application: "etcd", Source: record.Source{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"},
-		Outcome: &record.Outcome{}, CopiesOnly: true, Prepared: &record.Prepared{Key: "p/x.prepared-u.db", Revision: 5},
+	rec := &checkpoint.Checkpoint{
+		Job: checkpoint.Job{Namespace: g.ns, Name: "again", UID: "u"}, Application: "etcd", Source: location.Source{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"},
+		Outcome: &checkpoint.Outcome{}, CopiesOnly: true, Prepared: &verifier.Prepared{Key: "p/x.prepared-u.db", Revision: 5},
 	}
 	require.NoError(t, rec.SetCluster(map[string]any{"spec": map[string]any{}}))
 	if change != nil {
@@ -84,7 +86,7 @@ func TestACopyStaysWhileASeedMayReadIt(t *testing.T) {
 func TestKeptCredentialsFollowARotation(t *testing.T) {
 	job := newJob("again")
 	job.UID = "u"
-	g := leftBy(t, func(rec *record.Record) { rec.Outcome, rec.CopiesOnly = nil, false }, job)
+	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.Outcome, rec.CopiesOnly = nil, false }, job)
 	g.rotate("of another store")
 	g.sweepCopies()
 	require.Equal(t, "p", g.keptPassword(), "those that work stay")
@@ -113,7 +115,7 @@ func TestARemovalIsTriedForAWeek(t *testing.T) {
 	require.NotNil(t, g.kept())
 
 	before := tries
-	g.late = copies.RemovalLimit + time.Minute
+	g.late = staging.RemovalLimit + time.Minute
 	g.sweepCopies()
 	require.Equal(t, before, tries)
 	require.Nil(t, g.kept(), "no credentials lie about for ever")
@@ -125,7 +127,7 @@ func TestARemovalIsTriedForAWeek(t *testing.T) {
 
 // A record of the released version says nothing of all that, and kept no credentials.
 func TestTheSweepKnowsOldRecords(t *testing.T) {
-	g := leftBy(t, func(rec *record.Record) { rec.CopiesOnly, rec.Outcome.Keep = false, true })
+	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.CopiesOnly, rec.Outcome.Keep = false, true })
 	records := g.reconciler().Records
 	rec := g.records()[0]
 	raw, err := json.Marshal(rec)
@@ -144,7 +146,7 @@ func TestTheSweepEndsWhatIsUnderWay(t *testing.T) {
 	job := newJob("again")
 	job.UID = "u"
 	ended := false
-	g.background.Begin(t.Context(), job, prepare.ActionPrepare.Name, time.Hour, func(ctx context.Context) (func(*record.Record), error) {
+	g.background.Begin(t.Context(), job, prepare.ActionPrepare.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		<-ctx.Done()
 		ended = true
 		return nil, ctx.Err()
@@ -156,7 +158,7 @@ func TestTheSweepEndsWhatIsUnderWay(t *testing.T) {
 
 func TestARecordThatWaitsForItsCopiesKeepsNoJob(t *testing.T) {
 	s := finished3(okPhase, state.OutcomeFacts{Succeeded: true, Resume: true})
-	require.Equal(t, "Forget", Decide(s).Row)
-	s.Record.CopiesOnly = true
-	require.Equal(t, "LetGo", Decide(s).Row)
+	require.Equal(t, "Forget", Decide(s).Rule)
+	s.Checkpoint.CopiesOnly = true
+	require.Equal(t, "LetGo", Decide(s).Rule)
 }

@@ -13,11 +13,12 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // Discard implements Artifacts.
-func (g *rig) Discard(ctx context.Context, ns, _ string, source record.Source, key string) error {
+func (g *rig) Discard(ctx context.Context, ns, _ string, source location.Source, key string) error {
 	if err := g.artifact("discard"); err != nil {
 		return err
 	}
@@ -29,7 +30,7 @@ func (g *rig) Discard(ctx context.Context, ns, _ string, source record.Source, k
 }
 
 // login is how the store looks at the Secret that the source names, once it has a password.
-func (g *rig) login(ctx context.Context, ns string, source record.Source) error {
+func (g *rig) login(ctx context.Context, ns string, source location.Source) error {
 	if g.password == "" {
 		return nil
 	}
@@ -58,7 +59,7 @@ type onlyOwn struct {
 
 // List implements client.Reader.
 func (r onlyOwn) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	return r.Reader.List(ctx, list, append(opts, client.MatchingLabels{record.LabelNamespace: r.ns})...)
+	return r.Reader.List(ctx, list, append(opts, client.MatchingLabels{checkpoint.LabelNamespace: r.ns})...)
 }
 
 func (g *rig) sweepCopies() {
@@ -71,7 +72,7 @@ func (g *rig) sweepCopies() {
 // kept are the credentials in the controller's namespace; nil where there are none.
 func (g *rig) kept() map[string][]byte {
 	list := &corev1.SecretList{}
-	require.NoError(g.t, g.admin.List(g.t.Context(), list, client.InNamespace(ownNamespace), client.MatchingLabels{record.LabelNamespace: g.ns}))
+	require.NoError(g.t, g.admin.List(g.t.Context(), list, client.InNamespace(ownNamespace), client.MatchingLabels{checkpoint.LabelNamespace: g.ns}))
 	if len(list.Items) == 0 {
 		return nil
 	}

@@ -13,169 +13,171 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // writable is a restore of one control plane that sleeps, with nothing left to do but to write.
-func writable() state.Seen {
+func writable() state.Observed {
 	s := captured()
-	s.Record.Options = record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}
-	s.Record.PreparedKey, s.Record.SuspendIntended, s.Record.SleepIntended = "", false, true
-	s.Release = &seen.Release{Name: "etcd"}
+	s.Checkpoint.Options = checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}
+	s.Checkpoint.PreparedKey, s.Checkpoint.SuspendIntended, s.Checkpoint.SleepIntended = "", false, true
+	s.Release = &observed.Release{Name: "etcd"}
 	s.Lock.Fence, s.Lock.Fenced, s.Gates.Fenced = false, false, false
-	s.Record.SleepAt = now
-	s.Working, s.Live = true, state.LiveFacts{Loaded: true, Planes: []seen.Plane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerHeld: true, OwnerMarked: true, Marked: true}}}
+	s.Checkpoint.SleepAt = now
+	s.Working, s.Live = true, state.LiveFacts{Loaded: true, Planes: []observed.ControlPlane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerHeld: true, OwnerMarked: true, Marked: true}}}
 	s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause, s.Live.FinalSafety = true, true, true
 	return s
 }
 
-func writing() state.Seen {
+func writing() state.Observed {
 	s := writable()
-	s.Record.WriteIntended, s.Record.WriteAt, s.Live.Writing = true, now.Add(-time.Second), true
+	s.Checkpoint.WriteIntended, s.Checkpoint.WriteAt, s.Live.Writing = true, now.Add(-time.Second), true
 	return s
 }
 
-func afterwards() state.Seen {
+func afterwards() state.Observed {
 	s := writing()
 	s.Working, s.Live.Loaded, s.Live.Writing = false, false, false
-	s.Record.Written = &record.Written{Keys: 7}
-	s.Record.Outcome, s.Record.DecidedAt = &good, now.Add(-time.Second)
+	s.Checkpoint.Written = &checkpoint.Written{Keys: 7}
+	s.Checkpoint.Outcome, s.Checkpoint.DecidedAt = &good, now.Add(-time.Second)
 	s.Cluster.Remembers = true
 	return s
 }
 
 func liveCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action, reason string, from state.Seen, change func(*state.Seen)) decideCase {
-		return decideCase{row, name, with(from, func(s *state.Seen) { s.Live.Planes = slices.Clone(s.Live.Planes); change(s) }), verb, action, reason}
+	at := func(row, name string, verb statemachine.Verb, action, reason string, from state.Observed, change func(*state.Observed)) decideCase {
+		return decideCase{row, name, with(from, func(s *state.Observed) { s.Live.Planes = slices.Clone(s.Live.Planes); change(s) }), verb, action, reason}
 	}
-	awake := func(s *state.Seen) {
-		s.Live.Planes, s.Live.FinalSafety = []seen.Plane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}, false
+	awake := func(s *state.Observed) {
+		s.Live.Planes, s.Live.FinalSafety = []observed.ControlPlane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}, false
 	}
-	released := func(s *state.Seen) { s.Live.Planes[0].OwnerHeld, s.Live.Planes[0].OwnerMarked = false, false }
-	halfInBackup := func(s *state.Seen) { s.Live.HalfInBackup = []string{"a/kube"} }
+	released := func(s *state.Observed) { s.Live.Planes[0].OwnerHeld, s.Live.Planes[0].OwnerMarked = false, false }
+	halfInBackup := func(s *state.Observed) { s.Live.HalfInBackup = []string{"a/kube"} }
 	late := now.Add(2 * time.Hour)
 	return []decideCase{
-		at("RefuseNotRunning", "there is nothing to write to", engine.Fail, "", backupsv1alpha1.ReasonNotRunning, sound(), func(s *state.Seen) { s.Request.Live, s.Cluster = true, nil }),
-		at("Start", "a release that would undo a deletion does not matter", engine.Intend, "Start", "", sound(), func(s *state.Seen) { s.Request.Live, s.Release.Unsafe, s.Request.Version = true, "force", "3.5.1" }),
-		at("AbortNotRunning", "the cluster went meanwhile", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Seen) { s.Cluster = nil }),
-		at("Abort", "deleted before the first write", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, writable(), func(s *state.Seen) { s.Job.Deleting = true }),
-		at("SkipSafety", "without a quorum there is nothing to write to", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Seen) {
+		at("RefuseNotRunning", "there is nothing to write to", statemachine.Fail, "", backupsv1alpha1.ReasonNotRunning, sound(), func(s *state.Observed) { s.Request.Live, s.Cluster = true, nil }),
+		at("Start", "a release that would undo a deletion does not matter", statemachine.Persist, "Start", "", sound(), func(s *state.Observed) { s.Request.Live, s.Release.Unsafe, s.Request.Version = true, "force", "3.5.1" }),
+		at("AbortNotRunning", "the cluster went meanwhile", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Observed) { s.Cluster = nil }),
+		at("Abort", "deleted before the first write", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, writable(), func(s *state.Observed) { s.Job.Deleting = true }),
+		at("SkipSafety", "without a quorum there is nothing to write to", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonNotRunning, writable(), func(s *state.Observed) {
 			s.Gates.SafetyCopied, s.Quorum.Needed, s.Now = false, 2, now.Add(time.Minute)
 		}),
-		at("LoadKeys", "the keys are not at hand", engine.Do, live.ActionLoadKeys.Name, "", writable(), func(s *state.Seen) { s.Live.Loaded, s.Working = false, false }),
-		at("LoadKeys", "nor are they after a crash", engine.Do, live.ActionLoadKeys.Name, "", writing(), func(s *state.Seen) { s.Live = state.LiveFacts{Planes: s.Live.Planes}; s.Working = false }),
-		at("AwaitKeys", "they are being fetched", engine.Wait, "", "", writable(), func(s *state.Seen) { s.Live.Loaded = false }),
-		at("IntendSleep", "all that takes long is done", engine.Intend, live.ActionIntendSleep.Name, backupsv1alpha1.ReasonSleeping, writable(), func(s *state.Seen) { s.Record.SleepIntended = false; awake(s) }),
-		at("IntendWrite", "one that stays awake", engine.Intend, live.ActionIntendWrite.Name, "", writable(), func(s *state.Seen) { s.Record.Awake, s.Record.SleepIntended, s.Live.Planes = true, false, nil }),
-		at("Restless", "an API server does not stop", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSleepRefused, writable(), func(s *state.Seen) {
+		at("LoadKeys", "the keys are not at hand", statemachine.Do, live.ActionLoadKeys.Name, "", writable(), func(s *state.Observed) { s.Live.Loaded, s.Working = false, false }),
+		at("LoadKeys", "nor are they after a crash", statemachine.Do, live.ActionLoadKeys.Name, "", writing(), func(s *state.Observed) { s.Live = state.LiveFacts{Planes: s.Live.Planes}; s.Working = false }),
+		at("AwaitKeys", "they are being fetched", statemachine.Wait, "", "", writable(), func(s *state.Observed) { s.Live.Loaded = false }),
+		at("IntendSleep", "all that takes long is done", statemachine.Persist, live.ActionIntendSleep.Name, backupsv1alpha1.ReasonSleeping, writable(), func(s *state.Observed) { s.Checkpoint.SleepIntended = false; awake(s) }),
+		at("IntendWrite", "one that stays awake", statemachine.Persist, live.ActionIntendWrite.Name, "", writable(), func(s *state.Observed) {
+			s.Checkpoint.Awake, s.Checkpoint.SleepIntended, s.Live.Planes = true, false, nil
+		}),
+		at("Restless", "an API server does not stop", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSleepRefused, writable(), func(s *state.Observed) {
 			s.Live.Planes[0].Servers, s.Now = 1, now.Add(state.WakeTime)
 		}),
-		at("AwaitSleep", "once there are writes, it is waited for", engine.Wait, "", "", writing(), func(s *state.Seen) {
+		at("AwaitSleep", "once there are writes, it is waited for", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
 			s.Live.Planes[0].Servers, s.Now = 1, now.Add(state.WakeTime)
 		}),
-		at("HoldOwner", "its owner would wake it", engine.Do, live.ActionHoldOwner.Name, "", writable(), func(s *state.Seen) { s.Live.Planes[0].OwnerHeld = false }),
-		at("PutToSleep", "it is awake", engine.Do, live.ActionPutToSleep.Name, "", writable(), awake),
-		at("PutToSleep", "somebody woke it", engine.Do, live.ActionPutToSleep.Name, "", writing(), awake),
-		at("AwaitSleep", "an API server is still there", engine.Wait, "", "", writable(), func(s *state.Seen) {
+		at("HoldOwner", "its owner would wake it", statemachine.Do, live.ActionHoldOwner.Name, "", writable(), func(s *state.Observed) { s.Live.Planes[0].OwnerHeld = false }),
+		at("PutToSleep", "it is awake", statemachine.Do, live.ActionPutToSleep.Name, "", writable(), awake),
+		at("PutToSleep", "somebody woke it", statemachine.Do, live.ActionPutToSleep.Name, "", writing(), awake),
+		at("AwaitSleep", "an API server is still there", statemachine.Wait, "", "", writable(), func(s *state.Observed) {
 			s.Live.Planes[0].Servers, s.Live.FinalSafety = 1, false
 		}),
-		at("IntendWrite", "it sleeps", engine.Intend, live.ActionIntendWrite.Name, backupsv1alpha1.ReasonWriting, writable(), func(*state.Seen) {}),
-		at("Write", "and that is recorded", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing = false }),
-		at("Write", "deleting the job changes nothing any more", engine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Seen) { s.Live.Writing, s.Job.Deleting = false, true }),
-		at("AwaitWrite", "under way", engine.Wait, "", "", writing(), func(*state.Seen) {}),
-		at("Written", "done", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, writing(), func(s *state.Seen) { s.Record.Written = &record.Written{Keys: 7} }),
-		at("ExtendWriting", "nobody was there", engine.Intend, live.ActionExtend.Name, "", writing(), func(s *state.Seen) { s.Now, s.Awake = late, late }),
-		at("Unfinished", "too late", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Seen) { s.Now = late }),
-		at("Unfinished", "the cluster is gone", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Seen) { s.Cluster = nil }),
-		at("ReleaseOwner", "what sets its replicas goes on", engine.Do, live.ActionReleaseOwner.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(*state.Seen) {}),
-		at("Wake", "it gets its API servers back", engine.Do, live.ActionWake.Name, backupsv1alpha1.ReasonWaking, afterwards(), released),
-		at("Wake", "after a failure before the first write, too", engine.Do, live.ActionWake.Name, "", afterwards(), func(s *state.Seen) {
+		at("IntendWrite", "it sleeps", statemachine.Persist, live.ActionIntendWrite.Name, backupsv1alpha1.ReasonWriting, writable(), func(*state.Observed) {}),
+		at("Write", "and that is recorded", statemachine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Observed) { s.Live.Writing = false }),
+		at("Write", "deleting the job changes nothing any more", statemachine.Do, live.ActionWrite.Name, "", writing(), func(s *state.Observed) { s.Live.Writing, s.Job.Deleting = false, true }),
+		at("AwaitWrite", "under way", statemachine.Wait, "", "", writing(), func(*state.Observed) {}),
+		at("Written", "done", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, writing(), func(s *state.Observed) { s.Checkpoint.Written = &checkpoint.Written{Keys: 7} }),
+		at("ExtendWriting", "nobody was there", statemachine.Persist, live.ActionExtend.Name, "", writing(), func(s *state.Observed) { s.Now, s.Awake = late, late }),
+		at("Unfinished", "too late", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Observed) { s.Now = late }),
+		at("Unfinished", "the cluster is gone", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Observed) { s.Cluster = nil }),
+		at("ReleaseOwner", "what sets its replicas goes on", statemachine.Do, live.ActionReleaseOwner.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(*state.Observed) {}),
+		at("Wake", "it gets its API servers back", statemachine.Do, live.ActionWake.Name, backupsv1alpha1.ReasonWaking, afterwards(), released),
+		at("Wake", "after a failure before the first write, too", statemachine.Do, live.ActionWake.Name, "", afterwards(), func(s *state.Observed) {
 			released(s)
-			s.Record.Outcome, s.Record.WriteIntended, s.Record.Written = &broken, false, nil
+			s.Checkpoint.Outcome, s.Checkpoint.WriteIntended, s.Checkpoint.Written = &broken, false, nil
 		}),
-		at("Failed", "half restored, it sleeps on", engine.Fail, "", "", afterwards(), func(s *state.Seen) {
-			s.Record.Outcome, s.Record.Written, s.Live.Planes[0].HalfRestored = &broken, nil, true
+		at("Failed", "half restored, it sleeps on", statemachine.Fail, "", "", afterwards(), func(s *state.Observed) {
+			s.Checkpoint.Outcome, s.Checkpoint.Written, s.Live.Planes[0].HalfRestored = &broken, nil, true
 		}),
-		at("MarkHalfRestored", "the write is unfinished", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), func(s *state.Seen) {
-			s.Record.Outcome, s.Record.Written = &broken, nil
+		at("MarkHalfRestored", "the write is unfinished", statemachine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), func(s *state.Observed) {
+			s.Checkpoint.Outcome, s.Checkpoint.Written = &broken, nil
 		}),
-		at("MarkHalfRestored", "the Backup was half restored", engine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), halfInBackup),
-		at("StopHalfRestored", "before a Replace", engine.Do, live.ActionStop.Name, "", captured(), func(s *state.Seen) {
+		at("MarkHalfRestored", "the Backup was half restored", statemachine.Do, live.ActionMarkHalfRestored.Name, "", afterwards(), halfInBackup),
+		at("StopHalfRestored", "before a Replace", statemachine.Do, live.ActionStop.Name, "", captured(), func(s *state.Observed) {
 			awake(s)
 			halfInBackup(s)
 		}),
-		at("AwaitHalfRestored", "its Pod is terminating", engine.Wait, "", "", captured(), func(s *state.Seen) {
-			s.Live.Planes = []seen.Plane{{Name: "a/kube", Paused: true, Servers: 1}}
+		at("AwaitHalfRestored", "its Pod is terminating", statemachine.Wait, "", "", captured(), func(s *state.Observed) {
+			s.Live.Planes = []observed.ControlPlane{{Name: "a/kube", Paused: true, Servers: 1}}
 		}),
-		at("Pause", "the Deployment is at zero", engine.Do, live.ActionPause.Name, "", writable(), func(s *state.Seen) {
+		at("Pause", "the Deployment is at zero", statemachine.Do, live.ActionPause.Name, "", writable(), func(s *state.Observed) {
 			s.Live.Planes[0].Paused, s.Live.Planes[0].OwnPause = false, false
 		}),
-		at("AwaitWrite", "replicas do not matter under the pause", engine.Wait, "", "", writing(), func(s *state.Seen) {
+		at("AwaitWrite", "replicas do not matter under the pause", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
 			s.Live.Planes[0].Wanted = true
 		}),
-		at("IntendFinalSafety", "it has stopped", engine.Intend, "IntendFinalSafety", "", writable(), func(s *state.Seen) {
+		at("IntendFinalSafety", "it has stopped", statemachine.Persist, "IntendFinalSafety", "", writable(), func(s *state.Observed) {
 			s.Live.FinalSafety, s.Safety.Off = false, false
 		}),
-		at("StartedAgain", "after the final snapshot", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+		at("StartedAgain", "after the final snapshot", statemachine.Persist, step.ActionConclude.Name, "", writable(), func(s *state.Observed) {
 			s.Live.Planes[0].Deployed = 1
 		}),
-		at("DowntimeExceeded", "the final snapshot hangs", engine.Intend, step.ActionConclude.Name, "", writable(), func(s *state.Seen) {
+		at("DowntimeExceeded", "the final snapshot hangs", statemachine.Persist, step.ActionConclude.Name, "", writable(), func(s *state.Observed) {
 			s.Gates.SafetyCopied, s.Now = false, now.Add(state.MaxDowntime)
 		}),
-		at("Wake", "one of many that an unfinished restore has left asleep, as the etcd was made anew", engine.Do, live.ActionWake.Name, "", ended3(good), func(s *state.Seen) {
-			s.Live.Planes = []seen.Plane{{Name: "a/kube", Wanted: true, Ready: 1}, {Name: "b/kube", Marked: true}}
+		at("Wake", "one of many that an unfinished restore has left asleep, as the etcd was made anew", statemachine.Do, live.ActionWake.Name, "", ended3(good), func(s *state.Observed) {
+			s.Live.Planes = []observed.ControlPlane{{Name: "a/kube", Wanted: true, Ready: 1}, {Name: "b/kube", Marked: true}}
 		}),
-		at("NoteKept", "its API servers may start", engine.Intend, live.ActionNoteKept.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(s *state.Seen) {
+		at("NoteKept", "its API servers may start", statemachine.Persist, live.ActionNoteKept.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(s *state.Observed) {
 			awake(s)
-			s.Live.Planes[0].Ready, s.Record.AsleepAt = 0, now.Add(-time.Second)
+			s.Live.Planes[0].Ready, s.Checkpoint.AsleepAt = 0, now.Add(-time.Second)
 		}),
-		at("AwaitWake", "that is noted", engine.Wait, "", "", afterwards(), func(s *state.Seen) {
+		at("AwaitWake", "that is noted", statemachine.Wait, "", "", afterwards(), func(s *state.Observed) {
 			awake(s)
-			s.Live.Planes[0].Ready, s.Record.AsleepAt, s.Record.Kept = 0, now.Add(-time.Second), time.Second
+			s.Live.Planes[0].Ready, s.Checkpoint.AsleepAt, s.Checkpoint.Kept = 0, now.Add(-time.Second), time.Second
 		}),
-		at("AwaitWake", "one of two does not serve yet", engine.Wait, "", "", afterwards(), func(s *state.Seen) {
+		at("AwaitWake", "one of two does not serve yet", statemachine.Wait, "", "", afterwards(), func(s *state.Observed) {
 			awake(s)
-			s.Live.Planes = append(s.Live.Planes, seen.Plane{Name: "b/kube", Wanted: true})
+			s.Live.Planes = append(s.Live.Planes, observed.ControlPlane{Name: "b/kube", Wanted: true})
 		}),
-		at("AwaitWake", "none serves yet", engine.Wait, "", "", afterwards(), func(s *state.Seen) { awake(s); s.Live.Planes[0].Ready = 0 }),
-		at("NoteSleep", "one does", engine.Intend, live.ActionNoteSleep.Name, "", afterwards(), awake),
-		at("Remember", "the cluster knows what was restored", engine.Do, "Remember", "", afterwards(), func(s *state.Seen) { awake(s); s.Record.SleptSeconds, s.Cluster.Remembers = 9, false }),
-		at("Succeeded", "at last", engine.Succeed, "", backupsv1alpha1.ReasonSucceeded, afterwards(), func(s *state.Seen) { awake(s); s.Record.SleptSeconds = 9 }),
-		at("Succeeded", "one that never wakes is not waited for without end", engine.Succeed, "", "", afterwards(), func(s *state.Seen) { awake(s); s.Live.Planes[0].Ready, s.Now = 0, now.Add(time.Hour) }),
+		at("AwaitWake", "none serves yet", statemachine.Wait, "", "", afterwards(), func(s *state.Observed) { awake(s); s.Live.Planes[0].Ready = 0 }),
+		at("NoteSleep", "one does", statemachine.Persist, live.ActionNoteSleep.Name, "", afterwards(), awake),
+		at("Remember", "the cluster knows what was restored", statemachine.Do, "Remember", "", afterwards(), func(s *state.Observed) { awake(s); s.Checkpoint.SleptSeconds, s.Cluster.Remembers = 9, false }),
+		at("Succeeded", "at last", statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded, afterwards(), func(s *state.Observed) { awake(s); s.Checkpoint.SleptSeconds = 9 }),
+		at("Succeeded", "one that never wakes is not waited for without end", statemachine.Succeed, "", "", afterwards(), func(s *state.Observed) { awake(s); s.Live.Planes[0].Ready, s.Now = 0, now.Add(time.Hour) }),
 	}
 }
 
 // shakePlane changes facts of one that is restored alone.
-func shakePlane(rng *rand.Rand, s *state.Seen) {
+func shakePlane(rng *rand.Rand, s *state.Observed) {
 	if len(s.Live.Planes) == 0 {
 		return
 	}
 	s.Live.Planes = slices.Clone(s.Live.Planes)
 	plane := &s.Live.Planes[rng.IntN(len(s.Live.Planes))]
 	flip(rng, &plane.Wanted, &plane.Paused, &plane.Marked, &plane.OwnerHeld, &plane.OwnerMarked)
-	if s.Record.Live() {
-		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Record.WriteIntended, &s.Record.SleepIntended)
+	if s.Checkpoint.Live() {
+		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Checkpoint.WriteIntended, &s.Checkpoint.SleepIntended)
 	}
 	plane.Servers = rng.IntN(2)
 	if rng.IntN(4) == 0 {
-		s.Record.Written = nil
+		s.Checkpoint.Written = nil
 	}
 }
 
 // brokenLiveRule names the rule about one control plane that a decision breaks.
-func brokenLiveRule(s state.Seen, d step.Decision) string {
-	switch d.Deed.Name {
+func brokenLiveRule(s state.Observed, d step.Decision) string {
+	switch d.Action.Name {
 	case live.ActionIntendWrite.Name:
-		if !s.Asleep() || (!s.Record.SleepIntended && s.Record.Pauses()) || !s.Gates.Proven || !s.Gates.SafetyCopied || !s.Reported || s.Unfit != nil || s.Record.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
+		if !s.Asleep() || (!s.Checkpoint.SleepIntended && s.Checkpoint.Pauses()) || !s.Gates.Proven || !s.Gates.SafetyCopied || !s.Reported || s.Unfit != nil || s.Checkpoint.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
 			return "nothing is written before all is ready"
 		}
-		if s.Record.Pauses() && !s.Safety.Off && !s.Live.FinalSafety {
+		if s.Checkpoint.Pauses() && !s.Safety.Off && !s.Live.FinalSafety {
 			return "nothing is written before the final safety snapshot"
 		}
 	case live.ActionWrite.Name:
-		if !s.Asleep() || !s.Record.WriteIntended || !s.Latched() {
+		if !s.Asleep() || !s.Checkpoint.WriteIntended || !s.Latched() {
 			return "nothing is written while the control plane is awake"
 		}
 	case live.ActionWake.Name, live.ActionReleaseOwner.Name:
@@ -183,17 +185,17 @@ func brokenLiveRule(s state.Seen, d step.Decision) string {
 			return "one that is half restored sleeps on"
 		}
 	}
-	if live := s.Record != nil && s.Record.Live(); live && (d.Verb == engine.Succeed || d.Verb == engine.Fail) && !state.Terminal(s) && state.AnyPlane(func(p seen.Plane) bool { return p.Marked })(s) && !s.HalfRestored() {
+	if live := s.Checkpoint != nil && s.Checkpoint.Live(); live && (d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail) && !state.Terminal(s) && state.AnyPlane(func(p observed.ControlPlane) bool { return p.Marked })(s) && !s.HalfRestored() {
 		return "no other restore ends while its control plane sleeps"
 	}
 	return ""
 }
 
 func TestOptionsOfOneControlPlane(t *testing.T) {
-	parse := func(raw string) (record.Options, *seen.Problem) {
+	parse := func(raw string) (checkpoint.Options, *observed.Problem) {
 		return state.ParseOptions(&runtime.RawExtension{Raw: []byte(raw)}, "")
 	}
-	for in, want := range map[string]record.Options{
+	for in, want := range map[string]checkpoint.Options{
 		`{"method":"Replace"}`:                                {},
 		`{"controlPlane":"a/kube"}`:                           {ControlPlane: "a/kube"},
 		`{"method":"live","controlPlane":" a/kube "}`:         {ControlPlane: "a/kube"},

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 func TestC60NamespaceDeletedDuringARestore(t *testing.T) {
@@ -98,7 +98,7 @@ func TestTamperedRecordIsShown(t *testing.T) {
 	g.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(g.records()) == 1 })
 	before := g.cluster()
 	cm := &corev1.ConfigMap{}
-	key := client.ObjectKey{Namespace: ownNamespace, Name: record.Name(g.job("again").UID)}
+	key := client.ObjectKey{Namespace: ownNamespace, Name: checkpoint.Name(g.job("again").UID)}
 	require.NoError(t, g.admin.Get(t.Context(), key, cm))
 	sound := cm.DeepCopy()
 	cm.Data["record.json"] = strings.Replace(cm.Data["record.json"], `"sha256": "`, `"sha256": "0`, 1)

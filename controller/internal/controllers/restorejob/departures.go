@@ -23,10 +23,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Departures sees off HelmReleases that a restore left suspended and that are deleted later, when its RestoreJob may be gone. Flux lets go of a
@@ -52,7 +52,7 @@ func (d *Departures) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("departure").
 		For(fluxv2.WholeRelease(), builder.WithPredicates(predicate.NewPredicateFuncs(departs)))
-	return retry.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, inner)
 }
 
 // departs tells that a release is held by a restore of now or then.
@@ -86,33 +86,33 @@ func (d *Departures) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if busy, err := d.atWork(ctx, u); busy || err != nil {
 		return ctrl.Result{RequeueAfter: step.Recheck}, err
 	}
-	hr, err := hold.TypedRelease(u)
+	hr, err := flux.TypedRelease(u)
 	if err != nil {
 		return ctrl.Result{}, err
 	}
 	again := finish.RecheckUninstall
-	err = d.seeOff(ctx, u, hold.ReleaseFacts(&hold.Release{Object: u, Typed: hr}, nil, hr.UID))
+	err = d.seeOff(ctx, u, flux.ReleaseFacts(&flux.Release{Object: u, Typed: hr}, nil, hr.UID))
 	if fault.ClassOf(err) == fault.Conflict {
-		again, err = engine.Soon, nil
+		again, err = statemachine.Immediately, nil
 	}
 	return ctrl.Result{RequeueAfter: again}, err
 }
 
-func (d *Departures) seeOff(ctx context.Context, u *unstructured.Unstructured, f *seen.Release) error {
-	letGo := map[string]any{"metadata": map[string]any{"finalizers": hold.OthersFinalizers(u)}}
+func (d *Departures) seeOff(ctx context.Context, u *unstructured.Unstructured, f *observed.Release) error {
+	letGo := map[string]any{"metadata": map[string]any{"finalizers": flux.OthersFinalizers(u)}}
 	switch {
-	case f.Helm == "" || (f.Suspended && !hold.LeftSuspended(u)): // uninstalled, or a person's suspension
-		return hold.PatchRelease(ctx, d.Client, u, letGo, "let go of")
+	case f.Helm == "" || (f.Suspended && !flux.LeftSuspended(u)): // uninstalled, or a person's suspension
+		return flux.PatchRelease(ctx, d.Client, u, letGo, "let go of")
 	case f.UninstallSince.IsZero() || f.Suspended:
 		annotations := map[string]any{
 			backupsv1alpha1.AnnotationSuspendedBy: nil, backupsv1alpha1.AnnotationUninstallSince: d.Now().UTC().Format(time.RFC3339),
 		}
 		patch := map[string]any{"metadata": map[string]any{"annotations": annotations}, "spec": map[string]any{"suspend": nil}}
-		return hold.PatchRelease(ctx, d.Client, u, patch, "resume")
+		return flux.PatchRelease(ctx, d.Client, u, patch, "resume")
 	case d.Now().Before(f.UninstallBy()):
 		return nil
 	}
 	d.Events.Eventf(u, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Uninstall",
 		"Flux did not uninstall Helm release %s within %s: its objects and records are left, remove them with helm uninstall", f.Helm, f.UninstallTime)
-	return hold.PatchRelease(ctx, d.Client, u, letGo, "let go of")
+	return flux.PatchRelease(ctx, d.Client, u, letGo, "let go of")
 }

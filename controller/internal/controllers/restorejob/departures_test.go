@@ -13,8 +13,8 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 )
 
 // leftSuspended is a release as a failed restore leaves it, and deleted since.
@@ -25,7 +25,7 @@ func (g *rig) leftSuspended(mark string) {
 	hr.Annotations = map[string]string{backupsv1alpha1.AnnotationSuspendedBy: mark}
 	hr.Spec.Suspend = true
 	hr.SetNamespace(g.ns)
-	require.NoError(g.t, g.admin.Create(g.t.Context(), hr, client.FieldOwner(record.FieldManager)))
+	require.NoError(g.t, g.admin.Create(g.t.Context(), hr, client.FieldOwner(fieldmanager.Restore)))
 	at := metav1.Now()
 	g.history(fluxv2.Snapshot{Name: "etcd", Namespace: g.ns, Version: 1, Status: "deployed", ChartName: "etcd", ChartVersion: "1", FirstDeployed: at, LastDeployed: at})
 	require.NoError(g.t, g.admin.Delete(g.t.Context(), hr))
@@ -131,12 +131,12 @@ func TestC26AStaleMarkDoesNotMakeASuspensionOurs(t *testing.T) {
 		t.Helper()
 		require.NoError(t, g.admin.Patch(t.Context(), g.helmRelease(), client.RawPatch("application/merge-patch+json", []byte(patch)), client.FieldOwner(manager)))
 	}
-	release(record.FieldManager, `{"metadata":{"annotations":{"cozy-etcd.io/suspended-by":"failed-job"}},"spec":{"suspend":true}}`)
-	require.True(t, hold.LeftSuspended(g.helmRelease()))
+	release(fieldmanager.Restore, `{"metadata":{"annotations":{"cozy-etcd.io/suspended-by":"failed-job"}},"spec":{"suspend":true}}`)
+	require.True(t, flux.LeftSuspended(g.helmRelease()))
 	release("flux", `{"spec":{"suspend":false}}`)
-	require.False(t, hold.LeftSuspended(g.helmRelease()))
+	require.False(t, flux.LeftSuspended(g.helmRelease()))
 	release("flux", `{"spec":{"suspend":true}}`)
-	require.False(t, hold.LeftSuspended(g.helmRelease()))
+	require.False(t, flux.LeftSuspended(g.helmRelease()))
 
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)

@@ -17,8 +17,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 const releaseManifest = `---
@@ -104,7 +104,7 @@ func TestRestoreWithoutALiveClusterFromTheHelmRelease(t *testing.T) {
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.Contains(t, messageOf(job, "Captured"), "of the spec from HelmRelease")
 	u := g.cluster()
-	quota, _ := blueprint.Number(u.Object, "spec", "options", "quotaBackendBytes")
+	quota, _ := clusterspec.Number(u.Object, "spec", "options", "quotaBackendBytes")
 	require.EqualValues(t, 3060164198, quota)
 	require.Contains(t, job.Status.Message, "the only member")
 	for _, leaf := range ownFields(t, u) {
@@ -116,9 +116,9 @@ func TestRestoreWithoutALiveClusterFromTheHelmRelease(t *testing.T) {
 func TestARecordThatTheClusterHasOutlivedComesAfterTheBackup(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	left := &record.Record{
-		Job: record.Job{Namespace: g.ns, Name: "long-ago", UID: types.UID("uid-" + g.ns)}, Application: "etcd", CreatedAt: metav1.NewTime(time.Now().Add(-time.Hour)),
-		Outcome: &record.Outcome{Reason: backupsv1alpha1.ReasonBootstrapFailed, Keep: true, At: metav1.NewTime(time.Now().Add(-time.Hour))},
+	left := &checkpoint.Checkpoint{
+		Job: checkpoint.Job{Namespace: g.ns, Name: "long-ago", UID: types.UID("uid-" + g.ns)}, Application: "etcd", CreatedAt: metav1.NewTime(time.Now().Add(-time.Hour)),
+		Outcome: &checkpoint.Outcome{Reason: backupsv1alpha1.ReasonBootstrapFailed, Keep: true, At: metav1.NewTime(time.Now().Add(-time.Hour))},
 	}
 	require.NoError(t, left.SetCluster(chartCluster(g.ns, true).Object))
 	require.NoError(t, g.reconciler().Records.Save(t.Context(), left))
@@ -162,12 +162,12 @@ func TestRestoreWithoutAnySpecIsRefused(t *testing.T) {
 
 func TestManifestInRefusesWhatIsNoRelease(t *testing.T) {
 	for _, bad := range []string{"", "%", base64.StdEncoding.EncodeToString([]byte("x")), base64.StdEncoding.EncodeToString([]byte{0x1f, 0x8b, 0x08, 1})} {
-		_, err := blueprint.ManifestIn([]byte(bad))
+		_, err := clusterspec.ManifestIn([]byte(bad))
 		require.Error(t, err, "%q", bad)
 	}
-	found, err := blueprint.ClusterIn(releaseManifest, "another")
+	found, err := clusterspec.ClusterIn(releaseManifest, "another")
 	require.NoError(t, err)
 	require.Nil(t, found)
-	_, err = blueprint.ClusterIn("kind: [", "etcd")
+	_, err = clusterspec.ClusterIn("kind: [", "etcd")
 	require.Error(t, err)
 }

@@ -12,7 +12,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
 // A node dies, and somebody restores: the other members serve, and the Pod on that node would end only by hand.
@@ -68,8 +68,8 @@ func TestAPodThatIsOvertimeIsEndless(t *testing.T) {
 		want  string
 	}{
 		{"good", corev1.PodRunning, 0, ""},
-		{"good", corev1.PodRunning, preflight.Overtime, ""},
-		{"good", corev1.PodRunning, preflight.Overtime + time.Second, `it should have ended at 2026-03-01T11:58:59Z on node "good"`},
+		{"good", corev1.PodRunning, pods.Overtime, ""},
+		{"good", corev1.PodRunning, pods.Overtime + time.Second, `it should have ended at 2026-03-01T11:58:59Z on node "good"`},
 		{"dead", corev1.PodRunning, 0, `node "dead" is not ready`},
 		{"dead", corev1.PodFailed, 0, ""}, // it was evicted before the node died
 		{"gone", corev1.PodRunning, 0, ""},
@@ -81,7 +81,7 @@ func TestAPodThatIsOvertimeIsEndless(t *testing.T) {
 			at := metav1.NewTime(noon.Add(-c.since))
 			pod.DeletionTimestamp = &at
 		}
-		got, err := r.Preflight().Endless(t.Context(), pod, noon)
+		got, err := pods.StuckTerminating(t.Context(), r.Preflight().Reader, pod, noon)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, "%+v", c)
 	}

@@ -17,7 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 // when runs a job until its Ready condition has a reason.
@@ -367,7 +367,7 @@ func TestC35SeedTroubleAndBootstrapFailed(t *testing.T) {
 	require.Equal(t, true, g.suspended())
 	require.Equal(t, []string{"tests/helm", backupsv1alpha1.UninstallFinalizer}, g.helmRelease().GetFinalizers())
 	require.Len(t, g.records(), 1)
-	deadline, _ := blueprint.Number(g.cluster().Object, "spec", "progressDeadlineSeconds")
+	deadline, _ := clusterspec.Number(g.cluster().Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 600, deadline)
 
 	g.ops.bootstrapFails = false

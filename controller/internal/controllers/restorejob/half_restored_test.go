@@ -24,10 +24,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -40,13 +41,13 @@ type keysOf struct {
 }
 
 // Open implements writeback.Openings.
-func (k *keysOf) Open(ctx context.Context, _ string, _ record.Source, prefix string) (*proof.Opened, error) {
+func (k *keysOf) Open(ctx context.Context, _ string, _ location.Source, prefix string) (*verifier.Opened, error) {
 	facts, err := artifact.Inspect(ctx, k.snapshot, artifact.Options{})
 	if err != nil {
 		return nil, err
 	}
 	keys, err := keyspace.Open(ctx, k.snapshot, keyspace.Options{Prefix: prefix})
-	return &proof.Opened{Facts: facts, Keys: keys, Release: func() error { return nil }}, err
+	return &verifier.Opened{Facts: facts, Keys: keys, Release: func() error { return nil }}, err
 }
 
 // DialSpace implements etcd.SpaceDialer.
@@ -155,7 +156,7 @@ func TestAllControlPlanesOfTheSnapshotSleep(t *testing.T) {
 	keys.wrote = func() {
 		seen = append(seen, *k.read(old).Spec.ControlPlane.Deployment.Replicas, *k.read(young).Spec.ControlPlane.Deployment.Replicas)
 	}
-	g.writeBacks = &writeback.Desk{Openings: keys, Spaces: keys}
+	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
 	job := newJob("all")
 	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"method":"Live","safetySnapshot":false}`)}
 	g.create(job)
@@ -185,7 +186,7 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	keys.snapshot = snapshots.Of(t, keys.Server)
 	keys.fill(t, "bad")
 	keys.wrote = func() { keys.full(t) }
-	g.writeBacks = &writeback.Desk{Openings: keys, Spaces: keys}
+	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
 
 	k := g.running()
 	ns, replicas := k.planeOf("a", 2)
@@ -219,7 +220,9 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	// Another restore that is broken off before its first write wakes nobody.
 	second := start("second")
 	g.run("second", func(*backupsv1alpha1.RestoreJob) bool {
-		return slices.ContainsFunc(g.records(), func(r *record.Record) bool { return r.Job.UID == second.UID && r.Intended(record.StepSleep) })
+		return slices.ContainsFunc(g.records(), func(r *checkpoint.Checkpoint) bool {
+			return r.Job.UID == second.UID && r.Intended(checkpoint.StepSleep)
+		})
 	})
 	require.NoError(t, g.admin.Delete(ctx, second))
 	g.finish("second")

@@ -7,14 +7,14 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 )
 
 // desk is where a rig's restores into a running etcd write.
-type desk struct{ writeBacks *writeback.Desk }
+type desk struct{ writeBacks *keysync.Desk }
 
 // Method implements Sources.
 func (g *rig) Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
@@ -25,7 +25,7 @@ func (g *rig) Method(ctx context.Context, backup *backupsv1alpha1.Backup) (strin
 }
 
 // Examine implements Artifacts.
-func (g *rig) Examine(ctx context.Context, ns string, source record.Source, login proof.Login, live iter.Seq2[[]byte, error]) (record.Proof, artifact.Facts, error) {
+func (g *rig) Examine(ctx context.Context, ns string, source location.Source, login verifier.Login, live iter.Seq2[[]byte, error]) (verifier.Verified, artifact.Facts, error) {
 	p, err := g.Prove(ctx, ns, source, login)
 	facts := g.facts
 	if live != nil {

@@ -32,13 +32,14 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 )
 
@@ -115,25 +116,26 @@ func addFutureField(ctx context.Context, c client.Client) error {
 
 // rig is one test's namespace with a hand-driven operator and a reconciler that is driven pass by pass.
 type rig struct {
-	t      *testing.T
-	ns     string
-	admin  client.WithWatch
-	events *events.FakeRecorder
-	source record.Source
+	etcd.Dialer // nil: methods that the fake does not override must not be called
+	t           *testing.T
+	ns          string
+	admin       client.WithWatch
+	events      *events.FakeRecorder
+	source      location.Source
 	// sources, where set, answers instead of source.
 	sources world.Sources
 	ops     operator
 	// artifacts, where set, changes what the object store answers; revisions has that of each copy by its key.
 	artifacts func(verb string) error
 	revisions sync.Map
-	proven    record.Proof
+	proven    verifier.Verified
 	facts     artifact.Facts
 	liveKeys  []string // of every live member
 	listError error    // ends their list
 	disarmed  atomic.Int64
 	upkeep
 	desk
-	background   *engine.Background[*record.Record]
+	background   *statemachine.Background[*checkpoint.Checkpoint]
 	stored       sync.Map // keys of prepared copies
 	password     string   // of the store; empty lets everybody in
 	writers      writers
@@ -163,11 +165,11 @@ func newRigIn(t *testing.T, namespace string) *rig {
 	require.NoError(t, platform.err)
 	g := &rig{
 		t: t, admin: platform.client, ns: namespace, events: events.NewFakeRecorder(1000),
-		source: record.Source{Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds"},
+		source: location.Source{Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds"},
 	}
 	g.ops = operator{g: g, members: -1}
 	g.background = world.NewBackground()
-	g.proven = record.Proof{SizeBytes: 20512, Checksum: "sha256:5a", InUseBytes: 20480, DatabaseBytes: 20480, Minor: "3.6", Revision: 900, Revisions: 800, Keys: 7}
+	g.proven = verifier.Verified{SizeBytes: 20512, Checksum: "sha256:5a", InUseBytes: 20480, DatabaseBytes: 20480, Minor: "3.6", Revision: 900, Revisions: 800, Keys: 7}
 	require.NoError(t, g.admin.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: g.ns}}))
 	g.await(func() bool {
 		return g.admin.Get(t.Context(), client.ObjectKey{Namespace: g.ns, Name: "default"}, &corev1.ServiceAccount{}) == nil
@@ -189,7 +191,7 @@ func (g *rig) await(done func() bool) {
 func (g *rig) reconciler() *Reconciler {
 	c := g.watched()
 	return &Reconciler{Tools: world.Tools{
-		Client: c, Reader: g.admin, Records: &record.Store{Client: c, Reader: g.admin, Namespace: ownNamespace}, Sources: g, Dialer: g, Keys: g, Alarms: g, Upkeep: g, Logins: g, Changes: g.writers, Events: g.events,
+		Client: c, Reader: g.admin, Records: &checkpoint.Store{Client: c, Reader: g.admin, Namespace: ownNamespace}, Sources: g, Dialer: g, Events: g.events,
 		Artifacts: g, Background: g.background, WriteBacks: g.writeBacks, MissingFence: g.missingFence,
 		Locks:         &lock.Store{Client: c, Leases: g.admin, Live: g.admin, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
@@ -255,7 +257,7 @@ func (g *rig) write(verb string, o client.Object, do func() error) error {
 }
 
 // Source implements Sources.
-func (g *rig) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (record.Source, error) {
+func (g *rig) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error) {
 	if g.sources != nil {
 		return g.sources.Source(ctx, backup)
 	}
@@ -270,12 +272,12 @@ func (g *rig) artifact(verb string) error {
 }
 
 // Prove implements Artifacts.
-func (g *rig) Prove(context.Context, string, record.Source, proof.Login) (record.Proof, error) {
+func (g *rig) Prove(context.Context, string, location.Source, verifier.Login) (verifier.Verified, error) {
 	return g.proven, g.artifact("prove")
 }
 
 // Prepare implements Artifacts.
-func (g *rig) Prepare(_ context.Context, _, owner string, source record.Source, proven record.Proof, plan record.Prepared) (record.Prepared, error) {
+func (g *rig) Prepare(_ context.Context, _, owner string, source location.Source, proven verifier.Verified, plan verifier.Prepared) (verifier.Prepared, error) {
 	if err := g.artifact("prepare"); err != nil {
 		return plan, err
 	}
@@ -350,7 +352,7 @@ func (g *rig) once(job string) (res ctrl.Result, err error) {
 				panic(r)
 			}
 			g.background = world.NewBackground()
-			res, err = ctrl.Result{RequeueAfter: engine.Soon}, nil
+			res, err = ctrl.Result{RequeueAfter: statemachine.Immediately}, nil
 		}
 	}()
 	return g.reconciler().Reconcile(g.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: g.ns, Name: job}})
@@ -369,7 +371,7 @@ func (g *rig) run(name string, until func(*backupsv1alpha1.RestoreJob) bool) *ba
 		if time.Now().After(deadline) {
 			g.t.Fatalf("the job does not get there: error %v, status %+v", err, job.Status)
 		}
-		if res.RequeueAfter == engine.Soon && err == nil {
+		if res.RequeueAfter == statemachine.Immediately && err == nil {
 			continue
 		}
 		g.ops.step()
@@ -403,7 +405,7 @@ func (g *rig) create(objects ...client.Object) {
 
 func (g *rig) cluster() *unstructured.Unstructured {
 	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(blueprint.Kind)
+	u.SetGroupVersionKind(clusterspec.Kind)
 	if err := g.admin.Get(g.t.Context(), client.ObjectKey{Namespace: g.ns, Name: "etcd"}, u); err != nil {
 		require.NoError(g.t, client.IgnoreNotFound(err))
 		return nil
@@ -421,9 +423,9 @@ func (g *rig) helmRelease() *unstructured.Unstructured {
 	return u
 }
 
-func (g *rig) records() []*record.Record {
-	s := &record.Store{Reader: g.admin, Namespace: ownNamespace}
-	list, err := s.List(g.t.Context(), client.MatchingLabels{record.LabelNamespace: g.ns})
+func (g *rig) records() []*checkpoint.Checkpoint {
+	s := &checkpoint.Store{Reader: g.admin, Namespace: ownNamespace}
+	list, err := s.List(g.t.Context(), client.MatchingLabels{checkpoint.LabelNamespace: g.ns})
 	require.NoError(g.t, err)
 	return list
 }
@@ -484,7 +486,7 @@ func chartCluster(ns string, options bool) *unstructured.Unstructured {
 		spec["options"] = map[string]any{"snapshotCount": int64(10000), "quotaBackendBytes": int64(1 << 30)}
 	}
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	u.SetGroupVersionKind(blueprint.Kind)
+	u.SetGroupVersionKind(clusterspec.Kind)
 	u.SetNamespace(ns)
 	u.SetName("etcd")
 	u.SetLabels(map[string]string{"app.kubernetes.io/managed-by": "Helm", fluxv2.LabelName: "etcd", fluxv2.LabelNamespace: ns})

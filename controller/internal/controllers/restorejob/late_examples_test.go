@@ -17,13 +17,13 @@ import (
 func TestOvercomeAfterTheDeadline(t *testing.T) {
 	lost := Failure{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
 	never := Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
-	at := func(s state.Seen, after time.Duration) state.Seen {
-		return with(s, func(s *state.Seen) { s.Now = s.Deadline().Add(after) })
+	at := func(s state.Observed, after time.Duration) state.Observed {
+		return with(s, func(s *state.Observed) { s.Now = s.Deadline().Add(after) })
 	}
-	noQuorum := with(covered(), func(s *state.Seen) { s.Cluster.ClusterID, s.Members = "", nil })
+	noQuorum := with(covered(), func(s *state.Observed) { s.Cluster.ClusterID, s.Members = "", nil })
 	for _, c := range []struct {
 		name    string
-		seen    state.Seen
+		seen    state.Observed
 		row     string
 		failure Failure
 		over    bool
@@ -32,25 +32,25 @@ func TestOvercomeAfterTheDeadline(t *testing.T) {
 		{"the intent to roll back, long after", at(noQuorum, 24*time.Hour), "RollBack", lost, false},
 		{"success", at(whole3(), 24*time.Hour), "Whole", lost, false},
 		{"the end of a restore that deleted nothing", at(captured(), time.Hour), "ExpiredReversible", lost, false},
-		{"the fence", at(with(gone(), func(s *state.Seen) { s.Lock = state.LockFacts{} }), time.Minute), "FenceAgain", lost, false},
-		{"the suspension", at(with(gone(), func(s *state.Seen) { s.Release.Suspended = false }), time.Minute), "SuspendAgain", lost, false},
+		{"the fence", at(with(gone(), func(s *state.Observed) { s.Lock = state.LockFacts{} }), time.Minute), "FenceAgain", lost, false},
+		{"the suspension", at(with(gone(), func(s *state.Observed) { s.Release.Suspended = false }), time.Minute), "SuspendAgain", lost, false},
 		{"the recreation", at(gone(), lateTries-time.Second), "Recreate", lost, false},
 		{"the recreation, again and again", at(gone(), lateTries), "Recreate", lost, true},
 		{"the recreation, refused", at(gone(), 0), "Recreate", never, true},
-		{"the owners", at(with(whole3(), func(s *state.Seen) { s.Cluster.Owned = false }), time.Minute), "Own", lost, false},
-		{"an alarm is no reason to wait", at(with(whole3(), func(s *state.Seen) {
+		{"the owners", at(with(whole3(), func(s *state.Observed) { s.Cluster.Owned = false }), time.Minute), "Own", lost, false},
+		{"an alarm is no reason to wait", at(with(whole3(), func(s *state.Observed) {
 			for i := range s.Members {
 				s.Members[i].Etcd.Alarms = []string{"memberID:1 alarm:NOSPACE "}
 			}
 			s.Cluster.QuotaBytes = 1 << 30
 		}), 0), "Disarm", lost, true},
-		{"the fence before the deletion", at(with(captured(), func(s *state.Seen) { s.Lock = state.LockFacts{Mine: true} }), 0), "", lost, true},
+		{"the fence before the deletion", at(with(captured(), func(s *state.Observed) { s.Lock = state.LockFacts{Mine: true} }), 0), "", lost, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := step.Decision{Deed: step.ActionFence}
+			d := step.Decision{Action: step.ActionFence}
 			if c.row != "" {
 				d = Decide(c.seen)
-				require.Equal(t, c.row, d.Row)
+				require.Equal(t, c.row, d.Rule)
 			}
 			_, over := Overcome(c.seen, d, c.failure)
 			require.Equal(t, c.over, over)
@@ -61,15 +61,15 @@ func TestOvercomeAfterTheDeadline(t *testing.T) {
 // A controller whose clock ran ahead when a restore started, or deleted, and was put right since: the deadline is still one.
 func TestAClockThatRanAheadPutsOffNoDeadline(t *testing.T) {
 	years := now.AddDate(10, 0, 0)
-	begun := with(captured(), func(s *state.Seen) { s.Lock.Limit, s.Job.StartedAt = 24*time.Hour, years })
+	begun := with(captured(), func(s *state.Observed) { s.Lock.Limit, s.Job.StartedAt = 24*time.Hour, years })
 	require.False(t, begun.Expired())
 	require.Equal(t, begun.Job.CreatedAt.Add(24*time.Hour+state.Skew+begun.Timeout()), begun.Deadline())
-	right := with(gone(), func(s *state.Seen) { s.Lock.Limit = 24 * time.Hour })
-	wrong := with(right, func(s *state.Seen) { s.Record.DeleteAt = years })
+	right := with(gone(), func(s *state.Observed) { s.Lock.Limit = 24 * time.Hour })
+	wrong := with(right, func(s *state.Observed) { s.Checkpoint.DeleteAt = years })
 	require.False(t, wrong.Deadline().After(right.Deadline()))
-	recreated := with(whole3(), func(s *state.Seen) { s.Cluster.CreatedAt = years })
+	recreated := with(whole3(), func(s *state.Observed) { s.Cluster.CreatedAt = years })
 	require.False(t, recreated.Deadline().After(whole3().Deadline()), "the API server's clock ran ahead")
-	late := with(right, func(s *state.Seen) { s.Job.StartedAt = s.Job.CreatedAt.Add(24 * time.Hour) })
+	late := with(right, func(s *state.Observed) { s.Job.StartedAt = s.Job.CreatedAt.Add(24 * time.Hour) })
 	require.Equal(t, late.Job.StartedAt.Add(late.Timeout()), late.Deadline(), "it may have queued to the last")
 }
 

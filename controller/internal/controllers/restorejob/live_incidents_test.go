@@ -22,11 +22,11 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -52,11 +52,11 @@ func newIncident(t *testing.T) *incident {
 	in.keys.fill(t, "bad")
 	in.kamajiRig, in.beforeTx = g.running(), func(string) error { return nil }
 	in.planeNS, _ = in.planeOf("a", 2)
-	g.writeBacks = &writeback.Desk{Openings: in, Spaces: in}
+	g.writeBacks = &keysync.Desk{Openings: in, DialSpace: in.DialSpace}
 	return in
 }
 
-func (in *incident) Open(ctx context.Context, namespace string, source record.Source, prefix string) (*proof.Opened, error) {
+func (in *incident) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.Opened, error) {
 	in.opens.Add(1)
 	return in.keys.Open(ctx, namespace, source, prefix)
 }
@@ -339,7 +339,7 @@ func (in *incident) apiServerOnDeadNode() {
 // endlessOpening never finishes, like a step that the controller does not survive.
 type endlessOpening struct{ started chan struct{} }
 
-func (e endlessOpening) Open(ctx context.Context, _ string, _ record.Source, _ string) (*proof.Opened, error) {
+func (e endlessOpening) Open(ctx context.Context, _ string, _ location.Source, _ string) (*verifier.Opened, error) {
 	e.started <- struct{}{}
 	<-ctx.Done()
 	return nil, ctx.Err()

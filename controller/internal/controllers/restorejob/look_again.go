@@ -16,7 +16,7 @@ var shared = []string{step.ActionSuspend.Name, finish.ActionResume.Name, finish.
 // lookAgain reads these objects anew just before the patch, and judges anew. A pass asks members that may not answer, and takes longer than some leave such an
 // object alone: a patch of what it read first would meet a conflict each time.
 func (r *Reconciler) lookAgain(ctx context.Context, w *world.World, d step.Decision) error {
-	if !slices.Contains(shared, d.Deed.Name) {
+	if !slices.Contains(shared, d.Action.Name) {
 		return nil
 	}
 	again := *w
@@ -27,8 +27,8 @@ func (r *Reconciler) lookAgain(ctx context.Context, w *world.World, d step.Decis
 	if err := again.ObserveRelease(ctx); err != nil {
 		return err
 	}
-	if now := Decide(again.Seen); now.Row != d.Row {
-		return fault.Conflictf(d.Reason, "what row %s was decided on has changed meanwhile: now it is row %s", d.Row, now.Row)
+	if now := Decide(again.Seen); now.Rule != d.Rule {
+		return fault.Conflictf(d.Reason, "what row %s was decided on has changed meanwhile: now it is row %s", d.Rule, now.Rule)
 	}
 	*w = again
 	return nil

@@ -9,21 +9,21 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func lostCases() []decideCase {
-	lost := with(finished3(badPhase, broken), func(s *state.Seen) {
-		s.Record, s.Release = nil, &seen.Release{Name: "etcd", Suspended: true, Marked: true, Finalizer: true}
+	lost := with(finished3(badPhase, broken), func(s *state.Observed) {
+		s.Checkpoint, s.Release = nil, &observed.Release{Name: "etcd", Suspended: true, Marked: true, Finalizer: true}
 	})
-	deleting := with(started(), func(s *state.Seen) { s.Cluster.Deleting, s.Job.Deleted = true, true })
+	deleting := with(started(), func(s *state.Observed) { s.Cluster.Deleting, s.Job.Deleted = true, true })
 	return []decideCase{
-		{"AwaitFormer", "the record was removed after the deletion", deleting, engine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion},
-		{"RefuseDeletingCluster", "and it never ends", with(deleting, func(s *state.Seen) { s.Now = now.Add(2 * time.Hour) }), engine.Fail, "", backupsv1alpha1.ReasonClusterDeleting},
-		{"ResumeLost", "onto a cluster with data", with(lost, func(s *state.Seen) { s.Cluster = &seen.Cluster{UID: "old", ClusterID: "a1"} }), engine.Do, finish.ActionResume.Name, ""},
-		{"LeaveLost", "no cluster", with(lost, func(s *state.Seen) { s.Cluster = nil }), engine.Do, finish.ActionLeaveSuspended.Name, ""},
+		{"AwaitFormer", "the record was removed after the deletion", deleting, statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion},
+		{"RefuseDeletingCluster", "and it never ends", with(deleting, func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }), statemachine.Fail, "", backupsv1alpha1.ReasonClusterDeleting},
+		{"ResumeLost", "onto a cluster with data", with(lost, func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "old", ClusterID: "a1"} }), statemachine.Do, finish.ActionResume.Name, ""},
+		{"LeaveLost", "no cluster", with(lost, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
 	}
 }
 
@@ -33,8 +33,8 @@ func (g *rig) bereft(job string) {
 	g.tenant(job)
 	g.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	g.when(job, backupsv1alpha1.ReasonWaitingForDeletion)
-	store := &record.Store{Client: g.admin, Reader: g.admin, Namespace: ownNamespace}
-	require.NoError(g.t, store.Delete(g.t.Context(), record.Name(g.job(job).UID)))
+	store := &checkpoint.Store{Client: g.admin, Reader: g.admin, Namespace: ownNamespace}
+	require.NoError(g.t, store.Delete(g.t.Context(), checkpoint.Name(g.job(job).UID)))
 	_, err := g.once(job)
 	require.NoError(g.t, err)
 	require.Equal(g.t, "False/"+backupsv1alpha1.ReasonWaitingForDeletion, condition(g.job(job), "Ready"), "it is this restore that deletes the cluster")

@@ -8,7 +8,7 @@ import (
 	"github.com/go-logr/logr"
 	ctrl "sigs.k8s.io/controller-runtime"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 )
 
 func TestMain(m *testing.M) {

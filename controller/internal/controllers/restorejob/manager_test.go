@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
 const controllerUser = "etcd-controller"
@@ -78,14 +78,14 @@ func TestManagerRestores(t *testing.T) {
 	access := rest.CopyConfig(platform.cluster.Config)
 	access.Impersonate.UserName = controllerUser
 	mgr, err := ctrl.NewManager(access, ctrl.Options{
-		Scheme: api.NewScheme(), Client: shelf.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
+		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Cache:      cache.Options{ByObject: CacheSelectors(), DefaultNamespaces: map[string]cache.Config{g.ns: {}}}, // the other tests drive their own jobs
 		Controller: config.Controller{SkipNameValidation: new(true)},                                                // the test may run twice
 	})
 	require.NoError(t, err)
 	r := g.reconciler()
 	r.Client, r.Reader, r.Events = mgr.GetClient(), mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
-	r.Records = &record.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: ownNamespace}
+	r.Records = &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: ownNamespace}
 	r.Wrap = unaided
 	require.NoError(t, r.SetupWithManager(mgr))
 	ended := make(chan error, 1)

@@ -7,26 +7,27 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 func TestMisfit(t *testing.T) {
-	large := record.Proof{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 30}
+	large := verifier.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 30}
 	for _, c := range []struct {
 		name   string
 		size   any // of the volume
-		proof  record.Proof
+		proof  verifier.Verified
 		live   types.UID
 		reason string
 	}{
 		{"it fits", "4Gi", large, "u", ""},
 		{"too small a volume", "1Gi", large, "u", backupsv1alpha1.ReasonVolumeTooSmall},
 		{"the same as a whole number of bytes", int64(1 << 30), large, "u", backupsv1alpha1.ReasonVolumeTooSmall},
-		{"most of its pages are free, and are left out of the copy", "1Gi", record.Proof{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 20}, "u", ""},
+		{"most of its pages are free, and are left out of the copy", "1Gi", verifier.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 20}, "u", ""},
 		{"no size", nil, large, "u", ""},
-		{"corrupt, beside a live cluster", "4Gi", record.Proof{CorruptMember: "b2"}, "u", backupsv1alpha1.ReasonCorruptAlarm},
-		{"corrupt, and nothing else is left", "4Gi", record.Proof{CorruptMember: "b2"}, "", ""},
+		{"corrupt, beside a live cluster", "4Gi", verifier.Verified{CorruptMember: "b2"}, "u", backupsv1alpha1.ReasonCorruptAlarm},
+		{"corrupt, and nothing else is left", "4Gi", verifier.Verified{CorruptMember: "b2"}, "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := map[string]any{"version": "3.6.11", "storage": map[string]any{}}
@@ -34,7 +35,7 @@ func TestMisfit(t *testing.T) {
 				spec["storage"] = map[string]any{"size": c.size}
 			}
 			c.proof.Minor = "3.6"
-			problem, err := world.Misfit(&record.Record{Cluster: map[string]any{"spec": spec}, Proof: &c.proof, OldUID: c.live}, []string{"3.6"})
+			problem, err := world.Misfit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Proof: &c.proof, OldUID: c.live}, []string{"3.6"})
 			require.NoError(t, err)
 			if c.reason == "" {
 				require.Nil(t, problem)

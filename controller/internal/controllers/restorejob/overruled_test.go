@@ -15,27 +15,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func overruledCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		s := with(from, change)
 		s.Job.Phase, s.Job.Busy = badPhase, true
 		return decideCase{row, name, s, verb, action, reason}
 	}
-	none := func(*state.Seen) {}
-	decidedOnly := with(ended3(good), func(s *state.Seen) { s.Cluster.DeadlineRaised = false })
+	none := func(*state.Observed) {}
+	decidedOnly := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised = false })
 	return []decideCase{
-		at("Overruled", "it waits for the lock", engine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), func(s *state.Seen) { s.Lock = state.LockFacts{Ahead: "somebody"} }),
-		at("Overruled", "it is about to begin", engine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), none),
-		at("AbortOverruled", "nothing is deleted yet", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, captured(), none),
-		at("Delete", "the deletion is recorded", engine.Do, replace.ActionDelete.Name, "", deleted(), none),
-		at("Recreate", "the cluster is gone", engine.Do, replace.ActionRecreate.Name, "", gone(), none),
-		at("Whole", "the cluster is back", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, whole3(), none),
-		at("Resume", "the outcome is not carried out", engine.Do, finish.ActionResume.Name, "", decidedOnly, none),
-		{"Resume", "nor with conditions that somebody else wrote", with(decidedOnly, func(s *state.Seen) { s.Job.Phase, s.Job.Verdict = badPhase, "RestoreFailed" }), engine.Do, finish.ActionResume.Name, ""},
-		at("Capture", "the record was removed after the deletion", engine.Intend, prepare.ActionCapture.Name, "", started(), func(s *state.Seen) { s.Job.Deleted = true }),
+		at("Overruled", "it waits for the lock", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), func(s *state.Observed) { s.Lock = state.LockFacts{Ahead: "somebody"} }),
+		at("Overruled", "it is about to begin", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), none),
+		at("AbortOverruled", "nothing is deleted yet", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, captured(), none),
+		at("Delete", "the deletion is recorded", statemachine.Do, replace.ActionDelete.Name, "", deleted(), none),
+		at("Recreate", "the cluster is gone", statemachine.Do, replace.ActionRecreate.Name, "", gone(), none),
+		at("Whole", "the cluster is back", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, whole3(), none),
+		at("Resume", "the outcome is not carried out", statemachine.Do, finish.ActionResume.Name, "", decidedOnly, none),
+		{"Resume", "nor with conditions that somebody else wrote", with(decidedOnly, func(s *state.Observed) { s.Job.Phase, s.Job.Verdict = badPhase, "RestoreFailed" }), statemachine.Do, finish.ActionResume.Name, ""},
+		at("Capture", "the record was removed after the deletion", statemachine.Persist, prepare.ActionCapture.Name, "", started(), func(s *state.Observed) { s.Job.Deleted = true }),
 	}
 }
 

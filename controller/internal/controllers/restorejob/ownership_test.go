@@ -16,8 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 )
 
 func has(u *unstructured.Unstructured, path ...string) bool {
@@ -30,8 +31,8 @@ func ownFields(t *testing.T, u *unstructured.Unstructured) []string {
 	t.Helper()
 	var owned []string
 	for _, e := range u.GetManagedFields() {
-		if e.Manager == record.FieldManager {
-			owned = append(owned, leaves("", blueprint.DecodeFields(e))...)
+		if e.Manager == fieldmanager.Restore {
+			owned = append(owned, leaves("", clusterspec.DecodeFields(e))...)
 		}
 	}
 	return owned
@@ -60,8 +61,8 @@ func TestC57cServerSideApplyAfterARestore(t *testing.T) {
 	for _, leaf := range ownFields(t, after) {
 		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf)
 	}
-	require.Equal(t, mainFields(before), mainFields(after, record.FieldManager), "everybody else owns what they owned before")
-	deadline, _ := blueprint.Number(after.Object, "spec", "progressDeadlineSeconds")
+	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore), "everybody else owns what they owned before")
+	deadline, _ := clusterspec.Number(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 600, deadline, "the operator's default is back")
 
 	g.apply(chartCluster(g.ns, false))
@@ -79,7 +80,7 @@ func mainFields(u *unstructured.Unstructured, without ...string) map[string]any 
 			entries = append(entries, e)
 		}
 	}
-	return blueprint.FieldSets(entries)
+	return clusterspec.FieldSets(entries)
 }
 
 func TestC57aClientSideUpgradeAfterARestore(t *testing.T) {
@@ -94,8 +95,8 @@ func TestC57aClientSideUpgradeAfterARestore(t *testing.T) {
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 
 	after := g.cluster()
-	require.Equal(t, mainFields(before), mainFields(after, record.FieldManager), "everybody else owns what they owned before, the deadline included")
-	deadline, _ := blueprint.Number(after.Object, "spec", "progressDeadlineSeconds")
+	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore), "everybody else owns what they owned before, the deadline included")
+	deadline, _ := clusterspec.Number(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 700, deadline, "the deadline is the captured one again")
 
 	upgradeClientSide(t, g, old, chartCluster(g.ns, false))
@@ -132,7 +133,7 @@ func TestC57SecondRestoreStartsFromTheFirst(t *testing.T) {
 	require.NotEqual(t, first.GetUID(), second.GetUID())
 	key, _, _ := unstructured.NestedString(second.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	require.Equal(t, artifact.PreparedKey("p/y.db", string(g.job("two").UID)), key)
-	require.Equal(t, mainFields(first, record.FieldManager), mainFields(second, record.FieldManager))
+	require.Equal(t, mainFields(first, fieldmanager.Restore), mainFields(second, fieldmanager.Restore))
 	require.NotContains(t, g.job("two").Status.Message, string(first.GetUID()))
 	require.Equal(t, string(g.job("two").UID), second.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy])
 }
@@ -180,7 +181,7 @@ func TestC25CaptureIsLossless(t *testing.T) {
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 
 	after := withoutBootstrap(g.cluster())
-	require.Equal(t, blueprint.Normal(before.Object["spec"].(map[string]any)), blueprint.Normal(after.Object["spec"].(map[string]any)))
+	require.Equal(t, clusterspec.Normal(before.Object["spec"].(map[string]any)), clusterspec.Normal(after.Object["spec"].(map[string]any)))
 	require.Equal(t, before.GetLabels(), after.GetLabels())
 	require.Equal(t, before.GetOwnerReferences(), after.GetOwnerReferences())
 	kept := after.GetAnnotations()
@@ -198,13 +199,13 @@ func TestDeadlineIsRaisedOnlyWhereItIsTooShort(t *testing.T) {
 	}{
 		{nil, 600, nil}, {nil, 601, int64(601)}, {int64(300), 600, int64(600)}, {int64(1800), 900, int64(1800)}, {int64(900), 900, int64(900)},
 	} {
-		r := &record.Record{Options: record.Options{TimeoutSeconds: c.timeout}, Cluster: map[string]any{"spec": map[string]any{}}}
+		r := &checkpoint.Checkpoint{Options: checkpoint.Options{TimeoutSeconds: c.timeout}, Cluster: map[string]any{"spec": map[string]any{}}}
 		if c.captured != nil {
 			r.Cluster["spec"] = map[string]any{"progressDeadlineSeconds": c.captured}
 		}
-		u := blueprint.Recreated(r)
+		u := clusterspec.Recreated(r)
 		require.Equal(t, c.want, u.Object["spec"].(map[string]any)["progressDeadlineSeconds"], "%+v", c)
-		require.Equal(t, c.want != nil && c.want != c.captured, blueprint.DeadlineRaised(u, r), "%+v", c)
+		require.Equal(t, c.want != nil && c.want != c.captured, clusterspec.DeadlineRaised(u, r), "%+v", c)
 	}
 }
 
@@ -215,12 +216,12 @@ func TestANewClusterMayHaveWhatNobodyCanChange(t *testing.T) {
 	require.Nil(t, problem)
 	require.True(t, options.Unwritten)
 	was := map[string]any{"storage": map[string]any{"size": "4Gi", "medium": ""}, "tls": map[string]any{"client": map[string]any{}}}
-	r := &record.Record{Options: options, Cluster: map[string]any{"spec": was}}
-	now, _ := blueprint.Recreated(r).Object["spec"].(map[string]any)
+	r := &checkpoint.Checkpoint{Options: options, Cluster: map[string]any{"spec": was}}
+	now, _ := clusterspec.Recreated(r).Object["spec"].(map[string]any)
 	require.Equal(t, map[string]any{"size": "2Gi", "medium": "", "storageClassName": "fast"}, now["storage"])
 	require.Equal(t, map[string]any{"peer": map[string]any{"secretRef": map[string]any{"name": "other"}}}, now["tls"])
-	r.Rollback = &record.Rollback{}
-	back, _ := blueprint.Changed(r)["spec"].(map[string]any)
+	r.Rollback = &checkpoint.Rollback{}
+	back, _ := clusterspec.Changed(r)["spec"].(map[string]any)
 	require.Equal(t, was, back)
 
 	for in, say := range map[string]string{

@@ -11,18 +11,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Planner answers for a RestoreJob that an EtcdOpsRequest is going to create, with the restore's own checks.
 type Planner struct {
 	Tools  world.Tools
-	Prover *proof.Prover
+	Prover *verifier.Prover
 	// Guard reports why this controller begins no new job; empty if it does.
 	Guard func(context.Context) string
 }
@@ -32,13 +32,13 @@ func (p *Planner) Blocked(ctx context.Context) string { return p.Guard(ctx) }
 
 // Precheck runs the checks of a Replace restore for a snapshot like the expected one. A terminal fault is the restore's refusal.
 func (p *Planner) Precheck(
-	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source record.Source, expected record.Proof,
+	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source, expected verifier.Verified,
 ) error {
 	w, err := p.Tools.ObservePlanned(ctx, cluster, options)
 	if err != nil {
 		return err
 	}
-	if d := Decide(w.Seen); d.Verb == engine.Fail {
+	if d := Decide(w.Seen); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
 	problem, err := w.UnfitFor(ctx, source, expected)
@@ -52,7 +52,7 @@ func (p *Planner) Precheck(
 		return err
 	}
 	if expected.AuthEnabled {
-		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, prepare.LoginOf(blueprint.Changed(w.Record))); err != nil {
+		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, prepare.LoginOf(clusterspec.Changed(w.Checkpoint))); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ const readyTimeout = 10 * time.Second
 
 // Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch folder has a
 // free slot and enough space.
-func (p *Planner) Ready(ctx context.Context, namespace string, source record.Source) error {
+func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
 	if err := p.Prover.Credentials.Refresh(ctx, namespace, world.DestinationBeside(source)); err != nil {
 		return err
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
 func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
@@ -46,9 +45,9 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			require.NoError(t, err)
 			tools := artifact.Tools{Dir: t.TempDir()}
 			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
-			p := &Planner{Tools: g.reconciler().Tools, Prover: &proof.Prover{Scratch: folder, Tools: tools}}
+			p := &Planner{Tools: g.reconciler().Tools, Prover: &verifier.Prover{Scratch: folder, Tools: tools}}
 			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(g.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, g.source,
-				record.Proof{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
+				verifier.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
 			require.Empty(t, g.writes)
 			if c.reason == "" {
 				require.NoError(t, err)
@@ -66,7 +65,7 @@ func TestAMigrationIsNotReadyWhileScratchSpaceIsInUse(t *testing.T) {
 	require.NoError(t, err)
 	other, err := folder.Open(t.Context(), 1)
 	require.NoError(t, err)
-	p := &Planner{Prover: &proof.Prover{Scratch: folder}}
+	p := &Planner{Prover: &verifier.Prover{Scratch: folder}}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	require.Equal(t, "WaitingForSlot", fault.ReasonOf(p.awaitScratch(ctx, 1), ""))

@@ -9,21 +9,21 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func ranCases() []decideCase {
-	ran := func(name, verdict string, well bool, verb engine.Verb, reason string) decideCase {
-		s := state.Seen{Now: now, Job: state.JobFacts{Ran: true, Verdict: verdict, Well: well, Told: "as it was"}}
+	ran := func(name, verdict string, well bool, verb statemachine.Verb, reason string) decideCase {
+		s := state.Observed{Now: now, Job: state.JobFacts{Ran: true, Verdict: verdict, Well: well, Told: "as it was"}}
 		return decideCase{"PutPhaseBack", name, s, verb, "", reason}
 	}
 	return []decideCase{
-		ran("it had succeeded", "Succeeded", true, engine.Succeed, "Succeeded"),
-		ran("it had failed", "Incomplete", false, engine.Fail, "Incomplete"),
-		ran("nobody knows", "", false, engine.Fail, backupsv1alpha1.ReasonRunsOnce),
-		{"PutPhaseBack", "a version that took somebody else's phase for its own end let go of it", state.Seen{Now: now, Job: state.JobFacts{Ran: true, Phase: badPhase, Busy: true, Deleted: true}}, engine.Fail, "", backupsv1alpha1.ReasonRunsOnce},
-		{"Gone", "it is being deleted", state.Seen{Now: now, Job: state.JobFacts{Ran: true, Deleting: true}}, engine.Rest, "", ""},
+		ran("it had succeeded", "Succeeded", true, statemachine.Succeed, "Succeeded"),
+		ran("it had failed", "Incomplete", false, statemachine.Fail, "Incomplete"),
+		ran("nobody knows", "", false, statemachine.Fail, backupsv1alpha1.ReasonRunsOnce),
+		{"PutPhaseBack", "a version that took somebody else's phase for its own end let go of it", state.Observed{Now: now, Job: state.JobFacts{Ran: true, Phase: badPhase, Busy: true, Deleted: true}}, statemachine.Fail, "", backupsv1alpha1.ReasonRunsOnce},
+		{"Gone", "it is being deleted", state.Observed{Now: now, Job: state.JobFacts{Ran: true, Deleting: true}}, statemachine.Idle, "", ""},
 	}
 }
 
@@ -66,8 +66,8 @@ func TestASafetySnapshotOfAnEarlierAttemptIsNone(t *testing.T) {
 	g.tenant("again")
 	before := g.cluster().GetUID()
 	g.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(g.snapshots()) == 1 })
-	store := &record.Store{Client: g.admin, Reader: g.admin, Namespace: ownNamespace}
-	require.NoError(t, store.Delete(t.Context(), record.Name(g.job("again").UID)))
+	store := &checkpoint.Store{Client: g.admin, Reader: g.admin, Namespace: ownNamespace}
+	require.NoError(t, store.Delete(t.Context(), checkpoint.Name(g.job("again").UID)))
 	job := g.finish("again")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "was there before this restore asked for one")

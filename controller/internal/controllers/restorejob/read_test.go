@@ -45,15 +45,15 @@ var kamajiPair = sync.OnceValue(func() map[string][]byte {
 
 // C31: members that agree are not enough: what cannot read waits, and is no reason to call the data wrong.
 func TestC31NotWholeUntilAClientCanRead(t *testing.T) {
-	refused := with(whole3(), func(s *state.Seen) { s.Read.Error = "the client of DataStore t cannot read" })
+	refused := with(whole3(), func(s *state.Observed) { s.Read.Error = "the client of DataStore t cannot read" })
 	d := Decide(refused)
-	require.Equal(t, "Verify", d.Row)
+	require.Equal(t, "Verify", d.Rule)
 	require.Contains(t, d.Message, "the client of DataStore t cannot read")
-	require.Equal(t, "Verify", Decide(with(whole3(), func(s *state.Seen) { s.Read = state.ReadFacts{} })).Row, "nothing was read")
-	d = Decide(with(refused, func(s *state.Seen) { s.Now = s.Deadline() }))
-	require.Equal(t, "ExpiredIncomplete", d.Row)
+	require.Equal(t, "Verify", Decide(with(whole3(), func(s *state.Observed) { s.Read = state.ReadFacts{} })).Rule, "nothing was read")
+	d = Decide(with(refused, func(s *state.Observed) { s.Now = s.Deadline() }))
+	require.Equal(t, "ExpiredIncomplete", d.Rule)
 	require.Contains(t, d.Detail.Message, "the client of DataStore t cannot read")
-	require.True(t, with(refused, func(*state.Seen) {}).Serving(), "members serve whoever can log in")
+	require.True(t, with(refused, func(*state.Observed) {}).Serving(), "members serve whoever can log in")
 }
 
 // C31: the DataStore's client reads with the DataStore's certificate before the restore succeeds. Its Secret and its right come late here.

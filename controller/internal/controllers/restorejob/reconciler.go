@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Reconciler runs RestoreJobs.
@@ -32,7 +32,7 @@ type Reconciler struct {
 	Concurrency int
 
 	once      sync.Once
-	operation engine.Operation[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]
+	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]
 }
 
 // Reconcile makes one pass over one RestoreJob.
@@ -45,22 +45,22 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]{
+	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]{
 		Client: r.Client, Now: r.Now, Table: Table,
 		New: func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
-		Status: func(job *backupsv1alpha1.RestoreJob) engine.Status {
+		Status: func(job *backupsv1alpha1.RestoreJob) statemachine.Status {
 			s := &job.Status
-			return engine.Status{Phase: (*string)(&s.Phase), Phases: engine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
+			return statemachine.Status{Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
 		},
 		Observe: r.look,
-		Hooks: engine.Hooks[*backupsv1alpha1.RestoreJob, state.Seen, *world.World, state.OutcomeFacts]{
-			Live: r.Reader, Over: world.Over, Ended: state.Terminal, Patient: true,
-			Gone: func(ctx context.Context, job types.NamespacedName) {
+		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]{
+			APIReader: r.Reader, Skip: world.Over, Ended: state.Terminal, RetryForever: true,
+			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			Before: r.lookAgain, Overcome: overcome, Show: show, Text: r.text, Told: r.tell,
-			Unread: unread, UnreadDeadline: unreadDeadline, Abandon: abandon,
-			Deadline: func(s state.Seen) time.Time {
+			BeforeAction: r.lookAgain, OnActionError: overcome, UpdateStatus: show, Message: r.text, AfterStatusPatch: r.tell,
+			OnObserveError: unread, ObserveDeadline: unreadDeadline, Abandon: abandon,
+			Deadline: func(s state.Observed) time.Time {
 				if s.Job.StartedAt.IsZero() {
 					return time.Time{}
 				}
@@ -71,7 +71,7 @@ func (r *Reconciler) assemble() {
 }
 
 // look observes, and keeps the record as it was: where a step fails, only what is saved counts.
-func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Seen, *world.World, error) {
+func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *world.World, error) {
 	w, err := r.Observe(ctx, job)
 	if err != nil {
 		w = r.ObservePartial(ctx, job)
@@ -80,8 +80,8 @@ func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) 
 	return w.Seen, w, err
 }
 
-func overcome(_ state.Seen, w *world.World, d step.Decision, err error) (step.Decision, bool) {
-	w.Record = w.Saved
+func overcome(_ state.Observed, w *world.World, d step.Decision, err error) (step.Decision, bool) {
+	w.Checkpoint = w.Saved
 	return Overcome(w.Seen, d, failureOf(err))
 }
 

@@ -16,77 +16,77 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func reconsiderCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, reason}
 	}
-	old := func(s *state.Seen) { s.Record.DeleteAt = now.Add(-state.FreshIntent) }
+	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-state.FreshIntent) }
 	late := now.Add(2 * time.Hour)
-	failed := func(s *state.Seen) { s.Cluster = &seen.Cluster{UID: "failed", Failed: true, Owned: true} }
-	leftovers := func(s *state.Seen) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
+	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true} }
+	leftovers := func(s *state.Observed) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
 	return []decideCase{
-		at("Reconsider", "the controller was away", engine.Intend, replace.ActionReconsider.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
-		at("Reconsider", "for hours", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Now, s.Awake = late, late }),
-		at("Reconsider", "edited just before", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Cluster.Captured = false }),
-		at("Reconsider", "a short deadline", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) {
-			s.Record.Timeout, s.Record.DeleteAt = 10*time.Second, now.Add(-11*time.Second)
+		at("Reconsider", "the controller was away", statemachine.Persist, replace.ActionReconsider.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
+		at("Reconsider", "for hours", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Now, s.Awake = late, late }),
+		at("Reconsider", "edited just before", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Captured = false }),
+		at("Reconsider", "a short deadline", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) {
+			s.Checkpoint.Timeout, s.Checkpoint.DeleteAt = 10*time.Second, now.Add(-11*time.Second)
 		}),
-		at("Reconsider", "C60 namespace goes, and nothing was deleted", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Namespace.Terminating = true }),
-		at("Reconsider", "release goes, and nothing was deleted", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Release.Deleting = true }),
-		at("Reconsider", "before anything is suspended or fenced again", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) {
+		at("Reconsider", "C60 namespace goes, and nothing was deleted", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Namespace.Terminating = true }),
+		at("Reconsider", "release goes, and nothing was deleted", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Release.Deleting = true }),
+		at("Reconsider", "before anything is suspended or fenced again", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) {
 			old(s)
 			s.Lock, s.Release.Suspended = state.LockFacts{}, false
 		}),
-		at("Delete", "the intent is fresh, although the deadline has just passed", engine.Do, replace.ActionDelete.Name, "", deleted(), func(s *state.Seen) {
+		at("Delete", "the intent is fresh, although the deadline has just passed", statemachine.Do, replace.ActionDelete.Name, "", deleted(), func(s *state.Observed) {
 			s.Job.StartedAt = now.Add(-time.Hour)
 		}),
-		at("WaitGone", "the deletion is under way, and cannot be taken back", engine.Wait, "", "", deleted(), func(s *state.Seen) {
+		at("WaitGone", "the deletion is under way, and cannot be taken back", statemachine.Wait, "", "", deleted(), func(s *state.Observed) {
 			old(s)
 			s.Cluster.Deleting = true
 		}),
-		at("Foreign", "somebody else's cluster, whatever the intent's age", engine.Intend, step.ActionConclude.Name, "", deleted(), func(s *state.Seen) {
+		at("Foreign", "somebody else's cluster, whatever the intent's age", statemachine.Persist, step.ActionConclude.Name, "", deleted(), func(s *state.Observed) {
 			old(s)
 			s.Cluster.UID = "x"
 		}),
-		at("WaitGone", "deleted at the last moment", engine.Wait, "", "", gone(), func(s *state.Seen) {
+		at("WaitGone", "deleted at the last moment", statemachine.Wait, "", "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Record.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
+			s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
 		}),
-		at("ExpiredDeleting", "ten minutes later", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, gone(), func(s *state.Seen) {
+		at("ExpiredDeleting", "ten minutes later", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Record.DeleteAt = late.Add(-state.GraceAfterRecreate)
+			s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate)
 		}),
-		at("Extend", "a controller that takes over gives it time", engine.Intend, replace.ActionExtend.Name, "", gone(), func(s *state.Seen) {
+		at("Extend", "a controller that takes over gives it time", statemachine.Persist, replace.ActionExtend.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
 			s.Awake = late.Add(-time.Minute)
 		}),
-		at("WaitGone", "which is recorded", engine.Wait, "", "", gone(), func(s *state.Seen) {
+		at("WaitGone", "which is recorded", statemachine.Wait, "", "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Record.GraceUntil = late.Add(time.Minute)
+			s.Checkpoint.GraceUntil = late.Add(time.Minute)
 		}),
-		at("ExpiredDeleting", "and over for one that died and took over again", engine.Intend, step.ActionConclude.Name, "", gone(), func(s *state.Seen) {
+		at("ExpiredDeleting", "and over for one that died and took over again", statemachine.Persist, step.ActionConclude.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Awake, s.Record.GraceUntil = late, late
+			s.Awake, s.Checkpoint.GraceUntil = late, late
 		}),
-		at("ExpiredDeleting", "a controller that was there all the time gives none", engine.Intend, step.ActionConclude.Name, "", gone(), func(s *state.Seen) {
+		at("ExpiredDeleting", "a controller that was there all the time gives none", statemachine.Persist, step.ActionConclude.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
 			s.Awake = late.Add(-state.GraceAfterRecreate)
 		}),
-		at("Extend", "a rollback that nobody carried out for hours", engine.Intend, replace.ActionExtend.Name, "", returning(), func(s *state.Seen) {
+		at("Extend", "a rollback that nobody carried out for hours", statemachine.Persist, replace.ActionExtend.Name, "", returning(), func(s *state.Observed) {
 			failed(s)
 			s.Now, s.Awake = late, late
 		}),
-		at("WaitGone", "and then the failed one has time to go", engine.Wait, "", "", returning(), func(s *state.Seen) {
+		at("WaitGone", "and then the failed one has time to go", statemachine.Wait, "", "", returning(), func(s *state.Observed) {
 			failed(s)
-			s.Now, s.Record.GraceUntil, s.Cluster.Deleting = late, late.Add(9*time.Minute), true
+			s.Now, s.Checkpoint.GraceUntil, s.Cluster.Deleting = late, late.Add(9*time.Minute), true
 		}),
-		at("ExpiredReversible", "before the intent, taking over gives no time", engine.Intend, step.ActionConclude.Name, "", captured(), func(s *state.Seen) {
+		at("ExpiredReversible", "before the intent, taking over gives no time", statemachine.Persist, step.ActionConclude.Name, "", captured(), func(s *state.Observed) {
 			s.Now, s.Awake = late, late
 		}),
 	}
@@ -138,7 +138,7 @@ func TestAControllerThatComesBackLooksAtEverythingAgain(t *testing.T) {
 	})
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
-	count, _ := blueprint.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	count, _ := clusterspec.Number(g.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
 	revision, _ := g.revisions.Load(world.ClusterOf(g.cluster(), "").StartsFrom)
 	require.Greater(t, revision, live)
@@ -160,7 +160,7 @@ func TestAnEditJustBeforeTheDeletionIsNotLost(t *testing.T) {
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.True(t, edited)
-	count, _ := blueprint.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	count, _ := clusterspec.Number(g.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
 }
 
@@ -174,7 +174,7 @@ func TestAnOperatorThatWritesItsStatusAgainAndAgainHoldsNoDeletion(t *testing.T)
 		switch {
 		case name == "delete EtcdCluster":
 			deletions++
-		case name == "dry-run EtcdCluster" && written < 5 && g.records()[0].Intended(record.StepDelete):
+		case name == "dry-run EtcdCluster" && written < 5 && g.records()[0].Intended(checkpoint.StepDelete):
 			written++
 			status := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"status":{"readyMembers":%d}}`, written%2))
 			require.NoError(t, g.admin.Status().Patch(t.Context(), g.cluster(), status))

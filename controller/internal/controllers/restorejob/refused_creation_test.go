@@ -10,7 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Where a creation finds neither namespace nor kind, there is nothing to read anew: it is tried again with back-off. A patch finds its object gone, and looks.
@@ -19,7 +19,7 @@ func TestNotFoundIsNoConflictForACreation(t *testing.T) {
 	gone := apierrors.NewNotFound(clusters, "etcd")
 	require.Equal(t, fault.Transient, fault.ClassOf(world.RefusedCreation(gone, "recreate")))
 	require.True(t, apierrors.IsNotFound(world.RefusedCreation(gone, "recreate")))
-	require.Equal(t, fault.Conflict, fault.ClassOf(engine.Refused(gone, backupsv1alpha1.ReasonInternalError, "patch")))
+	require.Equal(t, fault.Conflict, fault.ClassOf(statemachine.ClassifyAPIError(gone, backupsv1alpha1.ReasonInternalError, "patch")))
 	require.Equal(t, fault.Conflict, fault.ClassOf(world.RefusedCreation(apierrors.NewAlreadyExists(clusters, "etcd"), "recreate")))
 	require.Equal(t, fault.Terminal, fault.ClassOf(world.RefusedCreation(apierrors.NewBadRequest("no"), "recreate")))
 	require.NoError(t, world.RefusedCreation(nil, "recreate"))

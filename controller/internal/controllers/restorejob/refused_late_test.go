@@ -11,27 +11,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // refusedLateCases are what would have refused the restore, but came up after the capture.
 func refusedLateCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, reason}
 	}
 	return []decideCase{
-		at("RefuseCopy", "it has run under another UID", engine.Fail, "", backupsv1alpha1.ReasonJobCopied, sound(), func(s *state.Seen) { s.Job.CopyOf = "u" }),
-		at("AbortParked", "parked meanwhile", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonClusterParked, captured(), func(s *state.Seen) { s.Record.Parked = true }),
-		at("Recapture", "parked just now: it is captured first", engine.Intend, prepare.ActionCapture.Name, "", captured(), func(s *state.Seen) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("Reconsider", "parked just before the deletion", engine.Intend, replace.ActionReconsider.Name, "", deleted(), func(s *state.Seen) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("AbortUnsafeRelease", "C57 forced replace, meanwhile", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Seen) { s.Release.Unsafe = "force" }),
-		at("AbortForeignRelease", "given to a release of another namespace", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Seen) {
-			s.Record.SuspendIntended, s.Record.HasRelease, s.Release = false, false, &seen.Release{Name: "etcd", Elsewhere: "flux/etcd"}
+		at("RefuseCopy", "it has run under another UID", statemachine.Fail, "", backupsv1alpha1.ReasonJobCopied, sound(), func(s *state.Observed) { s.Job.CopyOf = "u" }),
+		at("AbortParked", "parked meanwhile", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonClusterParked, captured(), func(s *state.Observed) { s.Checkpoint.Parked = true }),
+		at("Recapture", "parked just now: it is captured first", statemachine.Persist, prepare.ActionCapture.Name, "", captured(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
+		at("Reconsider", "parked just before the deletion", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
+		at("AbortUnsafeRelease", "C57 forced replace, meanwhile", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) { s.Release.Unsafe = "force" }),
+		at("AbortForeignRelease", "given to a release of another namespace", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) {
+			s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
 		}),
-		at("Delete", "a failed cluster's labels are nobody's release", engine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Seen) {
-			s.Cluster = &seen.Cluster{UID: "failed", Failed: true, Owned: true}
-			s.Record.HasRelease, s.Release = false, &seen.Release{Name: "etcd", Elsewhere: "flux/etcd"}
+		at("Delete", "a failed cluster's labels are nobody's release", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) {
+			s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true}
+			s.Checkpoint.HasRelease, s.Release = false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
 		}),
 	}
 }
@@ -75,7 +75,7 @@ func TestWhatWouldBeRefusedIsRefusedUntilTheDeletion(t *testing.T) {
 	}
 }
 
-func refusedLate(rng *rand.Rand, r *seen.Release) {
+func refusedLate(rng *rand.Rand, r *observed.Release) {
 	choose(rng, &r.Unsafe, "", "force")
 	choose(rng, &r.Elsewhere, "", "flux/etcd")
 }

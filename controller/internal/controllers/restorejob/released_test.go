@@ -19,9 +19,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 var (
@@ -90,9 +90,9 @@ func (g *rig) opens(key string, object []byte) {
 	case strings.HasPrefix(key, "configmaps/"):
 		require.NoError(g.t, json.Unmarshal(object, cm))
 		if document, ok := cm.Data["record.json"]; ok {
-			same([]byte(document), &record.Record{})
+			same([]byte(document), &checkpoint.Checkpoint{})
 		} else {
-			same([]byte(cm.Data[restorereport.KeyJSON]), &restorereport.Report{})
+			same([]byte(cm.Data[report.KeyJSON]), &report.Report{})
 		}
 	}
 }
@@ -163,7 +163,7 @@ func TestARestoreThatTheReleasedControllerEnded(t *testing.T) {
 		class := newClass("s3")
 		require.NoError(t, g.admin.Create(t.Context(), strategy))
 		require.NoError(t, g.admin.Create(t.Context(), class))
-		g.sources = source.Strategies{Client: g.admin, Reader: g.admin}
+		g.sources = location.Strategies{Client: g.admin, Reader: g.admin}
 		back := newJob("back")
 		back.Spec.BackupRef.Name = "again"
 		g.create(back)
@@ -190,7 +190,7 @@ func TestARestoreThatTheReleasedControllerEnded(t *testing.T) {
 		g.create(newJob("then"))
 		job := g.finish("then")
 		require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
-		require.Contains(t, messageOf(job, "Captured"), "of the spec from "+record.FromRecord)
+		require.Contains(t, messageOf(job, "Captured"), "of the spec from "+checkpoint.FromRecord)
 		require.Empty(t, g.records())
 		require.Empty(t, g.left())
 		require.Nil(t, g.suspended())

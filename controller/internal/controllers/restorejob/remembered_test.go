@@ -15,17 +15,19 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func rememberedCases() []decideCase {
-	succeeded := with(ended3(good), func(s *state.Seen) { s.Cluster.DeadlineRaised, s.Cluster.Remembers = false, false })
+	succeeded := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Cluster.Remembers = false, false })
 	return []decideCase{
-		{"Remember", "succeeded", succeeded, engine.Do, finish.ActionRemember.Name, ""},
-		{"Resume", "a failed restore may come again", with(succeeded, func(s *state.Seen) { s.Record.Outcome = &state.OutcomeFacts{Resume: true, Reason: "Incomplete"} }), engine.Do, finish.ActionResume.Name, ""},
-		{"RefuseRestored", "made anew", with(sound(), func(s *state.Seen) { s.Request.RestoredAt = now }), engine.Fail, "", backupsv1alpha1.ReasonAlreadyRestored},
+		{"Remember", "succeeded", succeeded, statemachine.Do, finish.ActionRemember.Name, ""},
+		{"Resume", "a failed restore may come again", with(succeeded, func(s *state.Observed) {
+			s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Reason: "Incomplete"}
+		}), statemachine.Do, finish.ActionResume.Name, ""},
+		{"RefuseRestored", "made anew", with(sound(), func(s *state.Observed) { s.Request.RestoredAt = now }), statemachine.Fail, "", backupsv1alpha1.ReasonAlreadyRestored},
 	}
 }
 
@@ -64,9 +66,9 @@ func TestC64ARestoreThatGitMakesAnewRestoresNothing(t *testing.T) {
 
 	require.Equal(t, okPhase, g.order("another", fast).Status.Phase)
 	require.NotEqual(t, before.GetUID(), g.cluster().GetUID())
-	require.Len(t, blueprint.Memories(g.cluster()), 2, "carried through the later restore")
+	require.Len(t, clusterspec.Memories(g.cluster()), 2, "carried through the later restore")
 	g.apply(chartCluster(g.ns, false))
-	require.Len(t, blueprint.Memories(g.cluster()), 2, "an upgrade of the chart leaves it")
+	require.Len(t, clusterspec.Memories(g.cluster()), 2, "an upgrade of the chart leaves it")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonAlreadyRestored, condition(g.recreateJob("again", fast), "Stalled"))
 	require.Equal(t, okPhase, g.recreateJob("again", map[string]any{"dryRun": true}).Status.Phase, "a dry run may look again")
 
@@ -80,19 +82,19 @@ func TestC64ARestoreThatGitMakesAnewRestoresNothing(t *testing.T) {
 
 func TestC64TheListIsBounded(t *testing.T) {
 	u := &unstructured.Unstructured{Object: map[string]any{}}
-	rec := func(i int) *record.Record {
-		return &record.Record{Job: record.Job{Name: fmt.Sprint("job-", i)}, BackupUID: types.UID("b"), Outcome: &record.Outcome{At: metav1.NewTime(now.Add(time.Duration(i) * time.Second))}}
+	rec := func(i int) *checkpoint.Checkpoint {
+		return &checkpoint.Checkpoint{Job: checkpoint.Job{Name: fmt.Sprint("job-", i)}, BackupUID: types.UID("b"), Outcome: &checkpoint.Outcome{At: metav1.NewTime(now.Add(time.Duration(i) * time.Second))}}
 	}
-	for i := range blueprint.MaxRemembered + 10 {
-		require.False(t, blueprint.Remembers(u, rec(i)))
-		require.NoError(t, blueprint.Note(u, rec(i)))
-		require.NoError(t, blueprint.Note(u, rec(i)), "killed in between, it is noted again")
-		require.True(t, blueprint.Remembers(u, rec(i)))
+	for i := range clusterspec.MaxRemembered + 10 {
+		require.False(t, clusterspec.Remembers(u, rec(i)))
+		require.NoError(t, clusterspec.Note(u, rec(i)))
+		require.NoError(t, clusterspec.Note(u, rec(i)), "killed in between, it is noted again")
+		require.True(t, clusterspec.Remembers(u, rec(i)))
 	}
-	require.Len(t, blueprint.Memories(u), blueprint.MaxRemembered)
-	require.False(t, blueprint.Remembers(u, rec(9)))
-	require.True(t, blueprint.Remembers(u, rec(10)))
+	require.Len(t, clusterspec.Memories(u), clusterspec.MaxRemembered)
+	require.False(t, clusterspec.Remembers(u, rec(9)))
+	require.True(t, clusterspec.Remembers(u, rec(10)))
 	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: "broken"})
-	require.NoError(t, blueprint.Note(u, rec(1)))
-	require.Len(t, blueprint.Memories(u), 1)
+	require.NoError(t, clusterspec.Note(u, rec(1)))
+	require.Len(t, clusterspec.Memories(u), 1)
 }

@@ -12,9 +12,10 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // acting lets helm-controller be in the middle of an action, or not.
@@ -77,12 +78,12 @@ func TestASafetyCopyThatWaitedForFluxIsTakenAgain(t *testing.T) {
 // However long a copy takes, another one is only taken after a wait: a busy cluster is restored, too.
 func TestASafetyCopyIsOutOfDateOnlyAfterAWait(t *testing.T) {
 	at := metav1.NewTime(now)
-	s := &record.Safety{Proof: &record.Proof{Revision: 900}, Prepared: &record.Prepared{Revision: 5000}, ReadyAt: &at}
+	s := &checkpoint.Safety{Proof: &verifier.Verified{Revision: 900}, Prepared: &verifier.Prepared{Revision: 5000}, ReadyAt: &at}
 	require.False(t, prepare.Lacks(s, 901, now.Add(prepare.MaxIdle)))
 	require.True(t, prepare.Lacks(s, 901, now.Add(prepare.MaxIdle+time.Second)))
 	require.False(t, prepare.Lacks(s, 900, now.Add(time.Hour)), "nothing was written")
 	s.ReadyAt = nil
 	require.True(t, prepare.Lacks(s, 901, now), "an older controller did not say when")
 	require.False(t, prepare.Lacks(nil, 901, now))
-	require.False(t, prepare.Lacks(&record.Safety{Skipped: "no quorum"}, 901, now))
+	require.False(t, prepare.Lacks(&checkpoint.Safety{Skipped: "no quorum"}, 901, now))
 }

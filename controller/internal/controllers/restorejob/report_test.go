@@ -18,8 +18,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // told gives the events so far.
@@ -100,25 +100,25 @@ func TestDryRunReportsAndTouchesNothing(t *testing.T) {
 	r, cm := g.report("what-if")
 	require.True(t, metav1.IsControlledBy(cm, job))
 	require.True(t, r.DryRun)
-	require.Equal(t, restorereport.Snapshot{TakenAt: r.Snapshot.TakenAt, EtcdVersion: "3.6", Revision: 900, Keys: 7, Bytes: 70, ObjectBytes: 20512}, r.Snapshot)
+	require.Equal(t, report.Snapshot{TakenAt: r.Snapshot.TakenAt, EtcdVersion: "3.6", Revision: 900, Keys: 7, Bytes: 70, ObjectBytes: 20512}, r.Snapshot)
 	require.True(t, r.Snapshot.TakenAt.Equal(&g.backup("good").Spec.TakenAt))
 	require.Equal(t, int64(1000), r.Live.Revision)
 	require.Equal(t, int64(4), r.Live.Keys)
 	require.Empty(t, r.Live.Error)
 	require.Equal(t, int64(100), *r.RevisionDistance)
-	require.Equal(t, &record.Change{Keys: 3, Prefixes: []record.PrefixCount{{Prefix: "/registry/pods", Keys: 2}, {Prefix: "/late/configmaps", Keys: 1}}}, r.Vanish)
-	require.Equal(t, restorereport.ControlPlanes{
-		DataStores: []string{g.ns}, Affected: restorereport.Names{Count: 2, Names: []string{g.ns + "-a/kept", g.ns + "-b/late"}},
-		Lost:     restorereport.Names{Count: 1, Names: []string{g.ns + "-b/late"}},
-		Replaced: restorereport.Names{Count: 1, Names: []string{g.ns + "-a/kept"}}, Deleted: restorereport.Names{Count: 1, Names: []string{"dropped"}},
-		VersionUnknown: restorereport.Names{Count: 1, Names: []string{g.ns + "-a/kept"}},
+	require.Equal(t, &checkpoint.Change{Keys: 3, Prefixes: []checkpoint.PrefixCount{{Prefix: "/registry/pods", Keys: 2}, {Prefix: "/late/configmaps", Keys: 1}}}, r.Vanish)
+	require.Equal(t, report.ControlPlanes{
+		DataStores: []string{g.ns}, Affected: report.Names{Count: 2, Names: []string{g.ns + "-a/kept", g.ns + "-b/late"}},
+		Lost:     report.Names{Count: 1, Names: []string{g.ns + "-b/late"}},
+		Replaced: report.Names{Count: 1, Names: []string{g.ns + "-a/kept"}}, Deleted: report.Names{Count: 1, Names: []string{"dropped"}},
+		VersionUnknown: report.Names{Count: 1, Names: []string{g.ns + "-a/kept"}},
 	}, r.ControlPlanes)
-	require.Equal(t, restorereport.Fit{
+	require.Equal(t, report.Fit{
 		Fits: true, InUseBytes: 20480, QuotaBytes: 1 << 30, VolumeBytes: 1 << 30, SnapshotVersion: "3.6", ClusterVersion: "3.6.11",
 	}, r.Fit)
 	require.Zero(t, r.Downtime.Restores)
-	require.Contains(t, cm.Data[restorereport.KeyText], "Downtime:  unknown")
-	require.NotContains(t, cm.Data[restorereport.KeyJSON]+cm.Data[restorereport.KeyText], "new1", "prefixes only")
+	require.Contains(t, cm.Data[report.KeyText], "Downtime:  unknown")
+	require.NotContains(t, cm.Data[report.KeyJSON]+cm.Data[report.KeyText], "new1", "prefixes only")
 }
 
 // A dry run that finds out that the snapshot does not fit fails with the reason, and its report says it, too.
@@ -148,7 +148,7 @@ func TestDryRunWithoutALiveAnswer(t *testing.T) {
 	require.Contains(t, r.Live.Error, "connection refused")
 	require.Nil(t, r.Vanish)
 	require.Nil(t, r.RevisionDistance)
-	require.Contains(t, cm.Data[restorereport.KeyText], "not compared")
+	require.Contains(t, cm.Data[report.KeyText], "not compared")
 
 	g.answers, g.listError = nil, etcd.ErrCompacted
 	g.create(dryJob("again"))
@@ -198,7 +198,7 @@ func TestReportOfARestore(t *testing.T) {
 	require.Equal(t, okPhase, g.finish("next").Status.Phase)
 	r, cm := g.report("next")
 	require.Equal(t, 1, r.Downtime.Restores)
-	require.Contains(t, cm.Data[restorereport.KeyText], "the last time")
+	require.Contains(t, cm.Data[report.KeyText], "the last time")
 }
 
 func TestReportOfALongName(t *testing.T) {
@@ -206,11 +206,11 @@ func TestReportOfALongName(t *testing.T) {
 	long := strings.Repeat("a", 253)
 	other := long[:252] + "b"
 	for _, name := range []string{long, other, strings.Repeat("a.", 126) + "a", "short"} {
-		require.LessOrEqual(t, len(restorereport.ReportName(name)), 253)
-		require.Regexp(t, `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`, restorereport.ReportName(name))
+		require.LessOrEqual(t, len(report.ReportName(name)), 253)
+		require.Regexp(t, `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`, report.ReportName(name))
 	}
-	require.NotEqual(t, restorereport.ReportName(long), restorereport.ReportName(other))
-	require.Equal(t, "short-report", restorereport.ReportName("short"))
+	require.NotEqual(t, report.ReportName(long), report.ReportName(other))
+	require.Equal(t, "short-report", report.ReportName("short"))
 
 	g := newRig(t)
 	g.dryTenant(long)

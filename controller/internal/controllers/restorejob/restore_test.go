@@ -9,7 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 func TestRestoreInPlace(t *testing.T) {
@@ -36,9 +36,9 @@ func TestRestoreInPlace(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string]any{"endpoint": "http://s3:9000", "bucket": "b", "key": "p/x.prepared-" + string(job.UID) + ".db", "region": "r", "forcePathStyle": true,
 		"credentialsSecretRef": map[string]any{"name": "creds"}}, s3)
-	require.Len(t, blueprint.Memories(after), 1)
+	require.Len(t, clusterspec.Memories(after), 1)
 	unstructured.RemoveNestedField(after.Object, "metadata", "annotations", backupsv1alpha1.AnnotationRestored)
-	require.True(t, blueprint.SameCapture(withoutBootstrap(after), blueprint.Capture(before)), "everything else is as it was")
+	require.True(t, clusterspec.SameCapture(withoutBootstrap(after), clusterspec.Capture(before)), "everything else is as it was")
 	hr := g.helmRelease()
 	require.Equal(t, []string{"tests/helm"}, hr.GetFinalizers())
 	require.Empty(t, hr.GetAnnotations())

@@ -21,12 +21,12 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/proof"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -41,13 +41,13 @@ func newReviewRig(t *testing.T) *reviewRig {
 	t.Helper()
 	g := newRig(t)
 	keys := &keysOf{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
-	g.writeBacks = &writeback.Desk{Openings: keys, Spaces: keys}
+	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
 	return &reviewRig{kamajiRig: g.running(), keys: keys}
 }
 
 // Examine implements Artifacts on the real snapshot.
-func (r *reviewRig) Examine(ctx context.Context, _ string, _ record.Source, _ proof.Login, live iter.Seq2[[]byte, error]) (
-	record.Proof, artifact.Facts, error,
+func (r *reviewRig) Examine(ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error]) (
+	verifier.Verified, artifact.Facts, error,
 ) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
 	return r.proven, facts, err
@@ -106,7 +106,7 @@ func (r *reviewRig) start(options string) string {
 }
 
 // restore runs a RestoreJob that needs no operator. It returns the job and the text of its report, if it is a dry run.
-func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, report string) {
+func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, reportText string) {
 	r.t.Helper()
 	key := client.ObjectKey{Namespace: r.ns, Name: r.start(options)}
 	reconciler := r.reconciler()
@@ -114,15 +114,15 @@ func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, re
 	r.await(func() bool {
 		for {
 			res, err := reconciler.Reconcile(r.t.Context(), ctrl.Request{NamespacedName: key})
-			if job = r.job(key.Name); err != nil || res.RequeueAfter != engine.Soon {
+			if job = r.job(key.Name); err != nil || res.RequeueAfter != statemachine.Immediately {
 				return world.Over(job)
 			}
 		}
 	})
 	cm := &corev1.ConfigMap{}
-	key.Name = restorereport.ReportName(key.Name)
+	key.Name = report.ReportName(key.Name)
 	require.NoError(r.t, client.IgnoreNotFound(r.admin.Get(r.t.Context(), key, cm)))
-	return job, cm.Data[restorereport.KeyText]
+	return job, cm.Data[report.KeyText]
 }
 
 // recreate replaces a TenantControlPlane with one of the same name and prefix, as Kamaji 26.3.6 assigns it.
@@ -155,14 +155,14 @@ func TestARecreatedOrDeletedControlPlaneIsRestoredOnlyWhenNamed(t *testing.T) {
 	require.NoError(t, err)
 	r.put("new", "/kept_kube/configmaps/ns/a", "/again_kube/secrets/ns/b")
 
-	job, report := r.restore(`"method":"Live"`)
+	job, reportText := r.restore(`"method":"Live"`)
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.Equal(t, map[string]string{
 		"/kept_kube/configmaps/ns/a": "old", "/again_kube/secrets/ns/b": "new", "/app/config": "old",
 	}, r.values())
 	require.Contains(t, job.Status.Message, "predecessor of "+again+"/kube")
-	require.Contains(t, report, "recreated since the backup: 1: "+again+"/kube")
-	require.Contains(t, report, "without a TenantControlPlane: 1: gone_kube\n")
+	require.Contains(t, reportText, "recreated since the backup: 1: "+again+"/kube")
+	require.Contains(t, reportText, "without a TenantControlPlane: 1: gone_kube\n")
 	require.Contains(t, r.told(), "Warning ReportHasWarnings")
 
 	job, _ = r.restore(`"method":"Replace"`)
@@ -201,14 +201,14 @@ func TestBothMethodsCheckEncryptionKeys(t *testing.T) {
 	expect := func(when, ready, extra string) {
 		t.Helper()
 		for _, options := range []string{dryReplace, dryLive} {
-			job, report := r.restore(options + extra)
+			job, reportText := r.restore(options + extra)
 			require.Equal(t, ready, condition(job, "Ready"), "%s, %s: %s", when, options, job.Status.Message)
 			if ready == "True/DryRun" && extra == "" {
-				require.NotContains(t, job.Status.Message+report, "aescbc", when)
+				require.NotContains(t, job.Status.Message+reportText, "aescbc", when)
 				continue
 			}
 			require.Contains(t, job.Status.Message, "aescbc:v1:old ("+ns+"/kube)", when)
-			require.Contains(t, report, "aescbc:v1:old", when)
+			require.Contains(t, reportText, "aescbc:v1:old", when)
 		}
 	}
 	expect("live values use the key", "True/DryRun", "")
@@ -282,16 +282,16 @@ func TestTheDryRunNamesNodesAndUpgrades(t *testing.T) {
 	require.NoError(t, err)
 	r.record(backupsv1alpha1.MetadataClusterUID, "the cluster before the last restore")
 
-	job, report := r.restore(dryReplace)
+	job, reportText := r.restore(dryReplace)
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	for _, text := range []string{
 		"1 Node that joined after the backup: joined (" + ns + "/kube)", "restart the kubelet", "1 deleted Node: left (" + ns + "/kube)",
 		"v1.33.2 in the Backup, v1.34.0 now",
 	} {
 		require.Contains(t, job.Status.Message, text)
-		require.Contains(t, report, text)
+		require.Contains(t, reportText, text)
 	}
-	require.NotContains(t, report, "stays")
+	require.NotContains(t, reportText, "stays")
 	structured, _ := r.report(job.Name)
 	require.Zero(t, structured.ControlPlanes.Deleted.Count, "/app is no control plane")
 	require.Nil(t, structured.RevisionDistance, "a restore has bumped the revision")

@@ -22,11 +22,13 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // options sets spec.options of a job that nobody has looked at yet.
@@ -131,16 +133,16 @@ func TestSafetyCopyIsFarAheadOfTheMainCopy(t *testing.T) {
 }
 
 func TestPlanSafetyKeepsItsDistance(t *testing.T) {
-	rec := &record.Record{Prepared: &record.Prepared{Revision: 2000}, Safety: &record.Safety{
-		Source: record.Source{Key: "p/s.db"}, Proof: &record.Proof{Revision: 1500}, Prepared: &record.Prepared{Key: "x", Bump: prepare.RollbackDistance, Revision: prepare.RollbackDistance + 1500},
+	rec := &checkpoint.Checkpoint{Prepared: &verifier.Prepared{Revision: 2000}, Safety: &checkpoint.Safety{
+		Source: location.Source{Key: "p/s.db"}, Proof: &verifier.Verified{Revision: 1500}, Prepared: &verifier.Prepared{Key: "x", Bump: prepare.RollbackDistance, Revision: prepare.RollbackDistance + 1500},
 	}}
 	rec.Job.UID = "u"
 	prepare.PlanSafety(rec)
 	require.Equal(t, "x", rec.Safety.Prepared.Key, "far enough")
 	rec.Prepared.Revision = prepare.RollbackDistance
 	prepare.PlanSafety(rec)
-	require.Equal(t, &record.Prepared{Key: "x", Bump: 2*prepare.RollbackDistance - 1500}, rec.Safety.Prepared, "planned anew, so it is made anew")
-	prepare.PlanSafety(&record.Record{})
+	require.Equal(t, &verifier.Prepared{Key: "x", Bump: 2*prepare.RollbackDistance - 1500}, rec.Safety.Prepared, "planned anew, so it is made anew")
+	prepare.PlanSafety(&checkpoint.Checkpoint{})
 }
 
 func TestRestoreWithoutAnyWayBack(t *testing.T) {

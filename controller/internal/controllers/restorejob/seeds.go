@@ -19,8 +19,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
@@ -50,7 +50,7 @@ func (s *Seeds) SetupWithManager(mgr ctrl.Manager) error {
 			m, ok := o.(*etcdv1alpha2.EtcdMember)
 			return ok && grown(m)
 		})))
-	return retry.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, inner)
 }
 
 // grown tells that a member which came out of a snapshot is ready and votes. One that is not may still have to read it.
@@ -77,7 +77,7 @@ func (s *Seeds) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 	}
 	before := m.DeepCopy()
 	m.Spec.Restore = nil
-	err := s.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), client.FieldOwner(record.FieldManager))
+	err := s.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), client.FieldOwner(fieldmanager.Restore))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return ctrl.Result{}, nil // gone, or a newer version is on its way
 	}

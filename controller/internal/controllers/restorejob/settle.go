@@ -12,15 +12,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // show writes what the status of a RestoreJob has of its own.
-func show(after *backupsv1alpha1.RestoreJob, _ state.Seen, w *world.World, d step.Decision, c status.Conditions) {
-	if d.Verb == engine.Succeed || d.Verb == engine.Fail {
+func show(after *backupsv1alpha1.RestoreJob, _ state.Observed, w *world.World, d step.Decision, c status.Conditions) {
+	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
 		after.Status.CompletedAt = telling{w}.completedAt(*after.Status.CompletedAt)
 	}
 	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionCaptured) == nil {
@@ -28,21 +28,21 @@ func show(after *backupsv1alpha1.RestoreJob, _ state.Seen, w *world.World, d ste
 		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
 		meta.RemoveStatusCondition(c.List, "TargetPurged")
 	}
-	if d.Unread {
+	if d.ObserveFailed {
 		return
 	}
 	telling{w}.domainConditions(c)
-	if d.Verb == engine.Succeed || d.Verb == engine.Fail {
+	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
 		telling{w}.leftBehind(c)
 	}
 }
 
 // text is what Ready says: of an end its message, of anything else also what hinders it.
-func (r *Reconciler) text(_ state.Seen, w *world.World, d step.Decision) string {
+func (r *Reconciler) text(_ state.Observed, w *world.World, d step.Decision) string {
 	switch {
-	case d.Verb == engine.Fail:
+	case d.Verb == statemachine.Fail:
 		return d.Message + w.Seen.LostNote()
-	case d.Verb == engine.Succeed:
+	case d.Verb == statemachine.Succeed:
 		return d.Message
 	case d.Err != nil:
 		return fmt.Sprintf("%s: %v%s", d.Message, d.Err, w.Seen.GoesOn())
@@ -58,7 +58,7 @@ func (r *Reconciler) lastTry(w *world.World, d step.Decision) string {
 	if waits, _ := r.Background.Waiting(w.Job.UID); waits {
 		return state.NotCounted
 	}
-	if s := r.Background.Setback(w.Job.UID); s != nil {
+	if s := r.Background.LastFailure(w.Job.UID); s != nil {
 		return fmt.Sprintf("; the last try failed: %v", s)
 	}
 	return ""
@@ -80,10 +80,10 @@ func (r *Reconciler) tell(before, after *backupsv1alpha1.RestoreJob, w *world.Wo
 		r.tellCondition(w, now, was == nil)
 	}
 	switch {
-	case d.Verb != engine.Succeed && d.Verb != engine.Fail:
+	case d.Verb != statemachine.Succeed && d.Verb != statemachine.Fail:
 	case w.Seen.EndedBefore():
 		r.tellRunsOnce(w)
-	case d.Verb == engine.Succeed:
+	case d.Verb == statemachine.Succeed:
 		metrics.RestoreJobs.WithLabelValues(w.Job.Namespace, metrics.Succeeded).Inc()
 	default:
 		metrics.RestoreJobs.WithLabelValues(w.Job.Namespace, metrics.Failed).Inc()
@@ -104,10 +104,10 @@ func (r *Reconciler) tellCondition(w *world.World, now metav1.Condition, first b
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(w.Job, nil, kind, now.Reason, "Restore", "%s", eventNote(now))
-	if w.Record == nil || now.Status != metav1.ConditionTrue {
+	if w.Checkpoint == nil || now.Status != metav1.ConditionTrue {
 		return
 	}
-	if since, ok := w.Record.Steps[record.StepDelete]; ok {
+	if since, ok := w.Checkpoint.Steps[checkpoint.StepDelete]; ok {
 		switch now.Type {
 		case backupsv1alpha1.ConditionServing:
 			metrics.RestoreSeconds.WithLabelValues("serving").Observe(w.Seen.Now.Sub(since.Time).Seconds())

@@ -9,23 +9,23 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 func TestASafetyCopyOfAnotherClusterIsNone(t *testing.T) {
 	f := state.SafetyFacts{Decided: true, Prepared: true}
 	require.True(t, f.SafetyCopied())
-	world.ReconsiderSafety(&f, &record.Safety{Snapshot: "s", ClusterUID: "one"}, state.Seen{Cluster: &seen.Cluster{UID: "two"}})
+	world.ReconsiderSafety(&f, &checkpoint.Safety{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
 	require.NotEmpty(t, f.Problem)
 	require.False(t, f.SafetyCopied())
 }
 
 // An API server that does not answer has not taken a Pod away.
 func TestAPodIsNotGoneBecauseNobodyAnswers(t *testing.T) {
-	list := &record.Consumers{StartedAt: metav1.NewTime(now), Pods: []record.ConsumerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}}}
-	s := consumers.Advance(list, func(string, string) ([]consumers.Pod, error) { return nil, errors.New("no answer") }, now)
+	list := &kamaji.Consumers{StartedAt: metav1.NewTime(now), Pods: []kamaji.ConsumerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}}}
+	s := kamaji.Advance(list, func(string, string) ([]kamaji.Pod, error) { return nil, errors.New("no answer") }, now)
 	require.False(t, s.Changed)
 	require.Empty(t, s.Next)
 	require.Contains(t, s.Waiting, "cannot look at Pod n/p: no answer")

@@ -27,7 +27,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=get;list;watch;patch
@@ -97,7 +97,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if r.Wrap != nil {
 		inner = r.Wrap(r)
 	}
-	return retry.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, inner)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, inner)
 }
 
 // served tells whether the API server has an object's kind.

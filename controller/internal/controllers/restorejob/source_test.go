@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
 func newStrategy(name string) *strategyv1alpha1.Etcd {
@@ -79,7 +79,7 @@ func TestC24CoordinatesOfAnotherTenantAreRefused(t *testing.T) {
 			backup := storedBackup(g.ns, g.ns)
 			c.change(backup)
 			g.create(backup)
-			g.sources = source.Strategies{Client: g.admin, Reader: g.admin}
+			g.sources = location.Strategies{Client: g.admin, Reader: g.admin}
 			before := g.cluster()
 			job := g.finish("again")
 			if c.reason == "" {

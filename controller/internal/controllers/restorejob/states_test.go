@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 )
 
 func TestStatesPageListsTheTable(t *testing.T) {

@@ -9,60 +9,63 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // stranded is a restore that was to resume the release, while somebody deletes the cluster.
-func stranded() state.Seen {
-	return with(captured(), func(s *state.Seen) {
-		s.Record.FromLive, s.Lock.FenceMine, s.Cluster.Deleting = true, true, true
-		s.Record.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonClusterDeleting, Message: "somebody deletes it"}
+func stranded() state.Observed {
+	return with(captured(), func(s *state.Observed) {
+		s.Checkpoint.FromLive, s.Lock.FenceMine, s.Cluster.Deleting = true, true, true
+		s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonClusterDeleting, Message: "somebody deletes it"}
 	})
 }
 
 func strandedCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(stranded(), change), verb, action, ""}
 	}
-	going := func(s *state.Seen) {
+	going := func(s *state.Observed) {
 		s.Release.Deleting, s.Release.Helm, s.Release.UninstallTime = true, "t/etcd", 5*time.Minute
 	}
-	resumed := func(s *state.Seen) {
+	resumed := func(s *state.Observed) {
 		going(s)
 		s.Release.Suspended, s.Release.Marked, s.Release.UninstallSince = false, false, now
 	}
-	kept := func(s *state.Seen) {
-		s.Record.Outcome = &state.OutcomeFacts{Resume: true, Keep: true, Reason: "x", Message: "y"}
+	kept := func(s *state.Observed) {
+		s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Keep: true, Reason: "x", Message: "y"}
 	}
 	return []decideCase{
-		at("KeepRecord", "the spec is nowhere else", engine.Intend, finish.ActionKeepRecord.Name, func(*state.Seen) {}),
-		at("KeepRecord", "the cluster is gone", engine.Intend, finish.ActionKeepRecord.Name, func(s *state.Seen) { s.Cluster = nil }),
-		at("LeaveSuspended", "kept", engine.Do, finish.ActionLeaveSuspended.Name, kept),
-		at("LeaveSuspended", "where the spec came from it is still", engine.Do, finish.ActionLeaveSuspended.Name, func(s *state.Seen) { s.Record.FromLive = false }),
-		at("Resume", "the application goes", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { s.Release.Deleting = true }),
-		at("Uninstall", "and Flux has not uninstalled it", engine.Do, finish.ActionUninstall.Name, going),
-		at("Uninstall", "somebody has resumed it", engine.Do, finish.ActionUninstall.Name, func(s *state.Seen) { going(s); s.Release.Suspended, s.Release.Marked = false, false }),
-		at("Uninstall", "the outcome left it suspended", engine.Do, finish.ActionUninstall.Name, func(s *state.Seen) { going(s); s.Record.Outcome = &broken }),
-		at("Resume", "the outcome left it suspended, and the namespace goes", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { s.Record.Outcome, s.Namespace.Terminating = &broken, true }),
-		at("AwaitUninstall", "it does", engine.Wait, "", func(s *state.Seen) { resumed(s); s.Release.UninstallSince = now.Add(-4 * time.Minute) }),
-		at("UninstallLeft", "it does not", engine.Intend, finish.ActionUninstallLeft.Name, func(s *state.Seen) { resumed(s); s.Release.UninstallSince = now.Add(-5 * time.Minute) }),
-		at("Resume", "said so", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { resumed(s); s.Release.UninstallSince, s.Record.Left = now.Add(-time.Hour), "x" }),
-		at("Resume", "it is uninstalled", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { resumed(s); s.Release.Helm = "" }),
-		at("Resume", "an administrator keeps it suspended", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { going(s); s.Release.Marked = false }),
-		at("Resume", "the cluster stays", engine.Do, finish.ActionResume.Name, func(s *state.Seen) { s.Cluster.Deleting = false }),
-		at("Failed", "let go of", engine.Fail, "", func(s *state.Seen) { kept(s); s.Release.Finalizer = false }),
+		at("KeepRecord", "the spec is nowhere else", statemachine.Persist, finish.ActionKeepRecord.Name, func(*state.Observed) {}),
+		at("KeepRecord", "the cluster is gone", statemachine.Persist, finish.ActionKeepRecord.Name, func(s *state.Observed) { s.Cluster = nil }),
+		at("LeaveSuspended", "kept", statemachine.Do, finish.ActionLeaveSuspended.Name, kept),
+		at("LeaveSuspended", "where the spec came from it is still", statemachine.Do, finish.ActionLeaveSuspended.Name, func(s *state.Observed) { s.Checkpoint.FromLive = false }),
+		at("Resume", "the application goes", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) { s.Release.Deleting = true }),
+		at("Uninstall", "and Flux has not uninstalled it", statemachine.Do, finish.ActionUninstall.Name, going),
+		at("Uninstall", "somebody has resumed it", statemachine.Do, finish.ActionUninstall.Name, func(s *state.Observed) { going(s); s.Release.Suspended, s.Release.Marked = false, false }),
+		at("Uninstall", "the outcome left it suspended", statemachine.Do, finish.ActionUninstall.Name, func(s *state.Observed) { going(s); s.Checkpoint.Outcome = &broken }),
+		at("Resume", "the outcome left it suspended, and the namespace goes", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) { s.Checkpoint.Outcome, s.Namespace.Terminating = &broken, true }),
+		at("AwaitUninstall", "it does", statemachine.Wait, "", func(s *state.Observed) { resumed(s); s.Release.UninstallSince = now.Add(-4 * time.Minute) }),
+		at("UninstallLeft", "it does not", statemachine.Persist, finish.ActionUninstallLeft.Name, func(s *state.Observed) { resumed(s); s.Release.UninstallSince = now.Add(-5 * time.Minute) }),
+		at("Resume", "said so", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) {
+			resumed(s)
+			s.Release.UninstallSince, s.Checkpoint.Left = now.Add(-time.Hour), "x"
+		}),
+		at("Resume", "it is uninstalled", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) { resumed(s); s.Release.Helm = "" }),
+		at("Resume", "an administrator keeps it suspended", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) { going(s); s.Release.Marked = false }),
+		at("Resume", "the cluster stays", statemachine.Do, finish.ActionResume.Name, func(s *state.Observed) { s.Cluster.Deleting = false }),
+		at("Failed", "let go of", statemachine.Fail, "", func(s *state.Observed) { kept(s); s.Release.Finalizer = false }),
 	}
 }
 
 func TestTheEndNamesAReleaseThatStaysSuspended(t *testing.T) {
-	s := with(stranded(), func(s *state.Seen) { s.Record.Outcome.Keep, s.Release.Finalizer = true, false })
+	s := with(stranded(), func(s *state.Observed) { s.Checkpoint.Outcome.Keep, s.Release.Finalizer = true, false })
 	d := Decide(s)
-	require.Equal(t, "Failed", d.Row)
+	require.Equal(t, "Failed", d.Rule)
 	require.Contains(t, d.Message, `HelmRelease "etcd" was left suspended`)
 	require.Contains(t, d.Message, "delete lease")
-	require.NotContains(t, Decide(with(s, func(s *state.Seen) { s.Release.Suspended = false })).Message, "suspended")
-	won := with(s, func(s *state.Seen) {
-		s.Record.Outcome = &state.OutcomeFacts{Succeeded: true, Resume: true, Keep: true, Reason: "x", Message: "y"}
+	require.NotContains(t, Decide(with(s, func(s *state.Observed) { s.Release.Suspended = false })).Message, "suspended")
+	won := with(s, func(s *state.Observed) {
+		s.Checkpoint.Outcome = &state.OutcomeFacts{Succeeded: true, Resume: true, Keep: true, Reason: "x", Message: "y"}
 	})
 	require.Contains(t, Decide(won).Message, `HelmRelease "etcd" was left suspended`)
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Table is what a RestoreJob goes through.
-var Table = engine.Table[state.Seen, *world.World, state.OutcomeFacts]{
-	{Name: "ended", When: state.Terminal, Rows: finish.EndedRows},
-	{Name: "leaving", Rows: finish.LeavingRows},
-	{Name: "waking", When: state.Decided, Rows: live.WakeRows},
-	{Name: "decided", When: state.Decided, Rows: finish.DecidedRows},
-	{Name: "untouched", When: prepare.Untouched, Rows: prepare.UntouchedRows},
-	{Name: "before anything is changed", When: state.Reversible, Rows: slices.Concat(live.LimitRows, prepare.ReversibleRows, prepare.SafetyRows)},
-	{Name: "into the running etcd", When: live.Applies, Rows: slices.Concat(live.StopRows, prepare.FinalSafetyRows, live.WriteRows)},
-	{Name: "before the deletion", When: state.Reversible, Rows: slices.Concat(
+var Table = statemachine.Table[state.Observed, *world.World, state.OutcomeFacts]{
+	{Name: "ended", When: state.Terminal, Rules: finish.EndedRows},
+	{Name: "leaving", Rules: finish.LeavingRows},
+	{Name: "waking", When: state.Decided, Rules: live.WakeRows},
+	{Name: "decided", When: state.Decided, Rules: finish.DecidedRows},
+	{Name: "untouched", When: prepare.Untouched, Rules: prepare.UntouchedRows},
+	{Name: "before anything is changed", When: state.Reversible, Rules: slices.Concat(live.LimitRows, prepare.ReversibleRows, prepare.SafetyRows)},
+	{Name: "into the running etcd", When: live.Applies, Rules: slices.Concat(live.StopRows, prepare.FinalSafetyRows, live.WriteRows)},
+	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(
 		prepare.SuspensionRows, prepare.VolumeRows, live.HalfRestoredRows, prepare.PointRows,
 	)},
-	{Name: "with the intent to delete", Rows: replace.DeletedRows},
+	{Name: "with the intent to delete", Rules: replace.DeletedRows},
 }
 
 // Decide is the decision of the table.
-func Decide(s state.Seen) step.Decision {
+func Decide(s state.Observed) step.Decision {
 	d := Table.Decide(s)
-	if d.Verb == engine.Fail {
+	if d.Verb == statemachine.Fail {
 		d.Message += s.LostNote()
 	}
 	return d
@@ -50,13 +50,13 @@ type Failure struct {
 // Overcome decides what a failed step comes to. An error that may heal is waited out until the deadline. What has to be undone is undone: steps after the
 // outcome is decided are tried without end, since giving up on them would leave a release suspended; and from the first write into a running etcd on only the deadline
 // ends it, as whatever is in the way may be put right until then, and half a state is worse than either.
-func Overcome(s state.Seen, d step.Decision, f Failure) (step.Decision, bool) {
-	if f.Conflict || state.Decided(s) || state.Terminal(s) || state.WritingBack(s) || (!f.Terminal && !givesUp(s, d.Deed.Name)) {
+func Overcome(s state.Observed, d step.Decision, f Failure) (step.Decision, bool) {
+	if f.Conflict || state.Decided(s) || state.Terminal(s) || state.WritingBack(s) || (!f.Terminal && !givesUp(s, d.Action.Name)) {
 		return step.Decision{}, false
 	}
 	var end step.Decision
 	switch {
-	case s.Record == nil:
+	case s.Checkpoint == nil:
 		end = step.Fail(f.Reason, "%s", f.Message)
 	case state.Reversible(s):
 		end = step.Undone(f.Reason, "%s: %s", f.Message, s.AsItWas())
@@ -70,7 +70,7 @@ func Overcome(s state.Seen, d step.Decision, f Failure) (step.Decision, bool) {
 		}
 		end = step.Conclude(o)
 	}
-	end.Row = d.Row
+	end.Rule = d.Rule
 	return end, true
 }
 
@@ -80,7 +80,7 @@ const lateTries = 10 * time.Minute
 // givesUp tells that an error that may heal is not waited out any longer. Saving how or when the restore ends, or that it rolls back, is tried without end: the error
 // would keep anything else from being recorded as well. After the deletion, what protects and brings back the cluster may begin at or after the deadline, and
 // one error must not cost the data.
-func givesUp(s state.Seen, deed string) bool {
+func givesUp(s state.Observed, deed string) bool {
 	if !s.Expired() {
 		return false
 	}
@@ -88,7 +88,7 @@ func givesUp(s state.Seen, deed string) bool {
 	case step.ActionConclude.Name, replace.ActionRollBack.Name, replace.ActionExtend.Name:
 		return false
 	case step.ActionFence.Name, step.ActionSuspend.Name, replace.ActionRecreate.Name, step.ActionOwn.Name:
-		return state.Reversible(s) || s.Record == nil || !s.Now.Before(s.Deadline().Add(lateTries))
+		return state.Reversible(s) || s.Checkpoint == nil || !s.Now.Before(s.Deadline().Add(lateTries))
 	}
 	return true
 }

@@ -11,14 +11,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 type unreadable struct{}
 
-func (unreadable) Source(context.Context, *backupsv1alpha1.Backup) (record.Source, error) {
-	return record.Source{}, errors.New("the API server has no answer")
+func (unreadable) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
+	return location.Source{}, errors.New("the API server has no answer")
 }
 
 func (unreadable) Method(context.Context, *backupsv1alpha1.Backup) (string, error) { return "", nil }

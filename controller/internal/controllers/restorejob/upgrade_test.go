@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -50,7 +50,7 @@ func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 			if point != "live-written" {
 				keys.fill(t, "bad")
 			}
-			g.writeBacks = &writeback.Desk{Openings: keys, Spaces: keys}
+			g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
 
 			g.when("again", backupsv1alpha1.ReasonWaking)
 			g.late = 10 * time.Minute // no API server starts here

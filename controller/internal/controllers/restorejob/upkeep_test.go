@@ -60,7 +60,7 @@ func TestACompactionThatNeverEnds(t *testing.T) {
 	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return strings.Contains(j.Status.Message, "still deletes") })
 	g.late = time.Hour
 	g.background = world.NewBackground()
-	g.background.Awake(time.Now())
+	g.background.ActiveSince(time.Now())
 	job := g.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonIncomplete, condition(job, "Stalled"))
 	require.Contains(t, job.Status.Message, "serves but is not whole")

@@ -17,25 +17,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func waitingCases() []decideCase {
-	waited := with(captured(), func(s *state.Seen) { s.Gates.Proven, s.Working, s.Record.Unnoted = false, true, state.WorthNoting })
+	waited := with(captured(), func(s *state.Observed) {
+		s.Gates.Proven, s.Working, s.Checkpoint.Unnoted = false, true, state.WorthNoting
+	})
 	return []decideCase{
-		{"NoteWaiting", "it has waited for a while", waited, engine.Intend, prepare.ActionNoteWaiting.Name, ""},
-		{"AwaitProof", "it has waited for a moment", with(waited, func(s *state.Seen) { s.Record.Unnoted-- }), engine.Wait, "", ""},
-		{"AwaitProof", "it has waited past the deadline", with(waited, func(s *state.Seen) {
-			s.Record.Unnoted, s.Record.Waited, s.Now = 0, 24*time.Hour, now.Add(24*time.Hour)
-		}), engine.Wait, "", ""},
+		{"NoteWaiting", "it has waited for a while", waited, statemachine.Persist, prepare.ActionNoteWaiting.Name, ""},
+		{"AwaitProof", "it has waited for a moment", with(waited, func(s *state.Observed) { s.Checkpoint.Unnoted-- }), statemachine.Wait, "", ""},
+		{"AwaitProof", "it has waited past the deadline", with(waited, func(s *state.Observed) {
+			s.Checkpoint.Unnoted, s.Checkpoint.Waited, s.Now = 0, 24*time.Hour, now.Add(24*time.Hour)
+		}), statemachine.Wait, "", ""},
 	}
 }
 
 func TestAnEndAfterAWaitSaysHowLongThatWas(t *testing.T) {
-	late := with(captured(), func(s *state.Seen) { s.Record.Waited, s.Now = 2*time.Hour, now.Add(24*time.Hour) })
+	late := with(captured(), func(s *state.Observed) { s.Checkpoint.Waited, s.Now = 2*time.Hour, now.Add(24*time.Hour) })
 	require.Contains(t, Decide(late).Message, "not counting 2h0m0s")
-	late.Record.Waited = 0
+	late.Checkpoint.Waited = 0
 	require.NotContains(t, Decide(late).Message, "waited")
 }
 
@@ -47,7 +49,7 @@ func TestWaitingForATurnTakesNoTimeFromAStep(t *testing.T) {
 		other, err := scratch.Open(t.Context(), 0)
 		require.NoError(t, err)
 		b, job := world.NewBackground(), &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
-		step := func(ctx context.Context) (func(*record.Record), error) {
+		step := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 			w, err := scratch.Open(ctx, 0)
 			if err != nil {
 				return nil, err
@@ -65,7 +67,7 @@ func TestWaitingForATurnTakesNoTimeFromAStep(t *testing.T) {
 		waits, unnoted := b.Waiting(job.UID)
 		require.True(t, waits)
 		require.Equal(t, 5*time.Hour, unnoted)
-		b.Noted(job.UID, 4*time.Hour)
+		b.MarkRecorded(job.UID, 4*time.Hour)
 		require.NoError(t, other.Close())
 		synctest.Wait()
 		waits, unnoted = b.Waiting(job.UID)
@@ -93,13 +95,13 @@ func TestTheTimeOfWaitingOutlastsTheController(t *testing.T) {
 		require.NoError(t, err)
 		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "j", UID: "1"}}
 		objects := fake.NewClientBuilder().Build()
-		records := &record.Store{Client: objects, Reader: objects, Namespace: ownNamespace}
-		rec := &record.Record{Job: record.Job{UID: job.UID}, Options: record.Options{TimeoutSeconds: 1800}}
+		records := &checkpoint.Store{Client: objects, Reader: objects, Namespace: ownNamespace}
+		rec := &checkpoint.Checkpoint{Job: checkpoint.Job{UID: job.UID}, Options: checkpoint.Options{TimeoutSeconds: 1800}}
 		require.NoError(t, rec.SetCluster(map[string]any{}))
 		require.NoError(t, records.Save(t.Context(), rec))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
 			r := &Reconciler{Tools: world.Tools{Records: records, Background: world.NewBackground()}}
-			r.Background.Begin(t.Context(), job, prepare.ActionProve.Name, time.Hour, func(ctx context.Context) (func(*record.Record), error) {
+			r.Background.Begin(t.Context(), job, prepare.ActionProve.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 				w, err := scratch.Open(ctx, 0)
 				if err == nil {
 					err = w.Close()
@@ -109,14 +111,14 @@ func TestTheTimeOfWaitingOutlastsTheController(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 			rec, err = records.Get(t.Context(), job.UID)
 			require.NoError(t, err)
-			w := &world.World{Tools: &r.Tools, Job: job, Record: rec}
+			w := &world.World{Tools: &r.Tools, Job: job, Checkpoint: rec}
 			require.NoError(t, w.ObserveRecord(t.Context()))
-			require.Equal(t, total, w.Seen.Record.Waited)
+			require.Equal(t, total, w.Seen.Checkpoint.Waited)
 			require.Contains(t, r.lastTry(w, prepare.AwaitProof(w.Seen)), "does not count against the deadline")
 			require.NoError(t, prepare.Preparing{World: w}.NoteWaiting(t.Context()))
 			require.NoError(t, w.ObserveRecord(t.Context()))
-			require.Equal(t, total, w.Seen.Record.Waited, "it is not counted twice")
-			require.Zero(t, w.Seen.Record.Unnoted)
+			require.Equal(t, total, w.Seen.Checkpoint.Waited, "it is not counted twice")
+			require.Zero(t, w.Seen.Checkpoint.Unnoted)
 			r.Background.Stop(job.UID)
 		}
 		require.NoError(t, other.Close())

@@ -20,10 +20,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 var (
@@ -32,179 +32,183 @@ var (
 )
 
 // uncovered is the state in which only the safety copy is missing.
-func uncovered() state.Seen {
+func uncovered() state.Observed {
 	s := captured()
 	s.Gates.SafetyCopied, s.Quorum = false, healthy
 	return s
 }
 
-func asked() state.Seen {
+func asked() state.Observed {
 	s := uncovered()
 	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again"}
 	return s
 }
 
-func stored() state.Seen {
+func stored() state.Observed {
 	s := asked()
 	s.Safety.Exists, s.Safety.Complete, s.Safety.Stored = true, true, true
 	return s
 }
 
 func safetyCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, reason}
 	}
-	kept := func(s *state.Seen) { s.Safety.Key = "p/s.prepared-1.db" }
+	kept := func(s *state.Observed) { s.Safety.Key = "p/s.prepared-1.db" }
 	return []decideCase{
-		at("AwaitQuorum", "a moment's weakness", engine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Seen) {
+		at("AwaitQuorum", "a moment's weakness", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Observed) {
 			s.Quorum, s.Job.StartedAt = ill, now.Add(-time.Second)
 		}),
-		at("AwaitQuorum", "a moment's weakness after a long proof", engine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Seen) {
+		at("AwaitQuorum", "a moment's weakness after a long proof", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForQuorum, uncovered(), func(s *state.Observed) {
 			s.Quorum = ill
 			s.Quorum.LostAt = now.Add(-time.Second)
 		}),
-		at("SkipSafety", "no quorum, by an operator whose clock runs ahead", engine.Intend, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Seen) {
+		at("SkipSafety", "no quorum, by an operator whose clock runs ahead", statemachine.Persist, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
 			s.Quorum = ill
 			s.Quorum.LostAt = now.Add(time.Hour)
 		}),
-		at("SkipSafety", "no quorum", engine.Intend, prepare.ActionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped, uncovered(), func(s *state.Seen) { s.Quorum = ill }),
-		at("SkipSafety", "no cluster", engine.Intend, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Seen) {
-			s.Cluster, s.Record.OldUID, s.Job.StartedAt = nil, "", now.Add(-time.Second)
+		at("SkipSafety", "no quorum", statemachine.Persist, prepare.ActionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped, uncovered(), func(s *state.Observed) { s.Quorum = ill }),
+		at("SkipSafety", "no cluster", statemachine.Persist, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
+			s.Cluster, s.Checkpoint.OldUID, s.Job.StartedAt = nil, "", now.Add(-time.Second)
 		}),
-		at("IntendSafety", "healthy", engine.Intend, prepare.ActionIntendSafety.Name, "", uncovered(), func(*state.Seen) {}),
-		at("IntendSafety", "healthy at once", engine.Intend, prepare.ActionIntendSafety.Name, "", uncovered(), func(s *state.Seen) { s.Job.StartedAt = now.Add(-time.Second) }),
-		at("SafetyFailed", "the operator says so", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonSafetySnapshotFailed, asked(), func(s *state.Seen) { s.Safety.Problem = "it failed" }),
-		at("RequestSafety", "asked for", engine.Do, prepare.ActionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, asked(), func(*state.Seen) {}),
-		at("AwaitSafety", "under way", engine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, asked(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Detail = true, "JobRunning" }),
-		at("StoreSafety", "complete", engine.Do, prepare.ActionStoreSafety.Name, "", asked(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Complete = true, true }),
-		at("ProveSafety", "stored", engine.Do, prepare.ActionProveSafety.Name, backupsv1alpha1.ReasonProving, stored(), func(*state.Seen) {}),
-		at("ProveSafety", "stored, and the snapshot is gone", engine.Do, prepare.ActionProveSafety.Name, "", stored(), func(s *state.Seen) { s.Safety.Exists, s.Safety.Complete = false, false }),
-		at("AwaitSafetyProof", "proof under way", engine.Wait, "", backupsv1alpha1.ReasonProving, stored(), func(s *state.Seen) { s.Working = true }),
-		at("PrepareSafety", "proven", engine.Do, prepare.ActionPrepareSafety.Name, backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Seen) { s.Safety.Proven = true }),
-		at("AwaitSafetyCopy", "preparation under way", engine.Wait, "", backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Seen) { s.Safety.Proven, s.Working = true, true }),
-		at("Abort", "deleted while the snapshot runs", engine.Intend, step.ActionConclude.Name, "", asked(), func(s *state.Seen) { s.Job.Deleting = true }),
-		at("ExpiredReversible", "never a hang", engine.Intend, step.ActionConclude.Name, "", asked(), func(s *state.Seen) { s.Now = now.Add(2 * time.Hour) }),
-		at("DiscardSafety", "it was not needed", engine.Do, finish.ActionDiscardSafety.Name, "", finished3(okPhase, good), kept),
-		at("Forget", "a seed may still read it", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) {
+		at("IntendSafety", "healthy", statemachine.Persist, prepare.ActionIntendSafety.Name, "", uncovered(), func(*state.Observed) {}),
+		at("IntendSafety", "healthy at once", statemachine.Persist, prepare.ActionIntendSafety.Name, "", uncovered(), func(s *state.Observed) { s.Job.StartedAt = now.Add(-time.Second) }),
+		at("SafetyFailed", "the operator says so", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSafetySnapshotFailed, asked(), func(s *state.Observed) { s.Safety.Problem = "it failed" }),
+		at("RequestSafety", "asked for", statemachine.Do, prepare.ActionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, asked(), func(*state.Observed) {}),
+		at("AwaitSafety", "under way", statemachine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, asked(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Detail = true, "JobRunning" }),
+		at("StoreSafety", "complete", statemachine.Do, prepare.ActionStoreSafety.Name, "", asked(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = true, true }),
+		at("ProveSafety", "stored", statemachine.Do, prepare.ActionProveSafety.Name, backupsv1alpha1.ReasonProving, stored(), func(*state.Observed) {}),
+		at("ProveSafety", "stored, and the snapshot is gone", statemachine.Do, prepare.ActionProveSafety.Name, "", stored(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = false, false }),
+		at("AwaitSafetyProof", "proof under way", statemachine.Wait, "", backupsv1alpha1.ReasonProving, stored(), func(s *state.Observed) { s.Working = true }),
+		at("PrepareSafety", "proven", statemachine.Do, prepare.ActionPrepareSafety.Name, backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Proven = true }),
+		at("AwaitSafetyCopy", "preparation under way", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Proven, s.Working = true, true }),
+		at("Abort", "deleted while the snapshot runs", statemachine.Persist, step.ActionConclude.Name, "", asked(), func(s *state.Observed) { s.Job.Deleting = true }),
+		at("ExpiredReversible", "never a hang", statemachine.Persist, step.ActionConclude.Name, "", asked(), func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
+		at("DiscardSafety", "it was not needed", statemachine.Do, finish.ActionDiscardSafety.Name, "", finished3(okPhase, good), kept),
+		at("Forget", "a seed may still read it", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) {
 			kept(s)
 			s.Cluster.StartsFrom, s.Cluster.ClusterID = s.Safety.Key, ""
 		}),
-		at("DropSnapshot", "aborted while it ran", engine.Do, finish.ActionDropSnapshot.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) { s.Safety = state.SafetyFacts{Name: "again-1", Exists: true} }),
-		at("Forget", "complete: it stays with the job", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) { s.Safety = state.SafetyFacts{Exists: true, Complete: true} }),
-		at("Forget", "not ours, or failed: it stays to be looked at", engine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Seen) {
+		at("DropSnapshot", "aborted while it ran", statemachine.Do, finish.ActionDropSnapshot.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) { s.Safety = state.SafetyFacts{Name: "again-1", Exists: true} }),
+		at("Forget", "complete: it stays with the job", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) { s.Safety = state.SafetyFacts{Exists: true, Complete: true} }),
+		at("Forget", "not ours, or failed: it stays to be looked at", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) {
 			s.Safety = state.SafetyFacts{Exists: true, Problem: "failed"}
 		}),
 	}
 }
 
 func volumeCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, ""}
 	}
 	return []decideCase{
-		at("IntendKeepVolumes", "wanted", engine.Intend, prepare.ActionIntendKeep.Name, captured(), func(s *state.Seen) { s.Volumes.Wanted = true }),
-		at("KeepVolume", "one after the other", engine.Do, prepare.ActionKeepVolume.Name, captured(), func(s *state.Seen) { s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Loose: []string{"a"}} }),
-		at("IntendDelete", "all are kept", engine.Intend, prepare.ActionIntendDelete.Name, captured(), func(s *state.Seen) { s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Kept: []string{"a"}} }),
-		at("GiveVolumesBack", "not deleted after all", engine.Do, finish.ActionGiveVolumesBack.Name, captured(), func(s *state.Seen) {
-			s.Record.Outcome, s.Volumes.Kept = &state.OutcomeFacts{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
+		at("IntendKeepVolumes", "wanted", statemachine.Persist, prepare.ActionIntendKeep.Name, captured(), func(s *state.Observed) { s.Volumes.Wanted = true }),
+		at("KeepVolume", "one after the other", statemachine.Do, prepare.ActionKeepVolume.Name, captured(), func(s *state.Observed) {
+			s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Loose: []string{"a"}}
 		}),
-		at("Resume", "the cluster is gone, so its volumes stay", engine.Do, finish.ActionResume.Name, ended3(good), func(s *state.Seen) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
+		at("IntendDelete", "all are kept", statemachine.Persist, prepare.ActionIntendDelete.Name, captured(), func(s *state.Observed) {
+			s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Kept: []string{"a"}}
+		}),
+		at("GiveVolumesBack", "not deleted after all", statemachine.Do, finish.ActionGiveVolumesBack.Name, captured(), func(s *state.Observed) {
+			s.Checkpoint.Outcome, s.Volumes.Kept = &state.OutcomeFacts{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
+		}),
+		at("Resume", "the cluster is gone, so its volumes stay", statemachine.Do, finish.ActionResume.Name, ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
 	}
 }
 
 // covered is a restored cluster with a way back.
-func covered() state.Seen {
+func covered() state.Observed {
 	s := whole3()
 	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again", Key: "p/s.prepared-1.db", Exists: true, Complete: true, Stored: true, Proven: true, Prepared: true}
 	return s
 }
 
 // returning is a rollback that has been announced, with the cluster that took the failed one's place.
-func returning() state.Seen {
+func returning() state.Observed {
 	s := covered()
-	s.Record.RollbackAt, s.Record.Cause, s.Record.OldUID, s.Record.OldClusterID = now.Add(-time.Second), "it failed", "failed", ""
+	s.Checkpoint.RollbackAt, s.Checkpoint.Cause, s.Checkpoint.OldUID, s.Checkpoint.OldClusterID = now.Add(-time.Second), "it failed", "failed", ""
 	s.Job.RollbackShown = true
 	return s
 }
 
 func rollbackCases() []decideCase {
-	at := func(row, name string, verb engine.Verb, action string, reason string, from state.Seen, change func(*state.Seen)) decideCase {
+	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, reason}
 	}
 	late := now.Add(2 * time.Hour)
-	givenUp := func(s *state.Seen) {
+	givenUp := func(s *state.Observed) {
 		s.Cluster.BootstrapFailed, s.Cluster.ClusterID, s.Cluster.Reconciled = "late", "", false
 	}
-	noQuorum := func(s *state.Seen) { s.Now, s.Cluster.ClusterID, s.Members = late, "", nil }
-	wrong := func(s *state.Seen) { s.Now = late; s.Members[2].Etcd.Hash = 8 }
-	failed := func(s *state.Seen) {
-		s.Cluster = &seen.Cluster{UID: "failed", Failed: true, Owned: true}
+	noQuorum := func(s *state.Observed) { s.Now, s.Cluster.ClusterID, s.Members = late, "", nil }
+	wrong := func(s *state.Observed) { s.Now = late; s.Members[2].Etcd.Hash = 8 }
+	failed := func(s *state.Observed) {
+		s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true}
 	}
-	all := func(s *state.Seen, change func(*seen.Answer)) {
+	all := func(s *state.Observed, change func(*observed.Answer)) {
 		for i := range s.Members {
 			change(&s.Members[i].Etcd)
 		}
 	}
 	return []decideCase{
-		at("RollBack", "given up", engine.Intend, replace.ActionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
-		at("RollBack", "no quorum", engine.Intend, replace.ActionRollBack.Name, "", covered(), noQuorum),
-		at("RollBack", "wrong data", engine.Intend, replace.ActionRollBack.Name, "", covered(), wrong),
-		at("RollBack", "another snapshot's data, at once", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
-		at("RollBack", "other keys, at once", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
-		at("Verify", "one member is behind", engine.Wait, "", "", covered(), func(s *state.Seen) { s.Members[0].Etcd.Revision = 9 }),
-		at("Verify", "one member does not answer", engine.Wait, "", "", covered(), func(s *state.Seen) {
-			all(s, func(e *seen.Answer) { e.Revision = 9 })
+		at("RollBack", "given up", statemachine.Persist, replace.ActionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
+		at("RollBack", "no quorum", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), noQuorum),
+		at("RollBack", "wrong data", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), wrong),
+		at("RollBack", "another snapshot's data, at once", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "other keys, at once", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
+		at("Verify", "one member is behind", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Revision = 9 }),
+		at("Verify", "one member does not answer", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
+			all(s, func(e *observed.Answer) { e.Revision = 9 })
 			s.Members[1].Etcd.Error = "refused"
 		}),
-		at("Verify", "another cluster answers", engine.Wait, "", "", covered(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
-		at("WaitServing", "not every member is there", engine.Wait, "", "", covered(), func(s *state.Seen) {
-			all(s, func(e *seen.Answer) { e.Revision = 9 })
+		at("Verify", "another cluster answers", statemachine.Wait, "", "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
+		at("WaitServing", "not every member is there", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
+			all(s, func(e *observed.Answer) { e.Revision = 9 })
 			s.Cluster.Reconciled = false
 		}),
-		at("Verify", "without a way back", engine.Wait, "", "", whole3(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
-		at("RollbackFailed", "another snapshot's data again, at once", engine.Intend, step.ActionConclude.Name, "", returning(), func(s *state.Seen) { all(s, func(e *seen.Answer) { e.Revision = 9 }) }),
-		at("RollBack", "corrupt data", engine.Intend, replace.ActionRollBack.Name, "", covered(), func(s *state.Seen) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
-		at("ExpiredMismatch", "a full database holds the right data", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Seen) {
+		at("Verify", "without a way back", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, step.ActionConclude.Name, "", returning(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "corrupt data", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
+		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Observed) {
 			s.Now = late
 			s.Members[0].Etcd.Alarms, s.Members[0].Etcd.DBSize = []string{"memberID:1 alarm:NOSPACE"}, 1000
 		}),
-		at("BootstrapFailed", "it had formed a quorum", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonBootstrapFailed, covered(), func(s *state.Seen) {
+		at("BootstrapFailed", "it had formed a quorum", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonBootstrapFailed, covered(), func(s *state.Observed) {
 			s.Cluster.BootstrapFailed, s.Cluster.Reconciled = "late", false
 		}),
-		at("ExpiredIncomplete", "slow, with the right data", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, covered(), func(s *state.Seen) {
+		at("ExpiredIncomplete", "slow, with the right data", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, covered(), func(s *state.Observed) {
 			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 		}),
-		at("Verify", "wrong, but not for long", engine.Wait, "", "", covered(), func(s *state.Seen) { s.Members[2].Etcd.Hash = 8 }),
-		at("AnnounceRollback", "first it is said", engine.Intend, replace.ActionAnnounceRollback.Name, backupsv1alpha1.ReasonRollingBack, returning(), func(s *state.Seen) { failed(s); s.Job.RollbackShown = false }),
-		at("GiveUp", "the namespace goes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, returning(), func(s *state.Seen) { failed(s); s.Namespace.Terminating = true }),
-		at("Delete", "the failed one", engine.Do, replace.ActionDelete.Name, "", returning(), failed),
-		at("Delete", "one that an older controller still made", engine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Seen) { failed(s); s.Cluster.UID = "other" }),
-		at("Delete", "deleting the job changes nothing", engine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Seen) { failed(s); s.Job.Deleting = true }),
-		at("Foreign", "somebody else's", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonForeignCluster, returning(), func(s *state.Seen) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
-		at("WaitGone", "it goes", engine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, returning(), func(s *state.Seen) { failed(s); s.Cluster.Deleting = true }),
-		at("RollbackStuck", "it never goes", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Seen) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
-		at("Recreate", "gone", engine.Do, replace.ActionRecreate.Name, "", returning(), func(s *state.Seen) { s.Cluster, s.Members = nil, nil }),
-		at("Own", "recreated", engine.Do, step.ActionOwn.Name, "", returning(), func(s *state.Seen) { s.Cluster.Owned = false }),
-		at("RolledBack", "whole", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Seen) {}),
-		at("RollbackFailed", "given up again", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
-		at("RollbackFailed", "no quorum again", engine.Intend, step.ActionConclude.Name, "", returning(), noQuorum),
-		at("RollbackFailed", "wrong data again", engine.Intend, step.ActionConclude.Name, "", returning(), wrong),
-		at("RolledBackIncomplete", "slow", engine.Intend, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(s *state.Seen) {
+		at("Verify", "wrong, but not for long", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[2].Etcd.Hash = 8 }),
+		at("AnnounceRollback", "first it is said", statemachine.Persist, replace.ActionAnnounceRollback.Name, backupsv1alpha1.ReasonRollingBack, returning(), func(s *state.Observed) { failed(s); s.Job.RollbackShown = false }),
+		at("GiveUp", "the namespace goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, returning(), func(s *state.Observed) { failed(s); s.Namespace.Terminating = true }),
+		at("Delete", "the failed one", statemachine.Do, replace.ActionDelete.Name, "", returning(), failed),
+		at("Delete", "one that an older controller still made", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Cluster.UID = "other" }),
+		at("Delete", "deleting the job changes nothing", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Job.Deleting = true }),
+		at("Foreign", "somebody else's", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonForeignCluster, returning(), func(s *state.Observed) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
+		at("WaitGone", "it goes", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting = true }),
+		at("RollbackStuck", "it never goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
+		at("Recreate", "gone", statemachine.Do, replace.ActionRecreate.Name, "", returning(), func(s *state.Observed) { s.Cluster, s.Members = nil, nil }),
+		at("Own", "recreated", statemachine.Do, step.ActionOwn.Name, "", returning(), func(s *state.Observed) { s.Cluster.Owned = false }),
+		at("RolledBack", "whole", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Observed) {}),
+		at("RollbackFailed", "given up again", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
+		at("RollbackFailed", "no quorum again", statemachine.Persist, step.ActionConclude.Name, "", returning(), noQuorum),
+		at("RollbackFailed", "wrong data again", statemachine.Persist, step.ActionConclude.Name, "", returning(), wrong),
+		at("RolledBackIncomplete", "slow", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(s *state.Observed) {
 			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 		}),
-		at("ListConsumers", "its clients have not followed its revisions either", engine.Intend, finish.ActionListConsumers.Name, "", returning(), func(s *state.Seen) {
-			s.Record.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
+		at("ListConsumers", "its clients have not followed its revisions either", statemachine.Persist, finish.ActionListConsumers.Name, "", returning(), func(s *state.Observed) {
+			s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
 			s.Cluster.DeadlineRaised, s.Release, s.Lock.Fence = false, nil, false
 		}),
-		at("WaitMembers", "it starts, long after the first deadline", engine.Wait, "", "", returning(), func(s *state.Seen) {
-			s.Now, s.Record.RollbackAt, s.Members, s.Cluster.ClusterID = late, late.Add(-time.Minute), nil, ""
+		at("WaitMembers", "it starts, long after the first deadline", statemachine.Wait, "", "", returning(), func(s *state.Observed) {
+			s.Now, s.Checkpoint.RollbackAt, s.Members, s.Cluster.ClusterID = late, late.Add(-time.Minute), nil, ""
 		}),
 	}
 }
 
 func TestARollbackThatFailsSaysWhatRemains(t *testing.T) {
-	s := with(returning(), func(s *state.Seen) {
-		s.Record.Backup, s.Cluster.BootstrapFailed, s.Cluster.ClusterID = "good", "late", ""
+	s := with(returning(), func(s *state.Observed) {
+		s.Checkpoint.Backup, s.Cluster.BootstrapFailed, s.Cluster.ClusterID = "good", "late", ""
 	})
 	o := Decide(s).Detail
 	require.True(t, o.Keep)
@@ -212,7 +216,7 @@ func TestARollbackThatFailsSaysWhatRemains(t *testing.T) {
 	for _, text := range []string{`Backup "good"`, `Backup "again"`, "it failed", "late", "create a new RestoreJob", `HelmRelease "etcd" was left suspended`} {
 		require.Contains(t, o.Message, text)
 	}
-	d, over := Overcome(s, step.Decision{Row: "Recreate"}, Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
+	d, over := Overcome(s, step.Decision{Rule: "Recreate"}, Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
 	require.True(t, over)
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, d.Reason)
 	require.Contains(t, d.Message, "invalid")
@@ -266,7 +270,7 @@ func TestARollbackGoesBackToWhatRan(t *testing.T) {
 	require.Equal(t, []string{"3.6.11", "1Gi", "1"}, []string{spec("version"), spec("resources", "limits", "memory"), spec("resources", "requests", "cpu")})
 
 	other := map[string]any{"version": "3.5.21"}
-	blueprint.AsItRan(other, &record.Ran{Version: "3.6.11"})
+	clusterspec.AsItRan(other, &checkpoint.Ran{Version: "3.6.11"})
 	require.Equal(t, "3.5.21", other["version"])
 }
 
@@ -288,14 +292,14 @@ func TestWhatRanIsNoContradiction(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := map[string]any{"resources": map[string]any{"requests": memory(c.requests), "limits": memory(c.limits)}}
-			ran := &record.Ran{}
+			ran := &checkpoint.Ran{}
 			if c.ranRequests != "" {
 				ran.Resources.Requests = amounts("memory", c.ranRequests)
 			}
 			if c.ranLimits != "" {
 				ran.Resources.Limits = amounts("memory", c.ranLimits)
 			}
-			blueprint.AsItRan(spec, ran)
+			clusterspec.AsItRan(spec, ran)
 			require.Equal(t, map[string]any{"requests": memory(c.wantRequests), "limits": memory(c.wantLimits)}, spec["resources"])
 		})
 	}
@@ -314,7 +318,7 @@ func TestWhatRanIsNotGoneBackToWhereARangeForbidsIt(t *testing.T) {
 	cluster.SetUID("c")
 	member := &etcdv1alpha2.EtcdMember{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}, OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, blueprint.Kind)},
+			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}, OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, clusterspec.Kind)},
 		},
 		Spec:   etcdv1alpha2.EtcdMemberSpec{Version: "3.6.11", Resources: corev1.ResourceRequirements{Limits: amounts("memory", "2Gi")}},
 		Status: etcdv1alpha2.EtcdMemberStatus{Conditions: []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}},

@@ -13,10 +13,10 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/marks"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // setupCensus adds the controller that reviews each namespace's Backups, whether or not the namespace has a Plan.
@@ -25,7 +25,7 @@ func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	watchScope(b, true, func(_ context.Context, o client.Object) []reconcile.Request {
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
 	})
-	return retry.Complete(b, controller.Options{}, r.wrap(reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	return ratelimit.Complete(b, controller.Options{}, r.wrap(reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, r.census(ctx, req.Namespace)
 	})))
 }
@@ -67,5 +67,5 @@ func (r *Reconciler) recordLineage(ctx context.Context, b *backupsv1alpha1.Backu
 	if joined == lineage.OfBackup(b, nil) || backupsv1alpha1.IsImported(b) || !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) {
 		return nil
 	}
-	return marks.Write(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion, map[string]any{backupsv1alpha1.AnnotationLineage: joined})
+	return deletionmark.Write(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion, map[string]any{backupsv1alpha1.AnnotationLineage: joined})
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // notice is for how long new rules are shown before they remove anything: a slip in them shows in time.
@@ -15,8 +15,8 @@ const notice = time.Hour
 // lookAgain is the net below the watches of Backups.
 const lookAgain = 24 * time.Hour
 
-// Seen is everything that a decision about the old Backups of a Plan rests on.
-type Seen struct {
+// Observed is everything that a decision about the old Backups of a Plan rests on.
+type Observed struct {
 	Now      time.Time
 	Deleting bool
 	Ours     bool   // its application is an Etcd of apps.cozystack.io
@@ -46,91 +46,91 @@ const (
 
 type (
 	// Decision is what to do next.
-	Decision = engine.Decision[*pass, Effect]
+	Decision = statemachine.Decision[*reconcileContext, Effect]
 	// Row is one state.
-	Row  = engine.Row[Seen, *pass, Effect]
-	deed = engine.Deed[*pass]
+	Row  = statemachine.Rule[Observed, *reconcileContext, Effect]
+	deed = statemachine.Action[*reconcileContext]
 )
 
 // Table is what becomes of the old Backups of a Plan. Nothing is removed here: Backups are marked, and another operation removes what is marked.
-var Table = engine.Table[Seen, *pass, Effect]{
-	{Name: "no rules", Rows: []Row{
-		engine.On("Deleting", func(s Seen) bool { return s.Deleting }, rest),
-		engine.On("Foreign", func(s Seen) bool { return !s.Ours }, rest),
-		engine.On("TakeBack", func(s Seen) bool { return s.Undue > 0 }, takeBack),
-		engine.On("Invalid", func(s Seen) bool { return s.Problem != "" }, invalid),
-		engine.On("Off", func(s Seen) bool { return s.Rules == "" && s.Told != "" }, off),
-		engine.On("NoRules", func(s Seen) bool { return s.Rules == "" }, rest),
+var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
+	{Name: "no rules", Rules: []Row{
+		statemachine.On("Deleting", func(s Observed) bool { return s.Deleting }, rest),
+		statemachine.On("Foreign", func(s Observed) bool { return !s.Ours }, rest),
+		statemachine.On("TakeBack", func(s Observed) bool { return s.Undue > 0 }, takeBack),
+		statemachine.On("Invalid", func(s Observed) bool { return s.Problem != "" }, invalid),
+		statemachine.On("Off", func(s Observed) bool { return s.Rules == "" && s.Told != "" }, off),
+		statemachine.On("NoRules", func(s Observed) bool { return s.Rules == "" }, rest),
 	}},
-	{Name: "rules", Rows: []Row{
-		engine.On("ApplicationGone", func(s Seen) bool { return s.Gone }, applicationGone),
-		engine.On("DryRun", func(s Seen) bool { return s.DryRun }, dryRun),
-		engine.On("Announce", func(s Seen) bool { return s.Now.Before(s.From) }, announce),
-		engine.On("Show", func(s Seen) bool { return s.Unmarked > 0 && s.Told != s.text("go") }, show),
-		engine.On("Mark", func(s Seen) bool { return s.Unmarked > 0 }, mark),
-		engine.On("ClearSnapshots", func(s Seen) bool { return s.Stored > 0 }, clearSnapshots),
-		engine.On("Removing", func(s Seen) bool { return len(s.Going) > 0 }, removing),
-		engine.On("Idle", func(Seen) bool { return true }, idle),
+	{Name: "rules", Rules: []Row{
+		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, applicationGone),
+		statemachine.On("DryRun", func(s Observed) bool { return s.DryRun }, dryRun),
+		statemachine.On("Announce", func(s Observed) bool { return s.Now.Before(s.From) }, announce),
+		statemachine.On("Show", func(s Observed) bool { return s.Unmarked > 0 && s.Told != s.text("go") }, show),
+		statemachine.On("Mark", func(s Observed) bool { return s.Unmarked > 0 }, mark),
+		statemachine.On("ClearSnapshots", func(s Observed) bool { return s.Stored > 0 }, clearSnapshots),
+		statemachine.On("Removing", func(s Observed) bool { return len(s.Going) > 0 }, removing),
+		statemachine.On("Idle", func(Observed) bool { return true }, idle),
 	}},
 }
 
-func rest(Seen) Decision { return Decision{Verb: engine.Rest} }
+func rest(Observed) Decision { return Decision{Verb: statemachine.Idle} }
 
-func invalid(s Seen) Decision {
-	return Decision{Verb: engine.Fail, Detail: Pending, Reason: backupsv1alpha1.ReasonRetentionInvalid, Message: "nothing is removed: " + s.Problem}
+func invalid(s Observed) Decision {
+	return Decision{Verb: statemachine.Fail, Detail: Pending, Reason: backupsv1alpha1.ReasonRetentionInvalid, Message: "nothing is removed: " + s.Problem}
 }
 
-func takeBack(Seen) Decision {
-	return Decision{Verb: engine.Do, Reason: backupsv1alpha1.ReasonMarkTakenBack, Recheck: engine.Soon, Deed: deed{Name: "TakeBack", Do: (*pass).takeBack}}
+func takeBack(Observed) Decision {
+	return Decision{Verb: statemachine.Do, Reason: backupsv1alpha1.ReasonMarkTakenBack, RequeueAfter: statemachine.Immediately, Action: deed{Name: "TakeBack", Do: (*reconcileContext).takeBack}}
 }
 
-func off(Seen) Decision { return Decision{Verb: engine.Succeed, Detail: Drop} }
+func off(Observed) Decision { return Decision{Verb: statemachine.Succeed, Detail: Drop} }
 
-func applicationGone(s Seen) Decision {
+func applicationGone(s Observed) Decision {
 	return s.waits(backupsv1alpha1.ReasonApplicationNotFound, s.head()+"nothing is removed while there is no such etcd: its Backups may be all that is left")
 }
 
-func dryRun(s Seen) Decision {
+func dryRun(s Observed) Decision {
 	return s.waits(backupsv1alpha1.ReasonWouldRemove, s.text("would go"))
 }
 
-func announce(s Seen) Decision {
+func announce(s Observed) Decision {
 	d := s.waits(backupsv1alpha1.ReasonAnnounced, s.text("go"))
-	d.Recheck = min(d.Recheck, s.From.Sub(s.Now))
+	d.RequeueAfter = min(d.RequeueAfter, s.From.Sub(s.Now))
 	return d
 }
 
 // show says what goes before it is marked.
-func show(s Seen) Decision {
-	return Decision{Verb: engine.Intend, Detail: InForce, Reason: backupsv1alpha1.ReasonRemoving, Message: s.text("go"), Recheck: engine.Soon}
+func show(s Observed) Decision {
+	return Decision{Verb: statemachine.Persist, Detail: InForce, Reason: backupsv1alpha1.ReasonRemoving, Message: s.text("go"), RequeueAfter: statemachine.Immediately}
 }
 
-func mark(s Seen) Decision {
+func mark(s Observed) Decision {
 	d := show(s)
-	d.Verb, d.Deed = engine.Do, deed{Name: "Mark", Do: (*pass).mark}
+	d.Verb, d.Action = statemachine.Do, deed{Name: "Mark", Do: (*reconcileContext).mark}
 	return d
 }
 
-func clearSnapshots(Seen) Decision {
-	return Decision{Verb: engine.Do, Recheck: engine.Soon, Deed: deed{Name: "ClearSnapshots", Do: (*pass).clearSnapshots}}
+func clearSnapshots(Observed) Decision {
+	return Decision{Verb: statemachine.Do, RequeueAfter: statemachine.Immediately, Action: deed{Name: "ClearSnapshots", Do: (*reconcileContext).clearSnapshots}}
 }
 
 // removing waits for the other operation. Whatever it removes wakes this one.
-func removing(s Seen) Decision {
+func removing(s Observed) Decision {
 	d := show(s)
-	d.Verb, d.Recheck = engine.Wait, s.next()
+	d.Verb, d.RequeueAfter = statemachine.Wait, s.next()
 	return d
 }
 
-func idle(s Seen) Decision {
-	return Decision{Verb: engine.Succeed, Detail: InForce, Reason: backupsv1alpha1.ReasonNothingToRemove, Message: s.text("go"), Recheck: s.next()}
+func idle(s Observed) Decision {
+	return Decision{Verb: statemachine.Succeed, Detail: InForce, Reason: backupsv1alpha1.ReasonNothingToRemove, Message: s.text("go"), RequeueAfter: s.next()}
 }
 
-func (s Seen) waits(reason, message string) Decision {
-	return Decision{Verb: engine.Wait, Detail: Pending, Reason: reason, Message: message, Recheck: s.next()}
+func (s Observed) waits(reason, message string) Decision {
+	return Decision{Verb: statemachine.Wait, Detail: Pending, Reason: reason, Message: message, RequeueAfter: s.next()}
 }
 
-func (s Seen) next() time.Duration {
+func (s Observed) next() time.Duration {
 	if s.Next.IsZero() {
 		return lookAgain
 	}
@@ -138,7 +138,7 @@ func (s Seen) next() time.Duration {
 }
 
 // head begins each message with the rules and the time from which they count: it is the Plan's memory of both.
-func (s Seen) head() string {
+func (s Observed) head() string {
 	return fmt.Sprintf("%s from %s: ", s.Rules, s.From.UTC().Format(time.RFC3339))
 }
 
@@ -159,7 +159,7 @@ const (
 	namedSize = 2000
 )
 
-func (s Seen) text(verb string) string {
+func (s Observed) text(verb string) string {
 	if len(s.Going) == 0 {
 		return s.head() + "no Backup is to go now"
 	}

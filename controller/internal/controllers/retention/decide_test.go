@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine/tabletest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // inForce has rules that count, and two Backups that go by them.
-func inForce(edits ...func(*Seen)) Seen {
-	s := Seen{Now: now, Ours: true, Rules: "maxCount=1", From: now.Add(-time.Hour), Going: []string{"a", "b"}, Unmarked: 2}
+func inForce(edits ...func(*Observed)) Observed {
+	s := Observed{Now: now, Ours: true, Rules: "maxCount=1", From: now.Add(-time.Hour), Going: []string{"a", "b"}, Unmarked: 2}
 	s.Told = s.text("go")
 	for _, edit := range edits {
 		edit(&s)
@@ -25,31 +25,31 @@ func inForce(edits ...func(*Seen)) Seen {
 
 func TestDecide(t *testing.T) {
 	tabletest.Page(t, Table)
-	none := func(s *Seen) { s.Going, s.Unmarked = nil, 0 }
+	none := func(s *Observed) { s.Going, s.Unmarked = nil, 0 }
 	for _, c := range []struct {
 		row    string
-		verb   engine.Verb
+		verb   statemachine.Verb
 		effect Effect
-		seen   Seen
+		seen   Observed
 		again  time.Duration
 	}{
-		{"Deleting", engine.Rest, Keep, inForce(func(s *Seen) { s.Deleting = true }), 0},
-		{"Foreign", engine.Rest, Keep, inForce(func(s *Seen) { s.Ours = false }), 0},
-		{"TakeBack", engine.Do, Keep, inForce(func(s *Seen) { s.Undue, s.Problem = 1, "x" }), engine.Soon},
-		{"Invalid", engine.Fail, Pending, inForce(func(s *Seen) { s.Problem, s.Rules = "x", "" }), 0},
-		{"Off", engine.Succeed, Drop, inForce(func(s *Seen) { s.Rules = "" }), 0},
-		{"NoRules", engine.Rest, Keep, inForce(func(s *Seen) { s.Rules, s.Told = "", "" }), 0},
-		{"ApplicationGone", engine.Wait, Pending, inForce(func(s *Seen) { s.Gone = true }), lookAgain},
-		{"DryRun", engine.Wait, Pending, inForce(func(s *Seen) { s.DryRun = true }), lookAgain},
-		{"Announce", engine.Wait, Pending, inForce(func(s *Seen) { s.From = now.Add(time.Minute) }), time.Minute},
-		{"Show", engine.Intend, InForce, inForce(func(s *Seen) { s.Told = "something else" }), engine.Soon},
-		{"Mark", engine.Do, InForce, inForce(), engine.Soon},
-		{"ClearSnapshots", engine.Do, Keep, inForce(func(s *Seen) { s.Unmarked, s.Stored = 0, 1 }), engine.Soon},
-		{"Removing", engine.Wait, InForce, inForce(func(s *Seen) { s.Unmarked = 0 }), lookAgain},
-		{"Idle", engine.Succeed, InForce, inForce(none, func(s *Seen) { s.Next = now.Add(time.Hour) }), time.Hour},
+		{"Deleting", statemachine.Idle, Keep, inForce(func(s *Observed) { s.Deleting = true }), 0},
+		{"Foreign", statemachine.Idle, Keep, inForce(func(s *Observed) { s.Ours = false }), 0},
+		{"TakeBack", statemachine.Do, Keep, inForce(func(s *Observed) { s.Undue, s.Problem = 1, "x" }), statemachine.Immediately},
+		{"Invalid", statemachine.Fail, Pending, inForce(func(s *Observed) { s.Problem, s.Rules = "x", "" }), 0},
+		{"Off", statemachine.Succeed, Drop, inForce(func(s *Observed) { s.Rules = "" }), 0},
+		{"NoRules", statemachine.Idle, Keep, inForce(func(s *Observed) { s.Rules, s.Told = "", "" }), 0},
+		{"ApplicationGone", statemachine.Wait, Pending, inForce(func(s *Observed) { s.Gone = true }), lookAgain},
+		{"DryRun", statemachine.Wait, Pending, inForce(func(s *Observed) { s.DryRun = true }), lookAgain},
+		{"Announce", statemachine.Wait, Pending, inForce(func(s *Observed) { s.From = now.Add(time.Minute) }), time.Minute},
+		{"Show", statemachine.Persist, InForce, inForce(func(s *Observed) { s.Told = "something else" }), statemachine.Immediately},
+		{"Mark", statemachine.Do, InForce, inForce(), statemachine.Immediately},
+		{"ClearSnapshots", statemachine.Do, Keep, inForce(func(s *Observed) { s.Unmarked, s.Stored = 0, 1 }), statemachine.Immediately},
+		{"Removing", statemachine.Wait, InForce, inForce(func(s *Observed) { s.Unmarked = 0 }), lookAgain},
+		{"Idle", statemachine.Succeed, InForce, inForce(none, func(s *Observed) { s.Next = now.Add(time.Hour) }), time.Hour},
 	} {
 		d := Table.Decide(c.seen)
-		require.Equal(t, []any{c.row, c.verb, c.effect, c.again}, []any{d.Row, d.Verb, d.Detail, d.Recheck})
+		require.Equal(t, []any{c.row, c.verb, c.effect, c.again}, []any{d.Rule, d.Verb, d.Detail, d.RequeueAfter})
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/marks"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;restorejobs;backups,verbs=get;list;watch
@@ -25,8 +25,8 @@ import (
 // pageSize bounds what a look at the Backups of a namespace takes of memory.
 const pageSize = 100
 
-// pass is one look at a Plan and the Backups of its application.
-type pass struct {
+// reconcileContext is one look at a Plan and the Backups of its application.
+type reconcileContext struct {
 	*Reconciler
 	plan      *backupsv1alpha1.Plan
 	scope     scope
@@ -51,9 +51,9 @@ type found struct {
 	snapshot string // the EtcdSnapshot whose place it took; empty if the Backup is damaged
 }
 
-func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Seen, *pass, error) {
-	p := &pass{Reconciler: r, plan: plan}
-	s := Seen{Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Ours: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef)}
+func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
+	p := &reconcileContext{Reconciler: r, plan: plan}
+	s := Observed{Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Ours: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef)}
 	if s.Deleting || !s.Ours {
 		return s, p, nil
 	}
@@ -88,7 +88,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (S
 }
 
 // rules are those of the Plan's class, and the Plan's own. What is wrong with them is a fact.
-func (r *Reconciler) rules(ctx context.Context, plan *backupsv1alpha1.Plan, s *Seen) (backupstrategy.Retention, error) {
+func (r *Reconciler) rules(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (backupstrategy.Retention, error) {
 	class, parameters := &backupsv1alpha1.BackupClass{}, map[string]string{}
 	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
 		err := r.Get(ctx, types.NamespacedName{Name: plan.Spec.BackupClassName}, class)
@@ -107,7 +107,7 @@ func (r *Reconciler) rules(ctx context.Context, plan *backupsv1alpha1.Plan, s *S
 }
 
 // choose makes the choice as if this Plan had marked nothing yet, and compares it with what is marked.
-func (p *pass) choose(s *Seen, rules backupstrategy.Retention, backups []found) {
+func (p *reconcileContext) choose(s *Observed, rules backupstrategy.Retention, backups []found) {
 	copies := make([]Copy, 0, len(backups))
 	for _, b := range backups {
 		copies = append(copies, b.Copy)
@@ -130,7 +130,7 @@ func (p *pass) choose(s *Seen, rules backupstrategy.Retention, backups []found) 
 }
 
 // observeScope reads the EtcdCluster without a cache, because its lineage decides what may be deleted.
-func (p *pass) observeScope(ctx context.Context) (err error) {
+func (p *reconcileContext) observeScope(ctx context.Context) (err error) {
 	var plans backupsv1alpha1.PlanList
 	if err := p.List(ctx, &plans, client.InNamespace(p.plan.Namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
@@ -141,7 +141,7 @@ func (p *pass) observeScope(ctx context.Context) (err error) {
 }
 
 // backups returns those of the Plan's application, except those that a user has marked or is deleting. It also counts the unmanaged ones.
-func (p *pass) backups(ctx context.Context) ([]found, error) {
+func (p *reconcileContext) backups(ctx context.Context) ([]found, error) {
 	var restores backupsv1alpha1.RestoreJobList
 	if err := p.Reader.List(ctx, &restores, client.InNamespace(p.plan.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
@@ -180,11 +180,11 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 		}
 		delete(b.Annotations, backupsv1alpha1.AnnotationRemove)
 	}
-	if marks.Good(b) {
+	if deletionmark.Good(b) {
 		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	}
 	f.Copy = Copy{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: marks.Displaces(b), Proven: marks.Proven(b), Held: pinned(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.Displaces(b), Proven: deletionmark.Proven(b), Held: pinned(b),
 	}
 	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
 		f.FailedAt = c.LastTransitionTime.Time
@@ -207,11 +207,11 @@ func pinned(b *backupsv1alpha1.Backup) bool {
 
 // needs tells that a restore may need a Backup. One that has failed may be repeated.
 func needs(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
-	return marks.Of(j, b) && (marks.AtWork(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
+	return deletionmark.Of(j, b) && (deletionmark.AtWork(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
 }
 
 // observeSnapshots finds the EtcdSnapshots of jobs that are over, whose record stands in a Backup.
-func (p *pass) observeSnapshots(ctx context.Context, s *Seen, backups []found) error {
+func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, backups []found) error {
 	recorded := map[string]bool{}
 	for _, b := range backups {
 		recorded[b.snapshot] = true

@@ -20,8 +20,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -36,7 +36,7 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	once      sync.Once
-	operation engine.Operation[*backupsv1alpha1.Plan, Seen, *pass, Effect]
+	operation statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]
 }
 
 // Reconcile makes one pass over one Plan.
@@ -47,16 +47,18 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // assemble makes the operation. A Plan's Ready is about its runs, so the engine's summary goes nowhere, and the condition Retention is written beside it.
 func (r *Reconciler) assemble() {
-	r.operation = engine.Operation[*backupsv1alpha1.Plan, Seen, *pass, Effect]{
+	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New:    func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
-		Status: func(*backupsv1alpha1.Plan) engine.Status { return engine.Status{Conditions: new([]metav1.Condition)} },
-		Hooks:  engine.Hooks[*backupsv1alpha1.Plan, Seen, *pass, Effect]{Show: write, Told: r.tell},
+		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
+		Status: func(*backupsv1alpha1.Plan) statemachine.Status {
+			return statemachine.Status{Conditions: new([]metav1.Condition)}
+		},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{UpdateStatus: write, AfterStatusPatch: r.tell},
 	}
 }
 
 // write keeps the condition, unless the step has failed: then it is tried again.
-func write(plan *backupsv1alpha1.Plan, _ Seen, p *pass, d Decision, _ status.Conditions) {
+func write(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	if reason, message := p.unmanaged.describe(); reason != "" {
 		conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
@@ -74,13 +76,13 @@ func write(plan *backupsv1alpha1.Plan, _ Seen, p *pass, d Decision, _ status.Con
 }
 
 // tell makes an event of what goes, and of rules that cannot be read.
-func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *pass, d Decision, news bool) {
+func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, news bool) {
 	switch {
 	case !news || d.Err != nil:
 	case d.Reason == backupsv1alpha1.ReasonRetentionInvalid:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", engine.Note(d.Message))
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", statemachine.Note(d.Message))
 	case d.Reason == backupsv1alpha1.ReasonRemoving, d.Reason == backupsv1alpha1.ReasonAnnounced:
-		r.Events.Eventf(before, nil, corev1.EventTypeNormal, d.Reason, "Retention", "%s", engine.Note(d.Message))
+		r.Events.Eventf(before, nil, corev1.EventTypeNormal, d.Reason, "Retention", "%s", statemachine.Note(d.Message))
 	}
 }
 
@@ -97,7 +99,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	watchScope(b, false, of(func(o client.Object) []client.ListOption {
 		return []client.ListOption{client.InNamespace(o.GetNamespace())}
 	}))
-	if err := retry.Complete(b, controller.Options{}, r.wrap(r)); err != nil {
+	if err := ratelimit.Complete(b, controller.Options{}, r.wrap(r)); err != nil {
 		return err
 	}
 	return r.setupCensus(mgr)

@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/shelf"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
 // stage is a namespace with an etcd, a nightly Plan, and a class of its own whose rules a test writes.
@@ -282,7 +282,7 @@ func TestAManagerMarksWhenABackupComes(t *testing.T) {
 	s.now = s.now.Add(notice)
 	mgr, err := ctrl.NewManager(platform.Env(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
-		Client: shelf.ClientOptions(),
+		Client: jobcache.ClientOptions(),
 	})
 	require.NoError(t, err)
 	r := s.reconciler()

@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // scope decides which Backups of one application the retention rules can reach.
@@ -70,7 +70,7 @@ func (u unmanaged) describe() (reason, message string) {
 		total += u[e]
 		details = append(details, fmt.Sprintf("%d %s", u[e], e.explain()))
 	}
-	return all[0].reason, fmt.Sprintf("No retention rule applies to %s: %s", plural.Count(total, "Backup"), strings.Join(details, "; "))
+	return all[0].reason, fmt.Sprintf("No retention rule applies to %s: %s", text.Count(total, "Backup"), strings.Join(details, "; "))
 }
 
 func (e exemption) explain() string {

@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -113,5 +113,5 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
-	return retry.Complete(b, controller.Options{}, outer)
+	return ratelimit.Complete(b, controller.Options{}, outer)
 }

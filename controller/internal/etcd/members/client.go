@@ -13,7 +13,7 @@ import (
 
 // ReadOne reads a key as any client would.
 func (a *Asker) ReadOne(ctx context.Context, target etcd.Target) error {
-	login, err := a.Logins.DialLogin(target)
+	login, err := a.Dialer.DialLogin(target)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func RootSecret(cluster map[string]any) string {
 
 // Maintain does one thing for a member's database, for as long as one round of questions may take.
 func (a *Asker) Maintain(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Upkeep) error) error {
-	u, err := a.Upkeep.DialUpkeep(member)
+	u, err := a.Dialer.DialUpkeep(member)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -31,8 +31,6 @@ const (
 type Asker struct {
 	Reader client.Reader // uncached
 	Dialer etcd.Dialer
-	Logins etcd.LoginDialer
-	Upkeep etcd.UpkeepDialer
 	TLS    TLSConfig
 }
 
@@ -63,7 +61,7 @@ func MemberTarget(host string, config *tls.Config) etcd.Target {
 }
 
 // AskState asks one member for its state. What goes wrong stands in the answer; the reader is nil where nobody could be reached.
-func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, seen.Answer) {
+func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, observed.Answer) {
 	reader, err := a.Dialer.Dial(target)
 	if err != nil {
 		return nil, failure(err)
@@ -74,14 +72,14 @@ func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, 
 	if err != nil {
 		return reader, failure(err)
 	}
-	return reader, seen.Answer{
+	return reader, observed.Answer{
 		Asked: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors, Learner: s.Learner, DBSize: s.DBSize,
 		Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID, Version: s.Version, DBInUse: s.DBInUse,
 	}
 }
 
-func failure(err error) seen.Answer {
-	return seen.Answer{Asked: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
+func failure(err error) observed.Answer {
+	return observed.Answer{Asked: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
 // MemberHosts are the names under which a cluster's own members answer.
@@ -100,8 +98,8 @@ func (a *Asker) MemberHosts(ctx context.Context, cluster *unstructured.Unstructu
 }
 
 // AskRevisions asks members of a cluster for their states, all at once.
-func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []seen.Answer {
-	answers := make([]seen.Answer, len(hosts))
+func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []observed.Answer {
+	answers := make([]observed.Answer, len(hosts))
 	config, err := a.TLS(ctx, cluster)
 	Each(len(hosts), func(i int) {
 		if err != nil {
@@ -122,7 +120,7 @@ func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstruct
 	return answers
 }
 
-func (a *Asker) askOnce(ctx context.Context, target etcd.Target) seen.Answer {
+func (a *Asker) askOnce(ctx context.Context, target etcd.Target) observed.Answer {
 	reader, answer := a.AskState(ctx, target)
 	if reader != nil {
 		_ = reader.Close()
@@ -132,7 +130,7 @@ func (a *Asker) askOnce(ctx context.Context, target etcd.Target) seen.Answer {
 
 // AskHashes compares the members at the highest revision that each of them has. Hashes count only where all have compacted equally far, as what is
 // compacted is not hashed.
-func AskHashes(ctx context.Context, members []seen.Member, readers []etcd.Reader) {
+func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
 	var revision int64
 	for i := range members {
 		e := members[i].Etcd

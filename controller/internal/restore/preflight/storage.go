@@ -15,7 +15,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
 )
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
@@ -67,7 +66,7 @@ func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.E
 	if err := c.Reader.List(ctx, volumes); err != nil {
 		return fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	wanted, there := blueprint.DefaultReplicas, 0
+	wanted, there := etcdv1alpha2.DefaultReplicas, 0
 	switch {
 	case len(claims) == 0: // there is nothing to lose, and one member serves already
 		wanted = 1

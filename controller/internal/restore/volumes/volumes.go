@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // PriorPolicy is the reclaim policy that a volume had before any restore kept it. An earlier one that came to no deletion may have left its marks and its
@@ -41,5 +41,5 @@ func GiveBack(ctx context.Context, c client.Client, pv *corev1.PersistentVolume)
 // PatchVolume changes exactly the volume that was read.
 func PatchVolume(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	return engine.Refused(c.Patch(ctx, pv, patch, client.FieldOwner(record.FieldManager)), backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))
+	return statemachine.ClassifyAPIError(c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore)), backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))
 }

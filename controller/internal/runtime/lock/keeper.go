@@ -23,7 +23,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/retry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
@@ -53,7 +53,7 @@ func (k *Keeper) SetupWithManager(mgr ctrl.Manager) error {
 	if k.Wrap != nil {
 		inner = k.Wrap(k)
 	}
-	return retry.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, inner)
 }
 
 // fencesOf finds the locks of a release's namespace that fence.

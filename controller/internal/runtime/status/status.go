@@ -4,12 +4,13 @@ package status
 import (
 	"context"
 	"fmt"
-	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The trio that kstatus and `kubectl wait` understand.
@@ -23,19 +24,10 @@ const (
 const MaxMessage = 4096
 
 // Bound cuts a message to at most MaxMessage bytes without splitting a rune.
-func Bound(msg string) string { return boundTo(msg, MaxMessage) }
+func Bound(msg string) string { return text.Truncate(msg, MaxMessage) }
 
-func boundTo(msg string, limit int) string {
-	const mark = "…"
-	if len(msg) <= limit {
-		return msg
-	}
-	cut := limit - len(mark)
-	for cut > 0 && !utf8.RuneStart(msg[cut]) {
-		cut--
-	}
-	return msg[:cut] + mark
-}
+// Brief shortens one cause, so that it does not fill the whole message.
+func Brief(s string) string { return text.Truncate(s, 400) }
 
 // Conditions edits the conditions of one object for one generation.
 type Conditions struct {

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 func TestBoundKeepsRunesWhole(t *testing.T) {
 	for limit := 4; limit < 12; limit++ {
-		got := boundTo("äöüßäöüß", limit)
+		got := text.Truncate("äöüßäöüß", limit)
 		require.LessOrEqual(t, len(got), limit)
 		require.True(t, utf8.ValidString(got), "limit %d: %q", limit, got)
 	}

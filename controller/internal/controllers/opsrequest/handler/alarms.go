@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"cmp"
@@ -12,12 +12,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // alarms returns the active alarms of one type that any member reports.
-func (w *World) alarms(kind string) []seen.Alarm {
-	var all []seen.Alarm
+func (w *Context) alarms(kind string) []observed.Alarm {
+	var all []observed.Alarm
 	for _, m := range w.Members {
 		for _, a := range m.Answer.ActiveAlarms() {
 			if a.Type == kind && !slices.Contains(all, a) {
@@ -29,13 +29,13 @@ func (w *World) alarms(kind string) []seen.Alarm {
 }
 
 // AlarmNames lists the types of the active alarms. It is empty if there are none.
-func (w *World) AlarmNames() string {
-	active := slices.DeleteFunc([]string{seen.AlarmCorrupt, seen.AlarmNoSpace}, func(kind string) bool { return len(w.alarms(kind)) == 0 })
+func (w *Context) AlarmNames() string {
+	active := slices.DeleteFunc([]string{observed.AlarmCorrupt, observed.AlarmNoSpace}, func(kind string) bool { return len(w.alarms(kind)) == 0 })
 	return strings.Join(active, ", ")
 }
 
 // NoSpace reports whether the NOSPACE alarm is active.
-func (w *World) NoSpace() bool { return len(w.alarms(seen.AlarmNoSpace)) > 0 }
+func (w *Context) NoSpace() bool { return len(w.alarms(observed.AlarmNoSpace)) > 0 }
 
 func (m *Member) hasID(id uint64) bool {
 	recorded, _ := strconv.ParseUint(m.Status.MemberID, 16, 64) // empty until the member has been ready once
@@ -43,12 +43,12 @@ func (m *Member) hasID(id uint64) bool {
 }
 
 // IsCorrupt reports whether a CORRUPT alarm names the member.
-func (w *World) IsCorrupt(m *Member) bool {
-	return slices.ContainsFunc(w.alarms(seen.AlarmCorrupt), func(a seen.Alarm) bool { return m.hasID(a.MemberID) })
+func (w *Context) IsCorrupt(m *Member) bool {
+	return slices.ContainsFunc(w.alarms(observed.AlarmCorrupt), func(a observed.Alarm) bool { return m.hasID(a.MemberID) })
 }
 
 // Corruption refuses a request while a CORRUPT alarm is active.
-func (w *World) Corruption() *Refusal {
+func (w *Context) Corruption() *Refusal {
 	var names []string
 	for _, m := range w.Members {
 		if w.IsCorrupt(m) {
@@ -71,11 +71,11 @@ func (w *World) Corruption() *Refusal {
 }
 
 // Unrepairable reports whether a corruption is active that replacing members would not remove.
-func (w *World) Unrepairable() bool { return w.lacksIntactQuorum() || w.orphanedAlarm() != nil }
+func (w *Context) Unrepairable() bool { return w.lacksIntactQuorum() || w.orphanedAlarm() != nil }
 
 // orphanedAlarm returns a CORRUPT alarm that names no current member, or nil.
-func (w *World) orphanedAlarm() *seen.Alarm {
-	for _, a := range w.alarms(seen.AlarmCorrupt) {
+func (w *Context) orphanedAlarm() *observed.Alarm {
+	for _, a := range w.alarms(observed.AlarmCorrupt) {
 		if a.MemberID != 0 && !slices.ContainsFunc(w.Members, func(m *Member) bool { return m.hasID(a.MemberID) }) {
 			return &a
 		}
@@ -83,9 +83,9 @@ func (w *World) orphanedAlarm() *seen.Alarm {
 	return nil
 }
 
-func (w *World) lacksIntactQuorum() bool {
+func (w *Context) lacksIntactQuorum() bool {
 	intact := slices.DeleteFunc(slices.Clone(w.Members), w.IsCorrupt)
-	unidentified := slices.Contains(w.alarms(seen.AlarmCorrupt), seen.Alarm{Type: seen.AlarmCorrupt})
+	unidentified := slices.Contains(w.alarms(observed.AlarmCorrupt), observed.Alarm{Type: observed.AlarmCorrupt})
 	return unidentified || len(intact) < len(w.Members) && len(intact) < quorum.Of(len(w.Members))
 }
 
@@ -102,7 +102,7 @@ const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quota
 
 // DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that it runs with.
 // A member that does not respond is assumed to have the largest size that any other reports.
-func (w *World) DatabaseFull() *Refusal {
+func (w *Context) DatabaseFull() *Refusal {
 	var largest int64
 	for _, m := range w.Members {
 		largest = max(largest, m.Answer.DBSize)
@@ -117,7 +117,7 @@ func (w *World) DatabaseFull() *Refusal {
 }
 
 // ResolvedAlarm returns an alarm whose cause is gone and that can be cleared now, or nil. etcd never clears an alarm automatically.
-func (w *World) ResolvedAlarm() *seen.Alarm {
+func (w *Context) ResolvedAlarm() *observed.Alarm {
 	if w.healthyMember() == nil {
 		return nil
 	}
@@ -126,22 +126,22 @@ func (w *World) ResolvedAlarm() *seen.Alarm {
 		return a
 	}
 	if w.NoSpace() && w.DatabaseFull() == nil {
-		return &seen.Alarm{Type: seen.AlarmNoSpace}
+		return &observed.Alarm{Type: observed.AlarmNoSpace}
 	}
 	return nil
 }
 
 // ClearAlarm clears the alarm that ResolvedAlarm returns. If that was the last one, it verifies that etcd accepts a write.
-func (w *World) ClearAlarm(ctx context.Context) error {
+func (w *Context) ClearAlarm(ctx context.Context) error {
 	alarm := w.ResolvedAlarm()
 	return w.Maintain(ctx, w.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
 		var err error
-		remaining := len(w.alarms(seen.AlarmCorrupt))
-		if alarm.Type == seen.AlarmNoSpace {
+		remaining := len(w.alarms(observed.AlarmCorrupt))
+		if alarm.Type == observed.AlarmNoSpace {
 			err = c.DisarmNoSpace(ctx)
 		} else {
 			err = c.DisarmRemoved(ctx, alarm.MemberID)
-			remaining += len(w.alarms(seen.AlarmNoSpace)) - 1
+			remaining += len(w.alarms(observed.AlarmNoSpace)) - 1
 		}
 		if err != nil || remaining > 0 {
 			return err
@@ -151,7 +151,7 @@ func (w *World) ClearAlarm(ctx context.Context) error {
 }
 
 // Target returns the address and credentials for administrative calls to a member.
-func (w *World) Target(ctx context.Context, m *Member) (etcd.Target, error) {
+func (w *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
 	target, err := w.Ask.AdminTarget(ctx, w.Whole, m.Host())
 	if err != nil {
 		return target, fmt.Errorf("connect to member %s: %w", m.Name, err)
@@ -160,12 +160,12 @@ func (w *World) Target(ctx context.Context, m *Member) (etcd.Target, error) {
 }
 
 // Maintain runs maintenance calls against one member, within members.AskTimeout.
-func (w *World) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
+func (w *Context) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
 	target, err := w.Target(ctx, m)
 	if err != nil {
 		return err
 	}
-	c, err := w.Alarms.DialMaintenance(target)
+	c, err := w.Dialer.DialMaintenance(target)
 	if err != nil {
 		return err
 	}

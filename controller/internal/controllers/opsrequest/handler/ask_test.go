@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -16,12 +16,13 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // election is a double of etcd: the member that answers is elected while another is waited for.
 type election struct {
+	etcd.Dialer // nil: methods that the fake does not override must not be called
 	etcd.Reader
 	waits atomic.Uint64
 }
@@ -42,10 +43,10 @@ func (e *election) Status(context.Context) (etcd.Status, error) {
 }
 
 func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
-	e, w := &election{}, &World{Whole: etcdv1alpha2.WholeCluster()}
+	e, w := &election{}, &Context{Whole: etcdv1alpha2.WholeCluster()}
 	w.Ask = &members.Asker{Dialer: e, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
 	for _, name := range []string{"answers", "silent", "crashed"} {
-		w.Members = append(w.Members, &Member{Member: drift.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{}}})
+		w.Members = append(w.Members, &Member{Member: specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{}}})
 	}
 	w.Named("crashed").Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}}}
 	w.AskMembers(t.Context())

@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // AuthorityRefused tells that a member which starts now would be a stranger to one that runs. Members read certificates at each handshake, but the authority only when they
 // start: once it has another key, the first that restarts could not come back.
-func (w *World) AuthorityRefused(ctx context.Context) (*Refusal, error) {
+func (w *Context) AuthorityRefused(ctx context.Context) (*Refusal, error) {
 	clients, err := w.Ask.TLS(ctx, w.Whole)
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (w *World) AuthorityRefused(ctx context.Context) (*Refusal, error) {
 			whose  string
 			target etcd.Target
 		}{{"peers", peer}, {"clients", members.MemberTarget(host, clients)}} {
-			if one.target.TLS != nil && w.Trust.Distrusts(ctx, one.target) {
+			if one.target.TLS != nil && w.Dialer.Distrusts(ctx, one.target) {
 				refusals[i] = &Refusal{Reason: opsv1alpha1.ReasonAuthorityUnknown, Message: fmt.Sprintf(
 					"member %s does not know the authority that signs the certificates of %s by now, as it reads ca.crt only when it starts. A member that restarts could not work with the others: "+
 						"issue the certificates from the former authority again, keep both in ca.crt until every member was restarted, and only then change over", w.Members[i].Name, one.whose)}

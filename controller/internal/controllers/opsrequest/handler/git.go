@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // InGit is the spec of the Etcd that the cluster follows; nil where it follows none.
-func (w *World) InGit(ctx context.Context) (*etcdv1alpha2.EtcdClusterSpec, error) {
+func (w *Context) InGit(ctx context.Context) (*etcdv1alpha2.EtcdClusterSpec, error) {
 	if _, follows := w.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; !follows {
 		return nil, nil
 	}

@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"cmp"
@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
@@ -17,7 +17,7 @@ const maxLag = 5000
 
 // Trouble says why a member does not count as healthy; empty where it does.
 // Any alarm fails the readiness probe of every member, so readiness is ignored while one is active.
-func (w *World) Trouble(m *Member) string {
+func (w *Context) Trouble(m *Member) string {
 	a := m.Answer
 	switch {
 	case !m.DeletionTimestamp.IsZero():
@@ -52,7 +52,7 @@ func (w *World) Trouble(m *Member) string {
 }
 
 // Silence says why nothing can be asked of a member now; empty where it answers.
-func Silence(_ *World, m *Member) string { return m.Answer.Error }
+func Silence(_ *Context, m *Member) string { return m.Answer.Error }
 
 // Ready reports whether the operator considers the member ready.
 func (m *Member) Ready() bool {
@@ -60,7 +60,7 @@ func (m *Member) Ready() bool {
 }
 
 // PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
-func (m *Member) PodEnded() bool { return drift.PodEnded(m.Pod) }
+func (m *Member) PodEnded() bool { return specdiff.PodEnded(m.Pod) }
 
 // Down reports whether the member's Pod shows that its etcd is not running. A call that timed out does not show that.
 func (m *Member) Down() bool {
@@ -68,7 +68,7 @@ func (m *Member) Down() bool {
 }
 
 // healthyMember returns any healthy member, or nil.
-func (w *World) healthyMember() *Member {
+func (w *Context) healthyMember() *Member {
 	for _, m := range w.Members {
 		if w.Trouble(m) == "" {
 			return m

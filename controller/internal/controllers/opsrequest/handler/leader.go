@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -9,12 +9,12 @@ import (
 )
 
 // MoveLeader hands the leadership over, so that clients need not wait for an election. Only the leader itself can do that.
-func (w *World) MoveLeader(ctx context.Context, leader, heir *Member) error {
+func (w *Context) MoveLeader(ctx context.Context, leader, heir *Member) error {
 	target, err := w.Target(ctx, leader)
 	if err != nil {
 		return err
 	}
-	l, err := w.Leaders.DialLeader(target)
+	l, err := w.Dialer.DialLeader(target)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (w *World) MoveLeader(ctx context.Context, leader, heir *Member) error {
 }
 
 // Named is the member that has a name; nil where there is none.
-func (w *World) Named(name string) *Member {
+func (w *Context) Named(name string) *Member {
 	for _, m := range w.Members {
 		if m.Name == name {
 			return m
@@ -34,7 +34,7 @@ func (w *World) Named(name string) *Member {
 }
 
 // Chosen is the member that spec.member names, or why the request cannot be carried out.
-func (w *World) Chosen() (*Member, *Refusal) {
+func (w *Context) Chosen() (*Member, *Refusal) {
 	if m := w.Named(w.Request.Spec.Member); m != nil {
 		return m, nil
 	}

@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -6,23 +6,22 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/sleep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // Keeper puts control planes to sleep for the request.
-func (w *World) Keeper() sleep.Keeper {
-	return sleep.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Request.UID}
+func (w *Context) Keeper() kamaji.Keeper {
+	return kamaji.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Request.UID}
 }
 
 // LookAtPlanes reads the control planes that have their data in this etcd.
-func (w *World) LookAtPlanes(ctx context.Context) error {
-	finder := &consumers.Finder{Reader: w.Reader}
+func (w *Context) LookAtPlanes(ctx context.Context) error {
+	finder := &kamaji.Finder{Reader: w.Reader}
 	_, all, err := finder.ControlPlanes(ctx, w.Request.Namespace, w.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return err
 	}
-	planes, errs := make([]*sleep.Plane, len(all)), make([]error, len(all))
+	planes, errs := make([]*kamaji.Plane, len(all)), make([]error, len(all))
 	members.Each(len(all), func(i int) { planes[i], errs[i] = w.Keeper().Look(ctx, all[i].Namespace+"/"+all[i].Name) })
 	for _, p := range planes {
 		if p != nil {
@@ -33,7 +32,7 @@ func (w *World) LookAtPlanes(ctx context.Context) error {
 }
 
 // Asleep tells that the request still keeps control planes from having their API servers.
-func (w *World) Asleep() bool {
+func (w *Context) Asleep() bool {
 	for _, p := range w.Planes {
 		if p.Seen.Marked || p.Seen.OwnerMarked {
 			return true
@@ -43,7 +42,7 @@ func (w *World) Asleep() bool {
 }
 
 // Kept tells that the EtcdCluster has what the control planes have stored: it is that of before, or a restore has made it.
-func (w *World) Kept() bool {
+func (w *Context) Kept() bool {
 	began := w.Request.Status.StartedAt
 	if w.Cluster == nil || began == nil {
 		return false
@@ -52,7 +51,7 @@ func (w *World) Kept() bool {
 }
 
 // Wake gives them back.
-func (w *World) Wake(ctx context.Context) error {
+func (w *Context) Wake(ctx context.Context) error {
 	var all error
 	for _, p := range w.Planes {
 		if p.Seen.OwnerMarked {

@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get
 
 // CannotReturn explains why a member would stay down if it were restarted with these values. It returns nil if nothing indicates that.
-func (w *World) CannotReturn(ctx context.Context, m *Member, values Values) (*Refusal, error) {
+func (w *Context) CannotReturn(ctx context.Context, m *Member, values Values) (*Refusal, error) {
 	const remedy = "Make the node available (if it is cordoned, uncordon it), or move the member with a ReplaceMember request"
 	if m.Stranded != "" {
 		return Refuse(opsv1alpha1.ReasonNodeUnavailable, "the Pod of member %s would not terminate: %s. %s", m.Name, m.Stranded, remedy), nil
@@ -46,7 +46,7 @@ func (w *World) CannotReturn(ctx context.Context, m *Member, values Values) (*Re
 }
 
 // CannotReplace explains why no node could run a replacement for the member. It returns nil if nothing indicates that.
-func (w *World) CannotReplace(ctx context.Context, m *Member) (*Refusal, error) {
+func (w *Context) CannotReplace(ctx context.Context, m *Member) (*Refusal, error) {
 	model := w.healthyMember() // its Pod shows which tolerations and node selector admission adds
 	if model == nil {
 		return nil, nil
@@ -63,7 +63,7 @@ func (w *World) CannotReplace(ctx context.Context, m *Member) (*Refusal, error) 
 }
 
 // candidate describes the Pod that takes the place of a member's current one.
-func (w *World) candidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
+func (w *Context) candidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
 	pod := model.DeepCopy()
 	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = values.Placement.Affinity, values.Placement.Spread
 	pod.Spec.Containers = []corev1.Container{{Resources: values.Resources}}
@@ -76,7 +76,7 @@ func (w *World) candidate(model *corev1.Pod, leaving *Member, values Values) pod
 	return c
 }
 
-func (w *World) unschedulable(ctx context.Context, c pods.Candidate) (string, error) {
+func (w *Context) unschedulable(ctx context.Context, c pods.Candidate) (string, error) {
 	nodes := &corev1.NodeList{}
 	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
 	if err := w.Reader.List(ctx, nodes, fromWatchCache); err != nil {
@@ -86,7 +86,7 @@ func (w *World) unschedulable(ctx context.Context, c pods.Candidate) (string, er
 }
 
 // nodeOf returns the Node of a member's Pod, or nil if there is none to read.
-func (w *World) nodeOf(ctx context.Context, m *Member) (*corev1.Node, error) {
+func (w *Context) nodeOf(ctx context.Context, m *Member) (*corev1.Node, error) {
 	if m.Pod == nil || m.Pod.Spec.NodeName == "" {
 		return nil, nil
 	}
@@ -97,7 +97,7 @@ func (w *World) nodeOf(ctx context.Context, m *Member) (*corev1.Node, error) {
 	return node, nil
 }
 
-func (w *World) volumeOf(ctx context.Context, m *Member) (*corev1.PersistentVolume, error) {
+func (w *Context) volumeOf(ctx context.Context, m *Member) (*corev1.PersistentVolume, error) {
 	if m.Claim == nil || m.Claim.Spec.VolumeName == "" {
 		return nil, nil
 	}

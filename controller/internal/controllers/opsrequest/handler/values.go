@@ -1,4 +1,4 @@
-package operation
+package handler
 
 import (
 	corev1 "k8s.io/api/core/v1"
@@ -22,7 +22,7 @@ type Placement struct {
 }
 
 // Values are those that the EtcdCluster has by now.
-func (w *World) Values() Values {
+func (w *Context) Values() Values {
 	s := &w.Cluster.Spec
 	return Values{s.Version, s.Resources, s.Options, Placement{s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets}}
 }

@@ -9,17 +9,17 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
 )
 
-func putBackDeadline(state.Seen) step.Decision {
+func putBackDeadline(state.Observed) step.Decision {
 	return step.Do(ActionPutBackDeadline, backupsv1alpha1.ReasonResuming, "putting spec.progressDeadlineSeconds back")
 }
 
 func (w finishing) putBackDeadline(ctx context.Context) error {
 	after := w.Cluster.DeepCopy()
-	if captured, set := blueprint.CapturedDeadline(w.Record); set {
+	if captured, set := clusterspec.CapturedDeadline(w.Checkpoint); set {
 		if err := unstructured.SetNestedField(after.Object, captured, "spec", "progressDeadlineSeconds"); err != nil {
 			return err
 		}
@@ -29,20 +29,20 @@ func (w finishing) putBackDeadline(ctx context.Context) error {
 	return w.PatchCluster(ctx, after, "put the EtcdCluster's spec.progressDeadlineSeconds back")
 }
 
-func remember(state.Seen) step.Decision {
+func remember(state.Observed) step.Decision {
 	return step.Do(ActionRemember, backupsv1alpha1.ReasonResuming, "noting on the EtcdCluster what was restored")
 }
 
 // remember adds this restore to the cluster's list.
 func (w finishing) remember(ctx context.Context) error {
 	after := w.Cluster.DeepCopy()
-	if err := blueprint.Note(after, w.Record); err != nil {
+	if err := clusterspec.Note(after, w.Checkpoint); err != nil {
 		return err
 	}
 	return w.PatchCluster(ctx, after, "note on the EtcdCluster what was restored")
 }
 
-func giveVolumesBack(s state.Seen) step.Decision {
+func giveVolumesBack(s state.Observed) step.Decision {
 	return step.Do(ActionGiveVolumesBack, backupsv1alpha1.ReasonResuming, "giving the volumes back their reclaim policy: %s", strings.Join(s.Volumes.Kept, ", "))
 }
 
@@ -56,7 +56,7 @@ func (w finishing) giveVolumesBack(ctx context.Context) error {
 	return nil
 }
 
-func liftFence(state.Seen) step.Decision {
+func liftFence(state.Observed) step.Decision {
 	return step.Do(ActionLiftFence, backupsv1alpha1.ReasonResuming, "lifting the fence")
 }
 

@@ -13,32 +13,31 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // recheckConsumers is the time between two looks at Pods in tenants' namespaces, which no watch covers.
 const recheckConsumers = 2 * time.Second
 
-func listConsumers(state.Seen) step.Decision {
+func listConsumers(state.Observed) step.Decision {
 	return step.Intend(ActionListConsumers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is whole; looking for the control planes that use it")
 }
 
-func noteConsumers(state.Seen) step.Decision {
+func noteConsumers(state.Observed) step.Decision {
 	return step.Intend(ActionNoteConsumers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is whole; its control planes' API servers are being restarted")
 }
 
-func tellConsumers(state.Seen) step.Decision {
+func tellConsumers(state.Observed) step.Decision {
 	return step.Do(ActionTellConsumers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is whole; bringing the report up to date")
 }
 
-func evict(s state.Seen) step.Decision {
+func evict(s state.Observed) step.Decision {
 	return step.Shown(step.Do(ActionEvict, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is whole; evicting Pod %s", s.Consumers.Next))
 }
 
-func waitConsumers(s state.Seen) step.Decision {
+func waitConsumers(s state.Observed) step.Decision {
 	return step.Wait(recheckConsumers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is whole; %s", s.Consumers.Waiting)
 }
 
@@ -54,8 +53,8 @@ const (
 
 // listConsumers records the Pods of all control planes on the restored etcd. Those that come later have never seen the former one.
 func (w finishing) listConsumers(ctx context.Context) error {
-	consumers := &record.Consumers{StartedAt: metav1.NewTime(w.Seen.Now)}
-	_, users, err := w.Planes().ControlPlanes(ctx, w.Job.Namespace, w.Record.Application)
+	consumers := &kamaji.Consumers{StartedAt: metav1.NewTime(w.Seen.Now)}
+	_, users, err := w.Planes().ControlPlanes(ctx, w.Job.Namespace, w.Checkpoint.Application)
 	if err != nil {
 		consumers.Trouble = append(consumers.Trouble, status.Brief(err.Error()))
 	}
@@ -72,28 +71,28 @@ func (w finishing) listConsumers(ctx context.Context) error {
 				consumers.LeftOut++
 				continue
 			}
-			consumers.Pods = append(consumers.Pods, record.ConsumerPod{
+			consumers.Pods = append(consumers.Pods, kamaji.ConsumerPod{
 				Namespace: pods[j].Namespace, ControlPlane: users[i].Name, Name: pods[j].Name, UID: pods[j].UID,
 			})
 		}
 	}
-	w.Record.Consumers = consumers
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Consumers = consumers
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 func (w finishing) noteConsumers(ctx context.Context) error {
-	w.Record.Consumers = w.Consumers
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Consumers = w.Consumers
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 // evict asks for the end of one Pod, of exactly that UID, so that a repeated request cannot hit its replacement. A PodDisruptionBudget that says no is asked
 // again later. The success is not recorded here: the next look finds the Pod going or gone.
 func (w finishing) evict(ctx context.Context) error {
-	i := consumers.NextConsumer(w.Record.Consumers)
+	i := kamaji.NextConsumer(w.Checkpoint.Consumers)
 	if i < 0 {
 		return nil
 	}
-	p := &w.Record.Consumers.Pods[i]
+	p := &w.Checkpoint.Consumers.Pods[i]
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}}
 	uid := p.UID
 	err := w.Client.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{
@@ -107,15 +106,15 @@ func (w finishing) evict(ctx context.Context) error {
 	if p.Since == nil {
 		p.Since = &now
 	}
-	return w.Records.Save(ctx, w.Record)
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 // patchReport brings the consumers' part of the report up to date.
 func (w finishing) patchReport(ctx context.Context) error {
-	count := restorereport.Count(w.Record.Consumers)
-	err := step.ChangeReport(ctx, w.World, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Mark()}, func(r *restorereport.Report) { r.Consumers = &count })
-	if err != nil || w.Record.Unreported == "" {
+	count := report.Count(w.Checkpoint.Consumers)
+	err := step.ChangeReport(ctx, w.World, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Mark()}, func(r *report.Report) { r.Consumers = &count })
+	if err != nil || w.Checkpoint.Unreported == "" {
 		return err
 	}
-	return w.Records.Save(ctx, w.Record)
+	return w.Records.Save(ctx, w.Checkpoint)
 }

@@ -26,14 +26,16 @@ var (
 
 	// The record of the restore.
 	ActionUninstallLeft    = step.Action{Name: "UninstallLeft"} // what is left
-	ActionKeepRecord       = step.Action{Name: "KeepRecord", Do: step.Noted(func(w *world.World) { w.Record.Outcome.Keep = true })}
+	ActionKeepRecord       = step.Action{Name: "KeepRecord", Do: step.Noted(func(w *world.World) { w.Checkpoint.Outcome.Keep = true })}
 	ActionForgetSuperseded = ending("ForgetSuperseded", finishing.forgetSuperseded) // an older one
-	ActionForget           = ending("Forget", func(w finishing, ctx context.Context) error { return w.forget(ctx, w.Record) })
+	ActionForget           = ending("Forget", func(w finishing, ctx context.Context) error { return w.forget(ctx, w.Checkpoint) })
 
 	// Snapshots and their copies.
-	ActionDiscard       = ending("Discard", func(w finishing, ctx context.Context) error { return w.discard(ctx, w.Record, w.Record.Prepared) })
+	ActionDiscard = ending("Discard", func(w finishing, ctx context.Context) error {
+		return w.discard(ctx, w.Checkpoint, w.Checkpoint.Prepared)
+	})
 	ActionDiscardSafety = ending("DiscardSafety", func(w finishing, ctx context.Context) error {
-		return w.discard(ctx, w.Record, w.Record.Safety.Prepared)
+		return w.discard(ctx, w.Checkpoint, w.Checkpoint.Safety.Prepared)
 	})
 	ActionDropSnapshot = ending("DropSnapshot", func(w finishing, ctx context.Context) error {
 		s := w.Safety.Snapshot

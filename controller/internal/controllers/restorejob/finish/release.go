@@ -11,11 +11,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-func resume(s state.Seen) step.Decision {
+func resume(s state.Observed) step.Decision {
 	return step.Do(ActionResume, backupsv1alpha1.ReasonResuming, "HelmRelease %q goes back to work", s.Release.Name)
 }
 
@@ -27,21 +27,21 @@ func (w finishing) resume(ctx context.Context) error {
 		metadata["annotations"] = map[string]any{backupsv1alpha1.AnnotationSuspendedBy: nil}
 		patch["spec"] = map[string]any{"suspend": w.priorSuspension()}
 	}
-	if w.Record != nil && w.Record.Left != "" && w.Seen.Release.Deleting {
-		w.Events.Eventf(w.Job, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Restore", "%s", status.Brief(w.Record.Left))
+	if w.Checkpoint != nil && w.Checkpoint.Left != "" && w.Seen.Release.Deleting {
+		w.Events.Eventf(w.Job, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Restore", "%s", status.Brief(w.Checkpoint.Left))
 	}
 	return w.PatchRelease(ctx, patch, "resume")
 }
 
 // priorSuspension is spec.suspend as it was recorded; nil means absent.
 func (w finishing) priorSuspension() any {
-	if w.Record == nil || w.Record.Release == nil || w.Record.Release.Suspend == nil {
+	if w.Checkpoint == nil || w.Checkpoint.Release == nil || w.Checkpoint.Release.Suspend == nil {
 		return nil
 	}
-	return *w.Record.Release.Suspend
+	return *w.Checkpoint.Release.Suspend
 }
 
-func leaveSuspended(s state.Seen) step.Decision {
+func leaveSuspended(s state.Observed) step.Decision {
 	return step.Do(ActionLeaveSuspended, backupsv1alpha1.ReasonManualActionRequired, "HelmRelease %q stays suspended", s.Release.Name)
 }
 
@@ -62,27 +62,27 @@ func (w finishing) leaveSuspended(ctx context.Context) error {
 	return nil
 }
 
-func (w finishing) otherFinalizers() []string { return hold.OthersFinalizers(w.Release.Object) }
+func (w finishing) otherFinalizers() []string { return flux.OthersFinalizers(w.Release.Object) }
 
 // RecheckUninstall is the time between two looks whether Flux has uninstalled a release.
 const RecheckUninstall = 5 * time.Second
 
-func uninstall(s state.Seen) step.Decision {
+func uninstall(s state.Observed) step.Decision {
 	return step.Do(ActionUninstall, backupsv1alpha1.ReasonUninstalling, "HelmRelease %q is being deleted: Flux may uninstall it", s.Release.Name)
 }
 
-func awaitUninstall(s state.Seen) step.Decision {
+func awaitUninstall(s state.Observed) step.Decision {
 	return step.Wait(RecheckUninstall, backupsv1alpha1.ReasonUninstalling, "HelmRelease %q is being deleted: waiting until Flux has uninstalled Helm release %s", s.Release.Name, s.Release.Helm)
 }
 
-func uninstallLeft(s state.Seen) step.Decision {
+func uninstallLeft(s state.Observed) step.Decision {
 	left := ""
 	if parts := s.Remaining(); parts != "" {
 		left = fmt.Sprintf(" (among them %s)", parts)
 	}
 	d := step.Intend(ActionUninstallLeft, backupsv1alpha1.ReasonUninstallLeft, "Flux did not uninstall Helm release %s within %s: its objects%s and records are left, remove them with helm uninstall",
 		s.Release.Helm, s.Release.UninstallTime, left)
-	d.Deed = step.Action{Name: ActionUninstallLeft.Name, Do: step.Noted(func(w *world.World) { w.Record.Left = d.Message })}
+	d.Action = step.Action{Name: ActionUninstallLeft.Name, Do: step.Noted(func(w *world.World) { w.Checkpoint.Left = d.Message })}
 	return d
 }
 

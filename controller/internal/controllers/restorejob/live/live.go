@@ -9,35 +9,35 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Applies tells that the restore writes into the running etcd. Its phase comes behind what all restores go through first: proof, report, safety snapshot.
-func Applies(s state.Seen) bool {
-	return s.Record != nil && s.Record.Live() && !state.Decided(s) && !s.Record.DeleteIntended
+func Applies(s state.Observed) bool {
+	return s.Checkpoint != nil && s.Checkpoint.Live() && !state.Decided(s) && !s.Checkpoint.DeleteIntended
 }
 
 // StopRows lead from a verified snapshot to stopped control planes. They are scaled down only once everything that takes long is done.
 var StopRows = []step.Row{
-	engine.On("Written", func(s state.Seen) bool { return s.Record.Written != nil }, written),
-	engine.On("ExtendWriting", func(s state.Seen) bool { return state.WritingBack(s) && s.Overdue() }, extend),
-	engine.On("Unfinished", func(s state.Seen) bool { return state.WritingBack(s) && (s.Expired() || !s.Latched()) }, unfinished),
-	engine.On("AwaitKeys", func(s state.Seen) bool { return !s.Live.Loaded && s.Working }, awaitKeys),
-	engine.On("LoadKeys", func(s state.Seen) bool { return !s.Live.Loaded }, loadKeys),
-	engine.On("IntendSleep", func(s state.Seen) bool { return !s.Record.SleepIntended && s.Record.Pauses() }, intendSleep),
-	engine.On("HoldOwner", state.AnyPlane(seen.Plane.Driven), holdOwner),
-	engine.On("PutToSleep", state.AnyPlane(seen.Plane.NeedsScaleDown), putToSleep),
-	engine.On("Pause", state.AnyPlane(seen.Plane.NeedsPause), pause),
-	engine.On("AwaitSleep", func(s state.Seen) bool { return !s.Asleep() }, awaitSleep),
+	statemachine.On("Written", func(s state.Observed) bool { return s.Checkpoint.Written != nil }, written),
+	statemachine.On("ExtendWriting", func(s state.Observed) bool { return state.WritingBack(s) && s.Overdue() }, extend),
+	statemachine.On("Unfinished", func(s state.Observed) bool { return state.WritingBack(s) && (s.Expired() || !s.Latched()) }, unfinished),
+	statemachine.On("AwaitKeys", func(s state.Observed) bool { return !s.Live.Loaded && s.Working }, awaitKeys),
+	statemachine.On("LoadKeys", func(s state.Observed) bool { return !s.Live.Loaded }, loadKeys),
+	statemachine.On("IntendSleep", func(s state.Observed) bool { return !s.Checkpoint.SleepIntended && s.Checkpoint.Pauses() }, intendSleep),
+	statemachine.On("HoldOwner", state.AnyPlane(observed.ControlPlane.Driven), holdOwner),
+	statemachine.On("PutToSleep", state.AnyPlane(observed.ControlPlane.NeedsScaleDown), putToSleep),
+	statemachine.On("Pause", state.AnyPlane(observed.ControlPlane.NeedsPause), pause),
+	statemachine.On("AwaitSleep", func(s state.Observed) bool { return !s.Asleep() }, awaitSleep),
 }
 
 // WriteRows lead from there to the last write.
 var WriteRows = []step.Row{
-	engine.On("IntendWrite", func(s state.Seen) bool { return !s.Record.WriteIntended }, intendWrite),
-	engine.On("Write", func(s state.Seen) bool { return !s.Live.Writing }, write),
-	engine.On("AwaitWrite", step.Always, awaitWrite),
+	statemachine.On("IntendWrite", func(s state.Observed) bool { return !s.Checkpoint.WriteIntended }, intendWrite),
+	statemachine.On("Write", func(s state.Observed) bool { return !s.Live.Writing }, write),
+	statemachine.On("AwaitWrite", step.Always, awaitWrite),
 }
 
 const (
@@ -47,22 +47,22 @@ const (
 	recheckWrite = time.Second
 )
 
-func written(s state.Seen) step.Decision {
-	w, later := s.Record.Written, ""
+func written(s state.Observed) step.Decision {
+	w, later := s.Checkpoint.Written, ""
 	if w.ChangedSince > 0 {
-		later = fmt.Sprintf("; running controllers have changed %s again since", plural.Count(w.ChangedSince, "object"))
+		later = fmt.Sprintf("; running controllers have changed %s again since", text.Count(w.ChangedSince, "object"))
 	}
 	return step.Conclude(state.OutcomeFacts{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
 		"%s is as in the Backup, except for existing Nodes: what differed below %s was written back in %dms, and no other key was touched%s",
-		s.Record.Subject(), s.Record.Prefix, w.Milliseconds, later)})
+		s.Checkpoint.Subject(), s.Checkpoint.Prefix, w.Milliseconds, later)})
 }
 
-func extend(s state.Seen) step.Decision {
+func extend(s state.Observed) step.Decision {
 	return step.Intend(ActionExtend, backupsv1alpha1.ReasonProgressing, "the deadline passed while no controller was there: the restore has time until %s", s.GraceUntil().UTC().Format(time.RFC3339))
 }
 
 // unfinished ends a restore that had begun to write and cannot go on.
-func unfinished(s state.Seen) step.Decision {
+func unfinished(s state.Observed) step.Decision {
 	why := fmt.Sprintf("not all keys were written within %s", s.Timeout())
 	switch {
 	case !s.Latched():
@@ -73,9 +73,9 @@ func unfinished(s state.Seen) step.Decision {
 	return step.Conclude(unfinishedOutcome(s, why))
 }
 
-func unfinishedOutcome(s state.Seen, why string) state.OutcomeFacts {
+func unfinishedOutcome(s state.Observed, why string) state.OutcomeFacts {
 	stopped, starts, undo := "", "", ""
-	if s.Record.Pauses() {
+	if s.Checkpoint.Pauses() {
 		stopped, starts = " and stays scaled to zero, because its controllers could delete disks", " and scales it back up"
 	}
 	if s.Safety.Proven {
@@ -83,34 +83,34 @@ func unfinishedOutcome(s state.Seen, why string) state.OutcomeFacts {
 	}
 	return state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonWriteUnfinished, Message: fmt.Sprintf(
 		"%s: %s may be half restored%s. Create another RestoreJob with the same options: it writes what is missing%s%s",
-		why, s.Record.Subject(), stopped, starts, undo)}
+		why, s.Checkpoint.Subject(), stopped, starts, undo)}
 }
 
 // retryNote names the failure that the work in the background retries.
-func retryNote(s state.Seen) string {
+func retryNote(s state.Observed) string {
 	if s.Live.Trouble == "" {
 		return ""
 	}
 	return "; retrying after: " + s.Live.Trouble
 }
 
-func awaitKeys(s state.Seen) step.Decision {
+func awaitKeys(s state.Observed) step.Decision {
 	return step.Wait(recheckKeys, backupsv1alpha1.ReasonPreparing, "comparing the snapshot with the running etcd%s", retryNote(s))
 }
 
-func loadKeys(state.Seen) step.Decision {
+func loadKeys(state.Observed) step.Decision {
 	return step.Do(ActionLoadKeys, backupsv1alpha1.ReasonPreparing, "comparing the snapshot with the running etcd")
 }
 
-func intendWrite(s state.Seen) step.Decision {
-	return step.Intend(ActionIntendWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Record.Prefix)
+func intendWrite(s state.Observed) step.Decision {
+	return step.Intend(ActionIntendWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Checkpoint.Prefix)
 }
 
-func write(s state.Seen) step.Decision {
-	return step.Do(ActionWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Record.Prefix)
+func write(s state.Observed) step.Decision {
+	return step.Do(ActionWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Checkpoint.Prefix)
 }
 
-func awaitWrite(s state.Seen) step.Decision {
+func awaitWrite(s state.Observed) step.Decision {
 	return step.Wait(recheckWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s%s%s",
-		s.Record.Prefix, retryNote(s), s.ConflictNote())
+		s.Checkpoint.Prefix, retryNote(s), s.ConflictNote())
 }

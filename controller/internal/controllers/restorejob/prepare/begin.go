@@ -18,15 +18,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-func queue(s state.Seen) step.Decision {
+func queue(s state.Observed) step.Decision {
 	return step.Wait(step.Recheck, backupsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
 }
 
-func holdJob(state.Seen) step.Decision {
+func holdJob(state.Observed) step.Decision {
 	return step.Do(ActionHoldJob, backupsv1alpha1.ReasonCapturing, "holding the RestoreJob until the restore has ended")
 }
 
@@ -41,7 +41,7 @@ func (w Preparing) holdJob(ctx context.Context) error {
 	return w.PatchJob(ctx, before)
 }
 
-func start(s state.Seen) step.Decision {
+func start(s state.Observed) step.Decision {
 	d := step.Shown(step.Intend(ActionStart, backupsv1alpha1.ReasonProgressing, "the restore has started"))
 	d.Starts = true
 	if s.Request.SpecFrom != "" {
@@ -66,24 +66,24 @@ func known(proof string) string {
 
 // awaitFormer goes on with a deletion that this restore began, and whose record somebody has removed since: once the cluster is gone, it is captured from where
 // its spec is still known.
-func awaitFormer(s state.Seen) step.Decision {
+func awaitFormer(s state.Observed) step.Decision {
 	return step.Wait(step.Recheck, backupsv1alpha1.ReasonWaitingForDeletion, "the restore's record was removed: waiting until the former cluster is gone%s, then beginning anew", state.HeldBy(s.Cluster.Finalizers))
 }
 
-func capture(s state.Seen) step.Decision {
+func capture(s state.Observed) step.Decision {
 	return step.Intend(ActionCapture, backupsv1alpha1.ReasonCapturing, "capturing the cluster's spec from: %s", s.Request.SpecFrom)
 }
 
-func recapture(state.Seen) step.Decision {
+func recapture(state.Observed) step.Decision {
 	return step.Intend(ActionCapture, backupsv1alpha1.ReasonCapturing, "the cluster was changed since it was captured: capturing it again")
 }
 
 // capture writes the record anew, or brings the captured cluster in it up to date.
 func (w Preparing) capture(ctx context.Context) error {
-	rec := w.Record
+	rec := w.Checkpoint
 	if rec == nil {
-		rec = &record.Record{
-			Job:         record.Job{Namespace: w.Job.Namespace, Name: w.Job.Name, UID: w.Job.UID},
+		rec = &checkpoint.Checkpoint{
+			Job:         checkpoint.Job{Namespace: w.Job.Namespace, Name: w.Job.Name, UID: w.Job.UID},
 			Application: w.Application(), CreatedAt: metav1.NewTime(w.Now()),
 			BackupUID: w.Request.Backup.UID, Source: w.Request.Source, Revision: w.Request.Revision, Options: w.Request.Options,
 			SpecFrom: w.Seen.Request.SpecFrom, EtcdVersion: w.Request.Version,
@@ -94,20 +94,20 @@ func (w Preparing) capture(ctx context.Context) error {
 		rec.HalfRestored = world.HalfRestoredIn(w.Request.Backup)
 		rec.HighWater = w.highWater(w.Request.Older)
 		if older := w.Request.Older; older != nil {
-			rec.Supersedes = record.Name(older.Job.UID)
+			rec.Supersedes = checkpoint.Name(older.Job.UID)
 		}
 		if err := rec.SetCluster(w.Request.Spec); err != nil {
 			return err
 		}
 	}
 	if w.Cluster != nil {
-		rec.SpecFrom, rec.Supersedes = record.FromLive, ""
-		if err := rec.SetCluster(blueprint.Capture(w.Cluster)); err != nil {
+		rec.SpecFrom, rec.Supersedes = checkpoint.FromLive, ""
+		if err := rec.SetCluster(clusterspec.Capture(w.Cluster)); err != nil {
 			return err
 		}
 	}
 	if w.LiveUID() != rec.OldUID {
-		delete(rec.Steps, record.StepKeep) // other volumes
+		delete(rec.Steps, checkpoint.StepKeep) // other volumes
 	}
 	rec.OldUID, rec.OldClusterID, rec.Ran = "", "", nil
 	rec.PreviousLineage = lineage.OfCluster(w.Cluster)
@@ -122,7 +122,7 @@ func (w Preparing) capture(ctx context.Context) error {
 }
 
 // RanWith reads what the members of the live cluster run with, off the first that is ready; nil where none is.
-func (w Preparing) RanWith(ctx context.Context, cluster *unstructured.Unstructured) (*record.Ran, error) {
+func (w Preparing) RanWith(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.Ran, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	if err := w.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}); err != nil {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
@@ -132,7 +132,7 @@ func (w Preparing) RanWith(ctx context.Context, cluster *unstructured.Unstructur
 		if !metav1.IsControlledBy(m, cluster) || !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
 			continue
 		}
-		ran := &record.Ran{Version: m.Spec.Version, Resources: m.Spec.Resources}
+		ran := &checkpoint.Ran{Version: m.Spec.Version, Resources: m.Spec.Resources}
 		asItRan, err := etcdv1alpha2.ClusterOf(cluster)
 		if err != nil {
 			return nil, err
@@ -152,7 +152,7 @@ func (w Preparing) RanWith(ctx context.Context, cluster *unstructured.Unstructur
 }
 
 // highWater is the highest revision that restores before this one knew of.
-func (w Preparing) highWater(older *record.Record) int64 {
+func (w Preparing) highWater(older *checkpoint.Checkpoint) int64 {
 	highest := w.Lock.HighWater
 	if older != nil {
 		highest = max(highest, older.Highest())
@@ -169,6 +169,6 @@ func parametersOf(b *backupsv1alpha1.Backup) map[string]string {
 	return doc.Parameters
 }
 
-func announce(s state.Seen) step.Decision {
-	return step.Shown(step.Intend(ActionAnnounce, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s", s.Record.SHA256))
+func announce(s state.Observed) step.Decision {
+	return step.Shown(step.Intend(ActionAnnounce, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s", s.Checkpoint.SHA256))
 }

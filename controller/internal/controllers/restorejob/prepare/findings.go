@@ -11,13 +11,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // Listing is the key list of one live member. That it ends early is a fact for the report, not a failure of the proof.
 type Listing struct {
-	Live restorereport.Live
+	Live report.Live
 	Keys etcd.Keys
 }
 
@@ -50,14 +50,14 @@ func (w Preparing) openListing(ctx context.Context, cluster *unstructured.Unstru
 	}
 	config, err := w.TLS(ctx, cluster)
 	if err == nil {
-		l.Keys, err = w.Keys.DialKeys(members.MemberTarget(hosts[best], config))
+		l.Keys, err = w.Dialer.DialKeys(members.MemberTarget(hosts[best], config))
 	}
 	if err != nil {
 		l.Live.Error = status.Brief(err.Error())
 		return l
 	}
 	name, _, _ := strings.Cut(hosts[best], ".")
-	l.Live = restorereport.Live{Member: name}
+	l.Live = report.Live{Member: name}
 	return l
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // liveRevisions asks every member of the cluster that is about to be replaced for its revision. Quorum tells that those who answered are one: whatever
@@ -19,7 +19,7 @@ func (w Preparing) liveRevisions(ctx context.Context) (revisions []int64, quorum
 	return revisions, quorum, err
 }
 
-func (w Preparing) liveAnswers(ctx context.Context) (live []seen.Answer, quorum bool, err error) {
+func (w Preparing) liveAnswers(ctx context.Context) (live []observed.Answer, quorum bool, err error) {
 	if w.Cluster == nil {
 		return nil, false, nil
 	}
@@ -43,8 +43,8 @@ func (w Preparing) liveAnswers(ctx context.Context) (live []seen.Answer, quorum 
 // full tells that a quorum answers and complains of a full database alone. Such members are not ready, so no snapshot can be taken of them, but they have all data.
 func (w Preparing) full(ctx context.Context) (bool, error) {
 	answers, quorum, err := w.liveAnswers(ctx)
-	sound := func(a seen.Answer) bool {
+	sound := func(a observed.Answer) bool {
 		return len(a.Alarms) > 0 && !slices.ContainsFunc(a.Alarms, func(alarm string) bool { return !strings.Contains(alarm, state.NoSpace) })
 	}
-	return quorum && !slices.ContainsFunc(answers, func(a seen.Answer) bool { return !sound(a) }), err
+	return quorum && !slices.ContainsFunc(answers, func(a observed.Answer) bool { return !sound(a) }), err
 }

@@ -6,16 +6,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // originOf returns what the review needs to know about a Backup. Cluster is the running EtcdCluster, or nil.
-func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) record.Origin {
-	var o record.Origin
+func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
+	var o checkpoint.Origin
 	if planes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
-		o.ControlPlanes = make([]record.OriginControlPlane, 0, len(planes))
+		o.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(planes))
 		for _, p := range planes {
-			o.ControlPlanes = append(o.ControlPlanes, record.OriginControlPlane{
+			o.ControlPlanes = append(o.ControlPlanes, checkpoint.OriginControlPlane{
 				Name: p.Namespace + "/" + p.Name, UID: p.UID, Schema: p.DataStoreSchema, DataStore: p.DataStore,
 				Version: p.KubernetesVersion, HalfRestored: p.HalfRestored,
 			})

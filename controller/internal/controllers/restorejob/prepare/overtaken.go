@@ -12,7 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 const (
@@ -30,7 +31,7 @@ func (w Preparing) overtaken(ctx context.Context) (bool, error) {
 	if err != nil || len(live) == 0 {
 		return false, err
 	}
-	rec, highest := w.Record, slices.Max(live)
+	rec, highest := w.Checkpoint, slices.Max(live)
 	switch {
 	case highest > rec.Prepared.Revision-SafeDistance: // the cluster may pass the prepared revision before it is deleted
 		rec.Prepared = nil
@@ -42,15 +43,15 @@ func (w Preparing) overtaken(ctx context.Context) (bool, error) {
 }
 
 // Lacks tells that a safety copy has waited for too long, while the cluster was written to.
-func Lacks(s *record.Safety, live int64, now time.Time) bool {
+func Lacks(s *checkpoint.Safety, live int64, now time.Time) bool {
 	return s.Ready() && live > s.Proof.Revision && (s.ReadyAt == nil || now.After(s.ReadyAt.Add(MaxIdle)))
 }
 
 // renewSafety plans another safety copy. The Backup of the one before stays, as any Backup does; its prepared copy is replaced.
 func (w Preparing) renewSafety(ctx context.Context) error {
-	before := w.Record.Safety
-	return w.planSnapshot(ctx, &record.Safety{
-		Renewed: before.Renewed + 1, Snapshot: renewedName(w.Job, before.Renewed+1), Prepared: &record.Prepared{Key: before.Prepared.Key},
+	before := w.Checkpoint.Safety
+	return w.planSnapshot(ctx, &checkpoint.Safety{
+		Renewed: before.Renewed + 1, Snapshot: renewedName(w.Job, before.Renewed+1), Prepared: &verifier.Prepared{Key: before.Prepared.Key},
 	})
 }
 

@@ -9,12 +9,12 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/copies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
-func intendSuspend(s state.Seen) step.Decision {
+func intendSuspend(s state.Observed) step.Decision {
 	return step.Intend(ActionIntendSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
 }
 
@@ -24,12 +24,12 @@ func (w Preparing) intendSuspend(ctx context.Context) error {
 		return err
 	}
 	prior := priorSuspend(w.Release.Object)
-	if hold.LeftSuspended(w.Release.Object) {
+	if flux.LeftSuspended(w.Release.Object) {
 		prior = nil
 	}
-	w.Record.Release = &record.Release{Name: w.Release.Typed.Name, UID: w.Release.Typed.UID, Suspend: prior}
-	w.Record.Intend(record.StepSuspend, w.Now())
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Release = &checkpoint.Release{Name: w.Release.Typed.Name, UID: w.Release.Typed.UID, Suspend: prior}
+	w.Checkpoint.Intend(checkpoint.StepSuspend, w.Now())
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 func priorSuspend(release *unstructured.Unstructured) *bool {
@@ -40,19 +40,19 @@ func priorSuspend(release *unstructured.Unstructured) *bool {
 	return &value
 }
 
-func waitIdle(s state.Seen) step.Decision {
-	return step.Wait(hold.NoticeTime, backupsv1alpha1.ReasonSuspending, "HelmRelease %q is suspended, but helm-controller has not noticed yet, and may still be upgrading", s.Release.Name)
+func waitIdle(s state.Observed) step.Decision {
+	return step.Wait(flux.NoticeTime, backupsv1alpha1.ReasonSuspending, "HelmRelease %q is suspended, but helm-controller has not noticed yet, and may still be upgrading", s.Release.Name)
 }
 
 // awaitFence waits until the API server refuses an empty cluster. It learns of the Lease in moments, unless policy or binding are not there.
-func awaitFence(s state.Seen) step.Decision {
+func awaitFence(s state.Observed) step.Decision {
 	if s.Now.Sub(s.Lock.FencedAt) < state.FenceGrace {
 		return step.Wait(state.RecheckFence, backupsv1alpha1.ReasonFencing, "waiting until the API server refuses an empty EtcdCluster")
 	}
 	return step.Wait(state.RecheckFenceSlowly, backupsv1alpha1.ReasonFenceMissing, "%s: nothing is deleted before that", s.FenceMissing())
 }
 
-func intendDelete(state.Seen) step.Decision {
+func intendDelete(state.Observed) step.Decision {
 	return step.Intend(ActionIntendDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
 }
 
@@ -66,21 +66,21 @@ func (w Preparing) intendDelete(ctx context.Context) error {
 	if err := w.confirmCopies(ctx); err != nil {
 		return err
 	}
-	if err := w.Copies().Keep(ctx, w.Record); err != nil {
+	if err := w.Copies().Keep(ctx, w.Checkpoint); err != nil {
 		return err
 	}
-	w.Record.Intend(record.StepDelete, w.Now())
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Intend(checkpoint.StepDelete, w.Now())
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 // confirmCopies looks at the prepared copies once more: since they were stored, a lifecycle rule or a person may have removed them, or the credentials.
 func (w Preparing) confirmCopies(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, copies.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
-	if err := w.Artifacts.Confirm(ctx, w.Job.Namespace, w.Record.Source, *w.Record.Prepared); err != nil {
+	if err := w.Artifacts.Confirm(ctx, w.Job.Namespace, w.Checkpoint.Source, *w.Checkpoint.Prepared); err != nil {
 		return fmt.Errorf("look at the prepared copy: %w", err)
 	}
-	if s := w.Record.Safety; s.Ready() {
+	if s := w.Checkpoint.Safety; s.Ready() {
 		if err := w.Artifacts.Confirm(ctx, w.Job.Namespace, s.Source, *s.Prepared); err != nil {
 			return fmt.Errorf("look at the prepared safety copy: %w", err)
 		}

@@ -16,31 +16,31 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // reviewer compares a verified snapshot with the control planes that exist now. It runs in the background, on a copy of the record.
 type reviewer struct {
 	*world.Tools
-	rec     record.Record
+	rec     checkpoint.Checkpoint
 	cluster *unstructured.Unstructured
 }
 
 func (w Preparing) newReviewer() reviewer {
-	return reviewer{Tools: w.Tools, rec: *w.Record, cluster: w.Cluster.DeepCopy()}
+	return reviewer{Tools: w.Tools, rec: *w.Checkpoint, cluster: w.Cluster.DeepCopy()}
 }
 
 // skip returns the prefixes that the comparison of a live restore leaves out.
 func (r reviewer) skip(ctx context.Context, facts artifact.Facts) ([]string, error) {
-	survey, err := r.Planes().Survey(ctx, &r.rec, restorereport.Find(facts, restorereport.Live{}))
+	survey, err := report.ReadSurvey(ctx, r.Planes(), &r.rec, report.Find(facts, report.Live{}))
 	return survey.Skipped(), err
 }
 
 // review adds its verdict to the findings.
-func (r reviewer) review(ctx context.Context, facts artifact.Facts, found *record.Findings) error {
-	survey, err := r.Planes().Survey(ctx, &r.rec, found)
+func (r reviewer) review(ctx context.Context, facts artifact.Facts, found *checkpoint.Findings) error {
+	survey, err := report.ReadSurvey(ctx, r.Planes(), &r.rec, found)
 	if err != nil {
 		if r.rec.Live() {
 			return err
@@ -58,13 +58,13 @@ func (r reviewer) review(ctx context.Context, facts artifact.Facts, found *recor
 
 // checkEncryption finds the encryption keys that the snapshot needs and its API servers lack.
 func (r reviewer) checkEncryption(
-	ctx context.Context, s restorereport.Survey, facts artifact.Facts, member string,
-) restorereport.Encryption {
+	ctx context.Context, s report.Survey, facts artifact.Facts, member string,
+) report.Encryption {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	live := &liveValues{reviewer: r, member: member}
 	defer live.close()
-	var e restorereport.Encryption
+	var e report.Encryption
 	users := s.Users()
 	for _, root := range slices.Sorted(maps.Keys(facts.Encryption)) {
 		if !s.Writes(root) {
@@ -160,7 +160,7 @@ func (l *liveValues) dial(ctx context.Context) (etcd.Space, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.WriteBacks.Spaces.DialSpace(target)
+	return l.WriteBacks.DialSpace(target)
 }
 
 func (l *liveValues) close() {

@@ -17,41 +17,43 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/copies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // SafetyRows take a copy of a live cluster that can serve, as a Backup, and prepare it, so that after the deletion no step needs room or luck for it.
 var SafetyRows = []step.Row{
-	engine.On("AwaitQuorum", func(s state.Seen) bool {
+	statemachine.On("AwaitQuorum", func(s state.Observed) bool {
 		return undecided(s) && s.Cluster != nil && !s.Quorum.CanServe() && s.Now.Before(s.QuorumAwaited())
 	}, awaitQuorum),
-	engine.On("SkipSafety", func(s state.Seen) bool { return undecided(s) && (s.Cluster == nil || !s.Quorum.CanServe()) }, skipSafety),
-	engine.On("IntendSafety", undecided, intendSafety),
-	engine.On("SafetyFailed", func(s state.Seen) bool { return uncopied(s) && s.Safety.Problem != "" }, safetyFailed),
-	engine.On("RequestSafety", func(s state.Seen) bool { return uncopied(s) && !s.Safety.Exists && !s.Safety.Stored }, requestSafety),
-	engine.On("AwaitSafety", func(s state.Seen) bool { return uncopied(s) && !s.Safety.Complete && !s.Safety.Stored }, awaitSafety),
-	engine.On("StoreSafety", func(s state.Seen) bool { return uncopied(s) && !s.Safety.Stored }, storeSafety),
-	engine.On("AwaitSafetyProof", func(s state.Seen) bool { return uncopied(s) && !s.Safety.Proven && s.Working }, awaitSafetyProof),
-	engine.On("ProveSafety", func(s state.Seen) bool { return uncopied(s) && !s.Safety.Proven }, proveSafety),
-	engine.On("AwaitSafetyCopy", func(s state.Seen) bool { return uncopied(s) && s.Working }, awaitSafetyCopy),
-	engine.On("PrepareSafety", uncopied, prepareSafety),
+	statemachine.On("SkipSafety", func(s state.Observed) bool { return undecided(s) && (s.Cluster == nil || !s.Quorum.CanServe()) }, skipSafety),
+	statemachine.On("IntendSafety", undecided, intendSafety),
+	statemachine.On("SafetyFailed", func(s state.Observed) bool { return uncopied(s) && s.Safety.Problem != "" }, safetyFailed),
+	statemachine.On("RequestSafety", func(s state.Observed) bool { return uncopied(s) && !s.Safety.Exists && !s.Safety.Stored }, requestSafety),
+	statemachine.On("AwaitSafety", func(s state.Observed) bool { return uncopied(s) && !s.Safety.Complete && !s.Safety.Stored }, awaitSafety),
+	statemachine.On("StoreSafety", func(s state.Observed) bool { return uncopied(s) && !s.Safety.Stored }, storeSafety),
+	statemachine.On("AwaitSafetyProof", func(s state.Observed) bool { return uncopied(s) && !s.Safety.Proven && s.Working }, awaitSafetyProof),
+	statemachine.On("ProveSafety", func(s state.Observed) bool { return uncopied(s) && !s.Safety.Proven }, proveSafety),
+	statemachine.On("AwaitSafetyCopy", func(s state.Observed) bool { return uncopied(s) && s.Working }, awaitSafetyCopy),
+	statemachine.On("PrepareSafety", uncopied, prepareSafety),
 }
 
-func uncopied(s state.Seen) bool { return !s.Gates.SafetyCopied }
+func uncopied(s state.Observed) bool { return !s.Gates.SafetyCopied }
 
-func undecided(s state.Seen) bool { return uncopied(s) && !s.Safety.Decided }
+func undecided(s state.Observed) bool { return uncopied(s) && !s.Safety.Decided }
 
-func awaitQuorum(s state.Seen) step.Decision {
+func awaitQuorum(s state.Observed) step.Decision {
 	return step.Wait(min(step.Recheck, s.QuorumAwaited().Sub(s.Now)), backupsv1alpha1.ReasonWaitingForQuorum,
 		"no safety snapshot can be taken: %s; waiting until %s", s.Votes(), s.QuorumAwaited().UTC().Format(time.RFC3339))
 }
 
-func skipSafety(s state.Seen) step.Decision {
+func skipSafety(s state.Observed) step.Decision {
 	if !replaces(s) {
 		return step.Undone(backupsv1alpha1.ReasonNotRunning, "%s", notRunning)
 	}
@@ -72,11 +74,11 @@ func (w Preparing) skipSafety(ctx context.Context) error {
 	if err := w.awaitIntactMembers(ctx); err != nil {
 		return err
 	}
-	w.Record.Safety = &record.Safety{ClusterUID: w.LiveUID(), Skipped: w.Seen.WhySkipped()}
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Safety = &checkpoint.Safety{ClusterUID: w.LiveUID(), Skipped: w.Seen.WhySkipped()}
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
-func intendSafety(state.Seen) step.Decision {
+func intendSafety(state.Observed) step.Decision {
 	return step.Intend(ActionIntendSafety, backupsv1alpha1.ReasonSnapshotRunning, "taking a safety snapshot of the live cluster")
 }
 
@@ -88,15 +90,15 @@ func (w Preparing) intendSafety(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.planSnapshot(ctx, &record.Safety{Snapshot: backupstrategy.SnapshotName(w.Job)})
+	return w.planSnapshot(ctx, &checkpoint.Safety{Snapshot: backupstrategy.SnapshotName(w.Job)})
 }
 
-func (w Preparing) planSnapshot(ctx context.Context, s *record.Safety) error {
+func (w Preparing) planSnapshot(ctx context.Context, s *checkpoint.Safety) error {
 	s.ClusterUID, s.Backup = w.LiveUID(), w.Job.Name
 	taken := &metav1.PartialObjectMetadata{}
 	taken.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	switch err := w.Reader.Get(ctx, client.ObjectKeyFromObject(w.Job), taken); {
-	case err == nil, w.Record.Pauses() && !s.Final: // the job's name is for the snapshot that has every write
+	case err == nil, w.Checkpoint.Pauses() && !s.Final: // the job's name is for the snapshot that has every write
 		s.Backup = s.Snapshot
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %q: %w", w.Job.Name, err)
@@ -104,14 +106,14 @@ func (w Preparing) planSnapshot(ctx context.Context, s *record.Safety) error {
 	if err := w.unusedSnapshot(ctx, s.Snapshot); err != nil {
 		return err
 	}
-	s.Source = w.Record.Source
+	s.Source = w.Checkpoint.Source
 	s.Source.SizeBytes, s.Source.Checksum = 0, ""
-	s.Source.Key = world.DestinationBeside(w.Record.Source).ObjectKey(s.Snapshot)
+	s.Source.Key = world.DestinationBeside(w.Checkpoint.Source).ObjectKey(s.Snapshot)
 	if err := w.mayStore(ctx, w.Job.Namespace, s.Source); err != nil {
 		return err
 	}
-	w.Record.Safety = s
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Safety = s
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 // unusedSnapshot refuses a safety snapshot that was there before this run meant to take one, as where the record of an earlier attempt was removed: it lacks
@@ -131,10 +133,10 @@ func (w Preparing) unusedSnapshot(ctx context.Context, name string) error {
 }
 
 // mayStore asks for the copy's object as the operator's Job does before it writes, and whose end tells nobody why. Anything but a denial is left to the Job.
-func (w Preparing) mayStore(ctx context.Context, namespace string, copied record.Source) error {
-	ctx, cancel := context.WithTimeout(ctx, copies.ConfirmTimeout)
+func (w Preparing) mayStore(ctx context.Context, namespace string, copied location.Source) error {
+	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
-	err := w.Artifacts.Confirm(ctx, namespace, copied, record.Prepared{Key: copied.Key})
+	err := w.Artifacts.Confirm(ctx, namespace, copied, verifier.Prepared{Key: copied.Key})
 	if !errors.Is(err, store.ErrForbidden) {
 		return nil
 	}
@@ -145,7 +147,7 @@ func (w Preparing) mayStore(ctx context.Context, namespace string, copied record
 // safetyAdvice ends every message about a safety snapshot that fails.
 const safetyAdvice = "remove the cause, or set spec.options.safetySnapshot to false, and create a new RestoreJob"
 
-func safetyFailed(s state.Seen) step.Decision {
+func safetyFailed(s state.Observed) step.Decision {
 	return step.Undone(backupsv1alpha1.ReasonSafetySnapshotFailed, "there is no safety copy of the live cluster: %s; %s. %s", s.Safety.Problem, safetyAdvice, state.Sentence(s.AsItWas()))
 }
 
@@ -162,7 +164,7 @@ func safely(do func(Preparing, context.Context) error) func(Preparing, context.C
 	return func(w Preparing, ctx context.Context) error { return safetyError(do(w, ctx)) }
 }
 
-func requestSafety(s state.Seen) step.Decision {
+func requestSafety(s state.Observed) step.Decision {
 	return step.Do(ActionRequestSafety, backupsv1alpha1.ReasonSnapshotRunning, "asking the operator for the safety snapshot %q", s.Safety.Name)
 }
 
@@ -171,7 +173,7 @@ func (w Preparing) requestSafety(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := SafetySnapshot(w.Job, w.Record, facts)
+	snapshot, err := SafetySnapshot(w.Job, w.Checkpoint, facts)
 	if err != nil {
 		return err
 	}
@@ -179,7 +181,7 @@ func (w Preparing) requestSafety(ctx context.Context) error {
 }
 
 // SafetySnapshot is what a restore asks for before it deletes anything.
-func SafetySnapshot(job *backupsv1alpha1.RestoreJob, rec *record.Record, facts backupstrategy.Facts) (*etcdv1alpha2.EtcdSnapshot, error) {
+func SafetySnapshot(job *backupsv1alpha1.RestoreJob, rec *checkpoint.Checkpoint, facts backupstrategy.Facts) (*etcdv1alpha2.EtcdSnapshot, error) {
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
 		Job: job, Cluster: rec.Application, Strategy: rec.Strategy, Parameters: rec.Parameters, Destination: world.DestinationBeside(rec.Source), Facts: facts,
 	})
@@ -190,7 +192,7 @@ func SafetySnapshot(job *backupsv1alpha1.RestoreJob, rec *record.Record, facts b
 	return snapshot, nil
 }
 
-func awaitSafety(s state.Seen) step.Decision {
+func awaitSafety(s state.Observed) step.Decision {
 	detail := ""
 	if s.Safety.Detail != "" {
 		detail = " (" + s.Safety.Detail + ")"
@@ -198,12 +200,12 @@ func awaitSafety(s state.Seen) step.Decision {
 	return step.Wait(step.Recheck, backupsv1alpha1.ReasonSnapshotRunning, "safety snapshot %q is with the etcd operator%s", s.Safety.Name, detail)
 }
 
-func storeSafety(s state.Seen) step.Decision {
+func storeSafety(s state.Observed) step.Decision {
 	return step.Do(ActionStoreSafety, backupsv1alpha1.ReasonSnapshotRunning, "making Backup %q of the safety snapshot", s.Safety.Backup)
 }
 
 func (w Preparing) storeSafety(ctx context.Context) error {
-	request, err := SafetyBackup(w.Job, w.Record, w.Safety.Snapshot)
+	request, err := SafetyBackup(w.Job, w.Checkpoint, w.Safety.Snapshot)
 	if err != nil {
 		return err
 	}
@@ -211,7 +213,7 @@ func (w Preparing) storeSafety(ctx context.Context) error {
 }
 
 // SafetyBackup gathers what the Backup of a complete safety snapshot is made from.
-func SafetyBackup(job *backupsv1alpha1.RestoreJob, rec *record.Record, snapshot *etcdv1alpha2.EtcdSnapshot) (backupstrategy.BackupRequest, error) {
+func SafetyBackup(job *backupsv1alpha1.RestoreJob, rec *checkpoint.Checkpoint, snapshot *etcdv1alpha2.EtcdSnapshot) (backupstrategy.BackupRequest, error) {
 	group := backupsv1alpha1.DefaultApplicationGroup
 	return backupstrategy.FromSnapshot(backupstrategy.BackupRequest{
 		Name: rec.Safety.Backup, Namespace: job.Namespace, Labels: backupstrategy.OwnerLabels(job),

@@ -17,22 +17,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // VolumeRows keep the volumes of the live cluster, one at a time, before it is deleted.
 var VolumeRows = []step.Row{
-	engine.On("IntendKeepVolumes", func(s state.Seen) bool { return s.Volumes.Wanted && !s.Volumes.Intended }, intendKeep),
-	engine.On("KeepVolume", func(s state.Seen) bool { return len(s.Volumes.Loose) > 0 }, keepVolume),
+	statemachine.On("IntendKeepVolumes", func(s state.Observed) bool { return s.Volumes.Wanted && !s.Volumes.Intended }, intendKeep),
+	statemachine.On("KeepVolume", func(s state.Observed) bool { return len(s.Volumes.Loose) > 0 }, keepVolume),
 }
 
-func intendKeep(state.Seen) step.Decision {
+func intendKeep(state.Observed) step.Decision {
 	return step.Intend(ActionIntendKeep, backupsv1alpha1.ReasonSuspending, "listing the volumes that outlive the cluster")
 }
 
-func keepVolume(s state.Seen) step.Decision {
+func keepVolume(s state.Observed) step.Decision {
 	return step.Do(ActionKeepVolume, backupsv1alpha1.ReasonSuspending, "keeping volume %s beyond the cluster", s.Volumes.Loose[0])
 }
 
@@ -42,7 +42,7 @@ func (w Preparing) intendKeep(ctx context.Context) error {
 	if err := w.Reader.List(ctx, claims, client.InNamespace(w.Job.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: w.Application()}); err != nil {
 		return fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
-	w.Record.Volumes = nil
+	w.Checkpoint.Volumes = nil
 	for i := range claims.Items {
 		claim := &claims.Items[i]
 		if c := metav1.GetControllerOf(claim); c == nil || c.Kind != "EtcdMember" || claim.Spec.VolumeName == "" {
@@ -59,16 +59,16 @@ func (w Preparing) intendKeep(ctx context.Context) error {
 		if ref := pv.Spec.ClaimRef; ref == nil || ref.UID != claim.UID {
 			continue
 		}
-		w.Record.Volumes = append(w.Record.Volumes, record.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.PriorPolicy(pv)})
+		w.Checkpoint.Volumes = append(w.Checkpoint.Volumes, checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.PriorPolicy(pv)})
 	}
-	until := metav1.NewTime(w.Now().Add(world.Seconds(w.Record.KeepVolumesSeconds)))
-	w.Record.KeptUntil = &until
-	w.Record.Intend(record.StepKeep, w.Now())
-	return w.Records.Save(ctx, w.Record)
+	until := metav1.NewTime(w.Now().Add(world.Seconds(w.Checkpoint.KeepVolumesSeconds)))
+	w.Checkpoint.KeptUntil = &until
+	w.Checkpoint.Intend(checkpoint.StepKeep, w.Now())
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 func (w Preparing) keepVolume(ctx context.Context) error {
-	for _, v := range w.Record.Volumes {
+	for _, v := range w.Checkpoint.Volumes {
 		if v.Name != w.Seen.Volumes.Loose[0] {
 			continue
 		}
@@ -82,10 +82,10 @@ func (w Preparing) keepVolume(ctx context.Context) error {
 }
 
 // markKept writes policy, expiry and what was before in one patch, so that a volume can be given back without any record.
-func (w Preparing) markKept(ctx context.Context, pv *corev1.PersistentVolume, v record.Volume) error {
+func (w Preparing) markKept(ctx context.Context, pv *corev1.PersistentVolume, v checkpoint.Volume) error {
 	before := pv.DeepCopy()
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(w.Job.UID))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, w.Record.KeptUntil.UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, w.Checkpoint.KeptUntil.UTC().Format(time.RFC3339))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, v.Policy)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(v.ClaimUID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain

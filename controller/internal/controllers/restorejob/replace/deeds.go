@@ -5,7 +5,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // Changes from the intent to delete on. Those without a function are in the status alone.
@@ -20,7 +20,7 @@ var (
 	ActionDefragment = replacement("Defragment", replacing.defragment) // one member
 
 	// The record of the restore.
-	ActionReconsider = step.Action{Name: "Reconsider", Do: step.Noted(func(w *world.World) { delete(w.Record.Steps, record.StepDelete) })}
-	ActionExtend     = step.Action{Name: "Extend", Do: step.Noted(func(w *world.World) { w.Record.GraceUntil = new(metav1.NewTime(w.Seen.GraceUntil())) })}
+	ActionReconsider = step.Action{Name: "Reconsider", Do: step.Noted(func(w *world.World) { delete(w.Checkpoint.Steps, checkpoint.StepDelete) })}
+	ActionExtend     = step.Action{Name: "Extend", Do: step.Noted(func(w *world.World) { w.Checkpoint.GraceUntil = new(metav1.NewTime(w.Seen.GraceUntil())) })}
 	ActionRollBack   = replacement("RollBack", replacing.rollBack) // the failed cluster, and why
 )

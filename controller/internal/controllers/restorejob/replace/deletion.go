@@ -17,11 +17,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-func deleteCluster(state.Seen) step.Decision {
+func deleteCluster(state.Observed) step.Decision {
 	return step.Do(ActionDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
 }
 
@@ -50,7 +50,7 @@ func (w replacing) deleteCluster(ctx context.Context) error {
 	if err == nil {
 		w.tellDeletion(ctx)
 	}
-	return engine.Refused(err, backupsv1alpha1.ReasonDeleting, "delete the EtcdCluster")
+	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonDeleting, "delete the EtcdCluster")
 }
 
 // tellDeletion says in the log and in an event who deleted a tenant's etcd, and for what: whoever looks why it is gone may not know of the RestoreJob.
@@ -84,7 +84,7 @@ func (w replacing) proveFence(ctx context.Context) error {
 	return fault.Transientf(backupsv1alpha1.ReasonFenceMissing, "%s", w.Seen.FenceMissing())
 }
 
-func foreign(s state.Seen) step.Decision {
+func foreign(s state.Observed) step.Decision {
 	o := state.OutcomeFacts{Reason: backupsv1alpha1.ReasonForeignCluster, Resume: s.Latched(), Keep: true}
 	o.Message = "somebody else created an EtcdCluster after the former one was deleted, and it does not hold the restored data: delete it and create a new RestoreJob"
 	if !o.Resume {
@@ -93,15 +93,15 @@ func foreign(s state.Seen) step.Decision {
 	return step.Conclude(o)
 }
 
-func expiredDeleting(s state.Seen) step.Decision {
+func expiredDeleting(s state.Observed) step.Decision {
 	return step.Conclude(state.OutcomeFacts{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Keep: true, Message: fmt.Sprintf(
 		"the former cluster is not gone after %s: %s. Remove what holds it and create a new RestoreJob for the same Backup%s", s.Timeout(), s.Remaining(), state.SuspendedNote(s))})
 }
 
-func waitGone(s state.Seen) step.Decision {
+func waitGone(s state.Observed) step.Decision {
 	return step.Wait(step.Recheck, backupsv1alpha1.ReasonWaitingForDeletion, "waiting until the former cluster is gone: %s", s.Remaining())
 }
 
-func announceGone(s state.Seen) step.Decision {
-	return step.Shown(step.Intend(ActionAnnounceGone, backupsv1alpha1.ReasonRecreating, "nothing is left of the former cluster %s", s.Record.OldUID))
+func announceGone(s state.Observed) step.Decision {
+	return step.Shown(step.Intend(ActionAnnounceGone, backupsv1alpha1.ReasonRecreating, "nothing is left of the former cluster %s", s.Checkpoint.OldUID))
 }

@@ -17,7 +17,7 @@ const compareTimeout = 3 * time.Minute
 
 // unwritten keeps the cluster where somebody has written since the Backup, and the restore must lose nothing. It is the last look: what is written from here on is lost.
 func (w replacing) unwritten(ctx context.Context) error {
-	if !w.Record.Unwritten || w.Seen.RollingBack() {
+	if !w.Checkpoint.Unwritten || w.Seen.RollingBack() {
 		return nil
 	}
 	hosts, err := w.Members().MemberHosts(ctx, w.Cluster)
@@ -48,12 +48,12 @@ func (w replacing) unwritten(ctx context.Context) error {
 }
 
 func (w replacing) writtenSince(ctx context.Context, member etcd.Target) (int64, error) {
-	changes, err := w.Changes.DialChanges(member)
+	changes, err := w.Dialer.DialChanges(member)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = changes.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	return changes.WrittenSince(ctx, etcd.Baseline{Revision: w.Record.Proof.Revision, UnleasedKeys: w.Record.Proof.UnleasedKeys})
+	return changes.WrittenSince(ctx, etcd.Baseline{Revision: w.Checkpoint.Proof.Revision, UnleasedKeys: w.Checkpoint.Proof.UnleasedKeys})
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-func disarm(state.Seen) step.Decision {
+func disarm(state.Observed) step.Decision {
 	return step.Do(ActionDisarm, backupsv1alpha1.ReasonDisarming, "lifting the NOSPACE alarm that came along in the snapshot: the database fits its quota")
 }
 
@@ -26,7 +26,7 @@ func (w replacing) disarm(ctx context.Context) error {
 	}
 	var failed error
 	for _, m := range w.Seen.Members {
-		alarms, err := w.Alarms.DialAlarms(members.MemberTarget(m.Host, config))
+		alarms, err := w.Dialer.DialAlarms(members.MemberTarget(m.Host, config))
 		if err == nil {
 			bounded, cancel := context.WithTimeout(ctx, members.AskTimeout)
 			err = alarms.DisarmNoSpace(bounded)
@@ -41,7 +41,7 @@ func (w replacing) disarm(ctx context.Context) error {
 	return failed
 }
 
-func defragment(s state.Seen) step.Decision {
+func defragment(s state.Observed) step.Decision {
 	return step.Do(ActionDefragment, backupsv1alpha1.ReasonDefragmenting, "defragmenting member %s: its database file has come near its quota", s.Swollen())
 }
 
@@ -49,7 +49,7 @@ func defragment(s state.Seen) step.Decision {
 // and answers nothing until it is done.
 func (w replacing) defragment(ctx context.Context) error {
 	name := w.Seen.Swollen()
-	swollen := w.Seen.Members[slices.IndexFunc(w.Seen.Members, func(m seen.Member) bool { return m.Name == name })]
+	swollen := w.Seen.Members[slices.IndexFunc(w.Seen.Members, func(m observed.Member) bool { return m.Name == name })]
 	config, err := w.TLS(ctx, w.Cluster)
 	if err == nil {
 		err = w.Members().Maintain(ctx, members.MemberTarget(swollen.Host, config), func(ctx context.Context, u etcd.Upkeep) error { return u.Defragment(ctx) })
@@ -57,6 +57,6 @@ func (w replacing) defragment(ctx context.Context) error {
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("defragment member %s: %w", name, err)
 	}
-	w.Record.Defragmented = append(slices.Clone(w.Record.Defragmented), name)
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Defragmented = append(slices.Clone(w.Checkpoint.Defragmented), name)
+	return w.Records.Save(ctx, w.Checkpoint)
 }

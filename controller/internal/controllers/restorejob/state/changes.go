@@ -9,12 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // changesOf reads what the recreated cluster is to have in place of what it had. Whether the API server takes that is tried before anything is changed.
-func changesOf(o *record.Options, fields map[string]json.RawMessage) *seen.Problem {
+func changesOf(o *checkpoint.Options, fields map[string]json.RawMessage) *observed.Problem {
 	if raw, given := fields[optionStorageClass]; given {
 		if o.StorageClassName = scalar(raw); len(validation.IsDNS1123Subdomain(o.StorageClassName)) > 0 {
 			return optionProblem("spec.options.%s is %s: give the name of a StorageClass, or leave it out", optionStorageClass, shorten(string(raw)))

@@ -10,7 +10,7 @@ const DefaultTimeout = 30 * time.Minute
 
 // Expired tells whether the one deadline has passed. It counts from the start of the job, or of the rollback. What was begun late, or while nobody ran for a while, still gets a
 // fair time.
-func (s Seen) Expired() bool {
+func (s Observed) Expired() bool {
 	if s.Job.StartedAt.IsZero() {
 		return false
 	}
@@ -22,29 +22,29 @@ func (s Seen) Expired() bool {
 const GraceAfterRecreate = 10 * time.Minute
 
 // Deadline is when the waiting ends.
-func (s Seen) Deadline() time.Time {
+func (s Observed) Deadline() time.Time {
 	timeout := s.Timeout()
 	deadline := s.startedAt().Add(timeout)
-	if s.Record != nil {
-		deadline = deadline.Add(s.Record.Waited)
+	if s.Checkpoint != nil {
+		deadline = deadline.Add(s.Checkpoint.Waited)
 	}
 	if s.RollingBack() {
-		deadline = s.Record.RollbackAt.Add(timeout)
+		deadline = s.Checkpoint.RollbackAt.Add(timeout)
 	}
 	var begun []time.Time
-	if s.Record != nil && s.Record.DeleteIntended {
-		begun = append(begun, s.Record.DeleteAt)
-		if s.Record.GraceUntil.After(deadline) {
-			deadline = s.Record.GraceUntil
+	if s.Checkpoint != nil && s.Checkpoint.DeleteIntended {
+		begun = append(begun, s.Checkpoint.DeleteAt)
+		if s.Checkpoint.GraceUntil.After(deadline) {
+			deadline = s.Checkpoint.GraceUntil
 		}
 	}
 	if s.Ours() {
 		begun = append(begun, s.Cluster.CreatedAt)
 	}
-	if s.Record != nil && s.Record.WriteIntended {
-		begun = append(begun, s.Record.WriteAt)
-		if s.Record.GraceUntil.After(deadline) {
-			deadline = s.Record.GraceUntil
+	if s.Checkpoint != nil && s.Checkpoint.WriteIntended {
+		begun = append(begun, s.Checkpoint.WriteAt)
+		if s.Checkpoint.GraceUntil.After(deadline) {
+			deadline = s.Checkpoint.GraceUntil
 		}
 	}
 	for _, at := range begun {
@@ -63,7 +63,7 @@ const Skew = 5 * time.Minute
 
 // startedAt is status.startedAt, as far as the API server's clock bears it out: a restore starts before the end of its queue. A controller whose clock ran
 // ahead when it wrote that does not keep it for ever.
-func (s Seen) startedAt() time.Time {
+func (s Observed) startedAt() time.Time {
 	at := s.Job.StartedAt
 	if end := s.QueueEnd().Add(Skew); s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero() && at.After(end) {
 		return end
@@ -71,21 +71,21 @@ func (s Seen) startedAt() time.Time {
 	return at
 }
 
-func (s Seen) fairTime() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
+func (s Observed) fairTime() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
 
 // Overdue tells that the deadline passed while no controller looked. The time that a new one gets is recorded, and given once: a controller that dies again and
 // again must not put off the end.
-func (s Seen) Overdue() bool {
-	return s.Expired() && s.Record.GraceUntil.IsZero() && s.Now.Before(s.GraceUntil())
+func (s Observed) Overdue() bool {
+	return s.Expired() && s.Checkpoint.GraceUntil.IsZero() && s.Now.Before(s.GraceUntil())
 }
 
 // GraceUntil is the deadline for a controller that took over late.
-func (s Seen) GraceUntil() time.Time { return s.Awake.Add(s.fairTime()) }
+func (s Observed) GraceUntil() time.Time { return s.Awake.Add(s.fairTime()) }
 
 // Timeout is how long the whole restore may take.
-func (s Seen) Timeout() time.Duration {
-	if s.Record != nil {
-		return s.Record.Timeout
+func (s Observed) Timeout() time.Duration {
+	if s.Checkpoint != nil {
+		return s.Checkpoint.Timeout
 	}
 	if s.Request != nil && s.Request.Timeout > 0 {
 		return s.Request.Timeout
@@ -102,9 +102,9 @@ const (
 )
 
 // WaitedNote explains an end that comes later than the timeout says.
-func (s Seen) WaitedNote() string {
-	if s.Record.Waited < WorthNoting {
+func (s Observed) WaitedNote() string {
+	if s.Checkpoint.Waited < WorthNoting {
 		return ""
 	}
-	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots", s.Record.Waited.Round(time.Second))
+	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots", s.Checkpoint.Waited.Round(time.Second))
 }

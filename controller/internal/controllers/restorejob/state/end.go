@@ -7,30 +7,30 @@ import (
 
 // Terminal tells that the restore has ended and its status says so. A final phase alone does not: anybody may write one, and Cozystack's own driver does. What
 // counts is the outcome in the record, and that the conditions show it. Where there is no record, there is nothing left to do but for one that is at work.
-func Terminal(s Seen) bool {
+func Terminal(s Observed) bool {
 	switch {
 	case !s.Job.Phase.Terminal() || s.Job.Busy:
 		return false
-	case s.Record == nil:
+	case s.Checkpoint == nil:
 		return true
 	}
-	return Decided(s) && s.Job.Verdict == s.Record.Outcome.Reason
+	return Decided(s) && s.Job.Verdict == s.Checkpoint.Outcome.Reason
 }
 
 // Decided tells that it is recorded how the restore ends.
-func Decided(s Seen) bool { return s.Record != nil && s.Record.Outcome != nil }
+func Decided(s Observed) bool { return s.Checkpoint != nil && s.Checkpoint.Outcome != nil }
 
 // Reversible tells that the restore has begun, and that nothing is deleted or written yet.
-func Reversible(s Seen) bool {
-	return s.Record != nil && !Decided(s) && !s.Record.DeleteIntended && !s.Record.WriteIntended
+func Reversible(s Observed) bool {
+	return s.Checkpoint != nil && !Decided(s) && !s.Checkpoint.DeleteIntended && !s.Checkpoint.WriteIntended
 }
 
 // Overruled tells that somebody wrote a final phase while the restore is at work. It stays as it is until the restore ends, as nobody expects a final phase to
 // change back.
-func (s Seen) Overruled() bool { return s.Job.Phase.Terminal() && !Terminal(s) }
+func (s Observed) Overruled() bool { return s.Job.Phase.Terminal() && !Terminal(s) }
 
 // GoesOn explains a final phase beside conditions that show work.
-func (s Seen) GoesOn() string {
+func (s Observed) GoesOn() string {
 	if !s.Overruled() {
 		return ""
 	}
@@ -41,20 +41,20 @@ func (s Seen) GoesOn() string {
 
 // Cleared tells that the status of a job that has ended does not say so: mostly somebody removed its phase. Run again, it would take the live cluster for one that it
 // restored, and old data for the state before.
-func (s Seen) Cleared() bool {
-	return s.Record == nil && s.Job.Ran && !Terminal(s) && !s.Job.Deleting
+func (s Observed) Cleared() bool {
+	return s.Checkpoint == nil && s.Job.Ran && !Terminal(s) && !s.Job.Deleting
 }
 
 // EndedBefore tells that this is not the first time that the end is written.
-func (s Seen) EndedBefore() bool { return s.Cleared() || (s.Job.Ran && !s.Job.Busy) }
+func (s Observed) EndedBefore() bool { return s.Cleared() || (s.Job.Ran && !s.Job.Busy) }
 
 // Lost tells that this restore still holds the release, although its record was removed: nothing else knows of that hold.
-func (s Seen) Lost() bool {
-	return s.Record == nil && s.Release != nil && s.Release.Marked && s.Release.Finalizer
+func (s Observed) Lost() bool {
+	return s.Checkpoint == nil && s.Release != nil && s.Release.Marked && s.Release.Finalizer
 }
 
 // LostNote goes with what ends such a restore, which speaks of a cluster that nobody has touched.
-func (s Seen) LostNote() string {
+func (s Observed) LostNote() string {
 	if !s.Lost() || s.Latched() {
 		return ""
 	}
@@ -62,10 +62,10 @@ func (s Seen) LostNote() string {
 }
 
 // HoldsJob tells that a finalizer that this controller has to remove keeps the RestoreJob.
-func (s Seen) HoldsJob() bool { return s.Job.Finalizer || (s.Job.Deleting && s.Job.StockFinalizer) }
+func (s Observed) HoldsJob() bool { return s.Job.Finalizer || (s.Job.Deleting && s.Job.StockFinalizer) }
 
 // AsItWas ends the message of a restore that has deleted nothing. That does not mean that a cluster is there: there may have been none, or somebody else deleted it.
-func (s Seen) AsItWas() string {
+func (s Observed) AsItWas() string {
 	if s.Cluster == nil {
 		return "no EtcdCluster is there, and this restore deleted none"
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // Limits of optionKeepVolumes. Less would be over before the restore is.
@@ -15,7 +15,7 @@ const (
 )
 
 // keepVolumes reads optionKeepVolumes.
-func keepVolumes(value json.RawMessage) (time.Duration, *seen.Problem) {
+func keepVolumes(value json.RawMessage) (time.Duration, *observed.Problem) {
 	if keep, ok := spelling.Duration(scalar(value)); ok && keep >= minKeepVolumes && keep <= maxKeepVolumes {
 		return keep, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // LiveFacts are those of a restore into the running etcd.
@@ -15,7 +15,7 @@ type LiveFacts struct {
 	// Loaded tells that the snapshot is at hand and compared, so that writing can begin at any moment, and Writing that it has begun.
 	Loaded, Writing bool
 	// Planes are the control planes whose keys are restored, as far as they are there.
-	Planes []seen.Plane
+	Planes []observed.ControlPlane
 	// Trouble is the error of etcd that is being retried.
 	Trouble string
 	// FinalSafety reports that the safety snapshot of the stopped control planes is planned or taken.
@@ -27,32 +27,34 @@ type LiveFacts struct {
 }
 
 // AnyPlane tells that one of the control planes is so.
-func AnyPlane(is func(seen.Plane) bool) func(Seen) bool {
-	return func(s Seen) bool { return slices.ContainsFunc(s.Live.Planes, is) }
+func AnyPlane(is func(observed.ControlPlane) bool) func(Observed) bool {
+	return func(s Observed) bool { return slices.ContainsFunc(s.Live.Planes, is) }
 }
 
 // WritingBack tells that a restore into the running etcd has begun to write. From there on it goes on to its end: half a state is worse than either.
-func WritingBack(s Seen) bool { return s.Record != nil && !Decided(s) && s.Record.WriteIntended }
+func WritingBack(s Observed) bool {
+	return s.Checkpoint != nil && !Decided(s) && s.Checkpoint.WriteIntended
+}
 
 // HalfRestored tells that the restore ends after its first write and before its last. Its control planes sleep on, as their controllers would delete the disks of
 // claims that are not back yet. Whichever restore writes all keys wakes them.
-func (s Seen) HalfRestored() bool {
-	return Decided(s) && s.Record.WriteIntended && s.Record.Written == nil
+func (s Observed) HalfRestored() bool {
+	return Decided(s) && s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil
 }
 
 // LeavesHalfRestored reports that the restore ends with only some of a control plane's keys in etcd: the write is unfinished, or the
 // Backup has only some.
-func (s Seen) LeavesHalfRestored(p seen.Plane) bool {
+func (s Observed) LeavesHalfRestored(p observed.ControlPlane) bool {
 	if !Decided(s) {
 		return false
 	}
-	restored := s.Record.Written != nil || (s.Record.DeleteIntended && s.Record.Outcome.Reason != backupsv1alpha1.ReasonRolledBack)
+	restored := s.Checkpoint.Written != nil || (s.Checkpoint.DeleteIntended && s.Checkpoint.Outcome.Reason != backupsv1alpha1.ReasonRolledBack)
 	return s.HalfRestored() || (restored && slices.Contains(s.Live.HalfInBackup, p.Name))
 }
 
 // Asleep reports that no control plane has an API server left, and that none can start.
-func (s Seen) Asleep() bool {
-	return !AnyPlane(func(p seen.Plane) bool { return !p.Stopped() })(s)
+func (s Observed) Asleep() bool {
+	return !AnyPlane(func(p observed.ControlPlane) bool { return !p.Stopped() })(s)
 }
 
 const (
@@ -63,40 +65,42 @@ const (
 )
 
 // Restless reports that API servers have not stopped in time, and that no key is written yet.
-func (s Seen) Restless() bool { return s.scaledDownFor(WakeTime) && !s.Asleep() }
+func (s Observed) Restless() bool { return s.scaledDownFor(WakeTime) && !s.Asleep() }
 
 // DowntimeExceeded reports that control planes have waited too long for the first write.
-func (s Seen) DowntimeExceeded() bool { return s.scaledDownFor(MaxDowntime) }
+func (s Observed) DowntimeExceeded() bool { return s.scaledDownFor(MaxDowntime) }
 
-func (s Seen) scaledDownFor(d time.Duration) bool {
-	since := s.Record.SleepAt
+func (s Observed) scaledDownFor(d time.Duration) bool {
+	since := s.Checkpoint.SleepAt
 	if s.Awake.After(since) { // no controller was running
 		since = s.Awake
 	}
-	return s.Record.SleepIntended && !s.Record.WriteIntended && !s.Now.Before(since.Add(d))
+	return s.Checkpoint.SleepIntended && !s.Checkpoint.WriteIntended && !s.Now.Before(since.Add(d))
 }
 
 // Dozes reports that a control plane was scaled up, and that none of its API servers is ready yet. An aborted job does not wait for that.
-func (s Seen) Dozes() bool {
-	aborted := s.Job.Deleting && !s.Record.WriteIntended
-	return s.slept() && !aborted && AnyPlane(seen.Plane.Dozes)(s) && s.Now.Before(s.Record.DecidedAt.Add(WakeTime))
+func (s Observed) Dozes() bool {
+	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
+	return s.slept() && !aborted && AnyPlane(observed.ControlPlane.Dozes)(s) && s.Now.Before(s.Checkpoint.DecidedAt.Add(WakeTime))
 }
 
 // Stirs tells that all control planes may start their API servers again, and that it is not noted yet how long they were kept from that.
-func (s Seen) Stirs() bool { return s.slept() && !s.Record.AsleepAt.IsZero() && s.Record.Kept == 0 }
+func (s Observed) Stirs() bool {
+	return s.slept() && !s.Checkpoint.AsleepAt.IsZero() && s.Checkpoint.Kept == 0
+}
 
 // Woke reports that all control planes serve again, and that their downtime is not recorded yet.
-func (s Seen) Woke() bool {
-	return s.slept() && AnyPlane(func(p seen.Plane) bool { return p.Ready > 0 })(s) && !AnyPlane(seen.Plane.Dozes)(s)
+func (s Observed) Woke() bool {
+	return s.slept() && AnyPlane(func(p observed.ControlPlane) bool { return p.Ready > 0 })(s) && !AnyPlane(observed.ControlPlane.Dozes)(s)
 }
 
 // slept reports that control planes were scaled down and are to come back, and that their downtime is not recorded yet.
-func (s Seen) slept() bool {
-	return s.Record.SleepIntended && s.Record.SleptSeconds == 0 && !s.HalfRestored()
+func (s Observed) slept() bool {
+	return s.Checkpoint.SleepIntended && s.Checkpoint.SleptSeconds == 0 && !s.HalfRestored()
 }
 
 // sleptNote ends the final message with what the restore did to control planes, whether it succeeded or not.
-func (s Seen) sleptNote() string {
+func (s Observed) sleptNote() string {
 	var half []string
 	for _, p := range s.Live.Planes {
 		if s.LeavesHalfRestored(p) && !s.HalfRestored() {
@@ -111,8 +115,8 @@ func (s Seen) sleptNote() string {
 	return note
 }
 
-func (s Seen) downtimeNote() string {
-	r := s.Record
+func (s Observed) downtimeNote() string {
+	r := s.Checkpoint
 	switch {
 	case r.SleptSeconds > 0 && r.Written == nil:
 		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds", r.Subject(), r.SleptSeconds)
@@ -121,7 +125,7 @@ func (s Seen) downtimeNote() string {
 			r.Subject(), r.SleptSeconds, r.Kept.Seconds())
 	case r.SleptSeconds > 0:
 		return fmt.Sprintf("; the API servers of %s were back after %ds", r.Subject(), r.SleptSeconds)
-	case r.SleepIntended && (s.HalfRestored() || AnyPlane(seen.Plane.Dozes)(s)):
+	case r.SleepIntended && (s.HalfRestored() || AnyPlane(observed.ControlPlane.Dozes)(s)):
 		return fmt.Sprintf("; downtime of %s: %ds when the job ended, and no API server was ready yet",
 			r.Subject(), int64(s.Now.Sub(r.SleepAt).Seconds()))
 	}
@@ -129,7 +133,7 @@ func (s Seen) downtimeNote() string {
 }
 
 // ConflictNote names the field manager that has set the replicas of a control plane back.
-func (s Seen) ConflictNote() string {
+func (s Observed) ConflictNote() string {
 	if s.Live.ScaledBy == "" {
 		return ""
 	}
@@ -138,7 +142,7 @@ func (s Seen) ConflictNote() string {
 
 // SeeksSleepers tells that a restore which has made the etcd anew is at its first step after the success, or at the last before it restarts API servers. Each look lists
 // all control planes of the platform, and the second is for a first one that has failed.
-func (s Seen) SeeksSleepers() bool {
+func (s Observed) SeeksSleepers() bool {
 	fenced := s.Lock.Mine && s.Lock.Fence
 	return s.Forgets() || !fenced && !s.Consumers.Listed
 }

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // wordsOf reads the options that say how to restore, and what.
-func wordsOf(fields map[string]json.RawMessage) (map[string]string, *seen.Problem) {
+func wordsOf(fields map[string]json.RawMessage) (map[string]string, *observed.Problem) {
 	words := map[string]string{}
 	for _, name := range []string{optionMethod, optionControlPlane, optionPrefix} {
 		raw, given := fields[name]
@@ -26,7 +26,7 @@ func wordsOf(fields map[string]json.RawMessage) (map[string]string, *seen.Proble
 }
 
 // liveOptions reads what asks for a restore into the running etcd. Whoever names one control plane means that, as replacing the cluster would take all others along.
-func liveOptions(o *record.Options, fields map[string]json.RawMessage, byDefault string) *seen.Problem {
+func liveOptions(o *checkpoint.Options, fields map[string]json.RawMessage, byDefault string) *observed.Problem {
 	words, problem := wordsOf(fields)
 	if problem != nil {
 		return problem
@@ -59,7 +59,7 @@ func liveOptions(o *record.Options, fields map[string]json.RawMessage, byDefault
 	if plane != "" {
 		return named(o, plane)
 	}
-	o.Prefix = record.WholePrefix
+	o.Prefix = checkpoint.WholePrefix
 	for _, part := range partsOf(prefix) {
 		o.Prefix += part + "/" // with the last slash, else /a would take /ab along
 	}
@@ -70,7 +70,7 @@ func liveOptions(o *record.Options, fields map[string]json.RawMessage, byDefault
 }
 
 // named takes a control plane by its namespace and name, or by its name alone where no other on this etcd has that.
-func named(o *record.Options, plane string) *seen.Problem {
+func named(o *checkpoint.Options, plane string) *observed.Problem {
 	parts := partsOf(plane)
 	if len(parts) < 1 || len(parts) > 2 {
 		return optionProblem("spec.options.%s is %q: give namespace/name of a TenantControlPlane", optionControlPlane, shorten(plane))

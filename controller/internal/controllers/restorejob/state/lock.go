@@ -16,22 +16,22 @@ const (
 )
 
 // Behind tells that another job holds the lock or is served first.
-func (s Seen) Behind() bool { return !s.Lock.Mine && s.Lock.Ahead != "" }
+func (s Observed) Behind() bool { return !s.Lock.Mine && s.Lock.Ahead != "" }
 
 // QueueEnd is when a restore that could not begin gives up.
-func (s Seen) QueueEnd() time.Time { return s.Job.CreatedAt.Add(s.Lock.Limit) }
+func (s Observed) QueueEnd() time.Time { return s.Job.CreatedAt.Add(s.Lock.Limit) }
 
 // Lifts tells that no fence is needed behind this restore: a latched cluster is there, whose release goes back to work, or whoever would bring up an empty
 // one is on the way out. A restore that deleted nothing lifts its own fence only: what an earlier one fenced off is as it was.
-func (s Seen) Lifts() bool {
-	if !s.Record.DeleteIntended && !s.Lock.FenceMine {
+func (s Observed) Lifts() bool {
+	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
 		return false
 	}
-	return s.Namespace.Terminating || s.ReleaseGoing() || (s.Record.Outcome.Resume && s.Latched())
+	return s.Namespace.Terminating || s.ReleaseGoing() || (s.Checkpoint.Outcome.Resume && s.Latched())
 }
 
 // fenceNote says how to get rid of a fence that stays.
-func (s Seen) fenceNote() string {
+func (s Observed) fenceNote() string {
 	if !s.Lock.Fence || s.Lifts() {
 		return ""
 	}
@@ -39,7 +39,7 @@ func (s Seen) fenceNote() string {
 }
 
 // FenceMissing says that the fence does not work, and what to do.
-func (s Seen) FenceMissing() string {
+func (s Observed) FenceMissing() string {
 	trouble := ""
 	if s.Lock.Trouble != "" {
 		trouble = fmt.Sprintf(" (%s)", s.Lock.Trouble)

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // Complete tells that the objects show a whole cluster: the operator is done with the current generation, all wanted members are there, ready and voters,
 // and the cluster is a new one. Neither Available nor readyMembers decides alone, as the first appears before any member is ready and the second is stale
 // while a member is being added.
-func (s Seen) Complete() bool {
+func (s Observed) Complete() bool {
 	c := s.Cluster
 	if !c.Reconciled || c.Deleting || c.Replicas < 1 || c.ReadyMembers != c.Replicas || int64(len(s.Members)) != c.Replicas || c.ClusterID == "" {
 		return false
@@ -24,10 +24,10 @@ func (s Seen) Complete() bool {
 }
 
 // Whole tells that the restore has succeeded: the objects are complete, each member's own answers agree, and clients can read.
-func (s Seen) Whole() bool { return s.Complete() && s.Mismatch() == "" }
+func (s Observed) Whole() bool { return s.Complete() && s.Mismatch() == "" }
 
 // Mismatch says what is not as it should be in the members' answers, or keeps clients from reading; empty when all is well.
-func (s Seen) Mismatch() string {
+func (s Observed) Mismatch() string {
 	problem, _ := s.judge()
 	switch {
 	case problem != "":
@@ -39,7 +39,7 @@ func (s Seen) Mismatch() string {
 }
 
 // Wrong is a mismatch that is proven by an answer, not just an answer that is missing.
-func (s Seen) Wrong() string {
+func (s Observed) Wrong() string {
 	for _, m := range s.Members {
 		if problem, proven := s.judgeMember(m); proven {
 			return fmt.Sprintf("member %s: %s", m.Name, problem)
@@ -48,7 +48,7 @@ func (s Seen) Wrong() string {
 	return ""
 }
 
-func (s Seen) judge() (problem string, proven bool) {
+func (s Observed) judge() (problem string, proven bool) {
 	if len(s.Members) == 0 {
 		return "no member is known", false
 	}
@@ -60,23 +60,23 @@ func (s Seen) judge() (problem string, proven bool) {
 	return "", false
 }
 
-func (s Seen) judgeMember(m seen.Member) (problem string, proven bool) {
+func (s Observed) judgeMember(m observed.Member) (problem string, proven bool) {
 	e := m.Etcd
 	switch {
 	case !e.Asked:
 		return "it was not asked yet", false
 	case e.Error != "":
 		return e.Error, false
-	case e.ClusterID == s.Record.OldClusterID:
+	case e.ClusterID == s.Checkpoint.OldClusterID:
 		return fmt.Sprintf("its cluster ID %s is that of the former cluster", e.ClusterID), true
 	case e.ClusterID != s.Cluster.ClusterID:
 		return fmt.Sprintf("its cluster ID is %s, not %s", e.ClusterID, s.Cluster.ClusterID), true
 	case e.Learner:
 		return "it is a learner", false
-	case e.Revision < s.Record.Revision:
-		return fmt.Sprintf("it is at revision %d, but the restore starts at %d", e.Revision, s.Record.Revision), true
-	case e.KeysKnown && e.Keys != s.Record.Keys:
-		return fmt.Sprintf("it has %d keys at revision %d, but the snapshot has %d", e.Keys, s.Record.Revision, s.Record.Keys), true
+	case e.Revision < s.Checkpoint.Revision:
+		return fmt.Sprintf("it is at revision %d, but the restore starts at %d", e.Revision, s.Checkpoint.Revision), true
+	case e.KeysKnown && e.Keys != s.Checkpoint.Keys:
+		return fmt.Sprintf("it has %d keys at revision %d, but the snapshot has %d", e.Keys, s.Checkpoint.Revision, s.Checkpoint.Keys), true
 	case len(e.Alarms) > 0:
 		return fmt.Sprintf("it reports %s", strings.Join(e.Alarms, ", ")), true
 	case !e.HashKnown:
@@ -92,12 +92,12 @@ func (s Seen) judgeMember(m seen.Member) (problem string, proven bool) {
 }
 
 // Serving tells that a member of the new cluster answers with the restored revision.
-func (s Seen) Serving() bool {
-	if !s.Ours() || s.Cluster.ClusterID == "" || s.Cluster.ClusterID == s.Record.OldClusterID {
+func (s Observed) Serving() bool {
+	if !s.Ours() || s.Cluster.ClusterID == "" || s.Cluster.ClusterID == s.Checkpoint.OldClusterID {
 		return false
 	}
 	for _, m := range s.Members {
-		if e := m.Etcd; m.Ready && m.Voter && e.Asked && e.Error == "" && !e.Learner && e.ClusterID == s.Cluster.ClusterID && e.Revision >= s.Record.Revision {
+		if e := m.Etcd; m.Ready && m.Voter && e.Asked && e.Error == "" && !e.Learner && e.ClusterID == s.Cluster.ClusterID && e.Revision >= s.Checkpoint.Revision {
 			return true
 		}
 	}
@@ -105,7 +105,7 @@ func (s Seen) Serving() bool {
 }
 
 // AnyReady tells that at least one member is ready.
-func (s Seen) AnyReady() bool {
+func (s Observed) AnyReady() bool {
 	for _, m := range s.Members {
 		if m.Ready {
 			return true
@@ -115,7 +115,7 @@ func (s Seen) AnyReady() bool {
 }
 
 // Revision is the highest that a member has told.
-func (s Seen) Revision() int64 {
+func (s Observed) Revision() int64 {
 	var highest int64
 	for _, m := range s.Members {
 		highest = max(highest, m.Etcd.Revision)
@@ -124,7 +124,7 @@ func (s Seen) Revision() int64 {
 }
 
 // Progress says how many members are there.
-func (s Seen) Progress() string {
+func (s Observed) Progress() string {
 	ready, voters := 0, 0
 	for _, m := range s.Members {
 		if m.Ready {

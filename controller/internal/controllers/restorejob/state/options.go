@@ -13,8 +13,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // optionTimeout is spec.options.restoreTimeoutSeconds: how long the whole restore may take, in whole seconds.
@@ -77,7 +77,7 @@ const (
 )
 
 // fieldsOf takes spec.options apart. An option that nobody reads is refused: whoever wrote it relies on it.
-func fieldsOf(raw *runtime.RawExtension) (map[string]json.RawMessage, *seen.Problem) {
+func fieldsOf(raw *runtime.RawExtension) (map[string]json.RawMessage, *observed.Problem) {
 	if raw == nil || len(raw.Raw) == 0 {
 		return nil, nil
 	}
@@ -99,8 +99,8 @@ func fieldsOf(raw *runtime.RawExtension) (map[string]json.RawMessage, *seen.Prob
 }
 
 // ParseOptions reads spec.options. The method counts where they name none; empty is Replace.
-func ParseOptions(raw *runtime.RawExtension, method string) (record.Options, *seen.Problem) {
-	o := record.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}
+func ParseOptions(raw *runtime.RawExtension, method string) (checkpoint.Options, *observed.Problem) {
+	o := checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}
 	fields, problem := fieldsOf(raw)
 	if problem != nil {
 		return o, problem
@@ -151,8 +151,8 @@ func secondsOf(text string) int64 {
 	return 0
 }
 
-func optionProblem(format string, args ...any) *seen.Problem {
-	return &seen.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
+func optionProblem(format string, args ...any) *observed.Problem {
+	return &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
 }
 
 func shorten(s string) string {

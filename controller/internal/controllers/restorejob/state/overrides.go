@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // ParseIncludedControlPlanes reads OptionIncludeControlPlanes: a list of names, or one string with names separated by commas.
-func ParseIncludedControlPlanes(o *record.Overrides, fields map[string]json.RawMessage) *seen.Problem {
+func ParseIncludedControlPlanes(o *checkpoint.Overrides, fields map[string]json.RawMessage) *observed.Problem {
 	raw, given := fields[OptionIncludeControlPlanes]
 	if !given {
 		return nil

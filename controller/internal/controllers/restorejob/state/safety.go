@@ -10,7 +10,7 @@ import (
 const QuorumGrace = 30 * time.Second
 
 // QuorumAwaited is the end of the time of grace. A loss that is yet to come was noted under a clock that runs ahead, and would keep a dead cluster waiting.
-func (s Seen) QuorumAwaited() time.Time {
+func (s Observed) QuorumAwaited() time.Time {
 	from := s.Job.StartedAt
 	if at := s.Quorum.LostAt; at.After(from) && !at.After(s.Now.Add(QuorumGrace)) {
 		from = at
@@ -19,12 +19,12 @@ func (s Seen) QuorumAwaited() time.Time {
 }
 
 // Votes says how far the live cluster is from a quorum.
-func (s Seen) Votes() string {
+func (s Observed) Votes() string {
 	return fmt.Sprintf("%d of %d voters are ready, %d are needed", s.Quorum.ReadyVoters, s.Quorum.Voters, s.Quorum.Needed)
 }
 
 // WhySkipped says why there is no safety copy.
-func (s Seen) WhySkipped() string {
+func (s Observed) WhySkipped() string {
 	if s.Cluster == nil {
 		return "no EtcdCluster is there"
 	}
@@ -32,7 +32,7 @@ func (s Seen) WhySkipped() string {
 }
 
 // safetyNote names the Backup of the state before, where there is one.
-func safetyNote(s Seen) string {
+func safetyNote(s Observed) string {
 	if !s.Safety.Prepared {
 		return ""
 	}

@@ -6,12 +6,12 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-// Seen is everything that a decision is made from. It holds facts; time is one of them.
-type Seen struct {
+// Observed is everything that a decision is made from. It holds facts; time is one of them.
+type Observed struct {
 	Now time.Time
 	// Awake is when this controller made its first pass.
 	Awake     time.Time
@@ -19,9 +19,9 @@ type Seen struct {
 	Namespace NamespaceFacts
 	Lock      LockFacts
 	// Request is read until the record exists: from then on the record says what was asked for.
-	Request *RequestFacts
-	Record  *RecordFacts
-	Gates   Gates
+	Request    *RequestFacts
+	Checkpoint *RecordFacts
+	Gates      Gates
 	// Safety is the copy of the live cluster, and Quorum whether that one can serve.
 	Safety SafetyFacts
 	Quorum quorum.Verdict
@@ -32,15 +32,15 @@ type Seen struct {
 	// Working tells that a step of the job is under way in the background.
 	Working bool
 	// Unfit tells why the proven snapshot cannot be restored into the captured cluster, or why members of it could not start.
-	Unfit *seen.Problem
+	Unfit *observed.Problem
 	// Release is nil where no HelmRelease is there.
-	Release *seen.Release
+	Release *observed.Release
 	// Cluster is nil where no EtcdCluster of that name is there.
-	Cluster *seen.Cluster
+	Cluster *observed.Cluster
 	// Leftovers names what is left of a former cluster, with what holds it.
 	Leftovers []string
 	// Members of the recreated cluster.
-	Members []seen.Member
+	Members []observed.Member
 	// Read is whether a client can read from the recreated cluster.
 	Read ReadFacts
 	// Reported tells that the report is written, or that it cannot be.
@@ -94,11 +94,11 @@ type NamespaceFacts struct{ Terminating bool }
 type RequestFacts struct {
 	BackupName string
 	Timeout    time.Duration
-	Live       bool          // into the running etcd
-	Options    *seen.Problem // an option that is unknown or out of range
+	Live       bool              // into the running etcd
+	Options    *observed.Problem // an option that is unknown or out of range
 	Backup     *BackupFacts
 	Target     string // spec.targetApplicationRef as group/kind/name; empty when absent
-	Source     *seen.Problem
+	Source     *observed.Problem
 	// Unmarked reports that the job still lacks the annotation by which a copy of it is recognized.
 	Unmarked bool
 	// RestoredAt is when the live cluster was restored for a job of this name from the same Backup; zero where it was not.
@@ -124,7 +124,7 @@ type BackupFacts struct {
 
 // RecordFacts is what the record says.
 type RecordFacts struct {
-	record.Options
+	checkpoint.Options
 	Timeout         time.Duration
 	Waited          time.Duration // for others, which does not count against the deadline
 	Unnoted         time.Duration // the part of it that is not recorded yet
@@ -140,7 +140,7 @@ type RecordFacts struct {
 	SleepAt         time.Time // of that intent
 	WriteIntended   bool      // into the running etcd
 	WriteAt         time.Time // of that intent
-	Written         *record.Written
+	Written         *checkpoint.Written
 	SleptSeconds    int64         // that the control plane had no API server; 0 until it has one again
 	AsleepAt        time.Time     // when all of them had stopped; zero where nobody has noted it
 	Kept            time.Duration // how long they were kept from starting again; 0 until they may

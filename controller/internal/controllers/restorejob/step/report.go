@@ -13,8 +13,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -25,18 +25,18 @@ func Lasting(err error) bool {
 
 // ChangeReport brings a part of the report up to date. The rest stays as it was before the restore, which has succeeded whatever becomes of its report: what the API server will
 // not take goes into the record, for the caller to save.
-func ChangeReport(ctx context.Context, w *world.World, annotations map[string]string, change func(*restorereport.Report)) error {
+func ChangeReport(ctx context.Context, w *world.World, annotations map[string]string, change func(*report.Report)) error {
 	cm := &corev1.ConfigMap{}
-	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: restorereport.ReportName(w.Job.Name)}, cm)
+	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: report.ReportName(w.Job.Name)}, cm)
 	if owner := metav1.GetControllerOf(cm); err != nil || owner == nil || owner.UID != w.Job.UID {
 		return client.IgnoreNotFound(err)
 	}
-	var report restorereport.Report
-	if err := json.Unmarshal([]byte(cm.Data[restorereport.KeyJSON]), &report); err != nil {
-		report = restorereport.Report{FormatVersion: restorereport.FormatVersion, Namespace: w.Job.Namespace, RestoreJob: w.Job.Name, Application: w.Record.Application}
+	var stored report.Report
+	if err := json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &stored); err != nil {
+		stored = report.Report{FormatVersion: report.FormatVersion, Namespace: w.Job.Namespace, RestoreJob: w.Job.Name, Application: w.Checkpoint.Application}
 	}
-	change(&report)
-	data, err := report.Data()
+	change(&stored)
+	data, err := stored.Data()
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func ChangeReport(ctx context.Context, w *world.World, annotations map[string]st
 	for name, value := range annotations {
 		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, name, value)
 	}
-	err = w.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), client.FieldOwner(record.FieldManager))
+	err = w.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), client.FieldOwner(fieldmanager.Restore))
 	switch {
 	case err == nil, apierrors.IsNotFound(err):
 		return nil
@@ -56,6 +56,6 @@ func ChangeReport(ctx context.Context, w *world.World, annotations map[string]st
 	if !Lasting(err) && !w.Seen.Expired() {
 		return err
 	}
-	w.Record.Unreported = status.Brief(err.Error())
+	w.Checkpoint.Unreported = status.Brief(err.Error())
 	return nil
 }

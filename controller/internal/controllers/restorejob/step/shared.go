@@ -20,26 +20,26 @@ var (
 )
 
 // TakeLock takes the lock of the application.
-func TakeLock(state.Seen) Decision {
+func TakeLock(state.Observed) Decision {
 	return Do(ActionLock, backupsv1alpha1.ReasonWaitingForLock, "taking the lock of the application")
 }
 
 // Unlock gives it back.
-func Unlock(state.Seen) Decision {
+func Unlock(state.Observed) Decision {
 	return Do(ActionUnlock, backupsv1alpha1.ReasonSucceeded, "giving the lock of the application back")
 }
 
 // Fence keeps everybody from creating the EtcdCluster but with the restored data.
-func Fence(state.Seen) Decision {
+func Fence(state.Observed) Decision {
 	return Do(ActionFence, backupsv1alpha1.ReasonFencing, "fencing off every EtcdCluster but the restored one")
 }
 
 // Suspend pauses the HelmRelease.
-func Suspend(s state.Seen) Decision {
+func Suspend(s state.Observed) Decision {
 	return Do(ActionSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
 }
 
 // Own gives each field of the EtcdCluster to whoever had it before.
-func Own(state.Seen) Decision {
+func Own(state.Observed) Decision {
 	return Do(ActionOwn, backupsv1alpha1.ReasonRecreating, "giving the fields of the EtcdCluster back to their owners")
 }

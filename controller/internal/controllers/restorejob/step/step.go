@@ -8,16 +8,16 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 type (
 	// Decision is what to do next. Its detail belongs to Conclude: how the restore ends.
-	Decision = engine.Decision[*world.World, state.OutcomeFacts]
+	Decision = statemachine.Decision[*world.World, state.OutcomeFacts]
 	// Row is one state of a restore.
-	Row = engine.Row[state.Seen, *world.World, state.OutcomeFacts]
+	Row = statemachine.Rule[state.Observed, *world.World, state.OutcomeFacts]
 	// Action is one change that a restore makes.
-	Action = engine.Deed[*world.World]
+	Action = statemachine.Action[*world.World]
 )
 
 // Times between two looks where a watch is only expected, and where no watch can tell.
@@ -30,30 +30,30 @@ const (
 
 // Do makes a change, and goes on at once.
 func Do(a Action, reason, format string, args ...any) Decision {
-	return Decision{Verb: engine.Do, Deed: a, Quiet: true, Recheck: engine.Soon, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision{Verb: statemachine.Do, Action: a, SkipStatus: true, RequeueAfter: statemachine.Immediately, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 // Intend records something, and goes on at once.
 func Intend(a Action, reason, format string, args ...any) Decision {
 	d := Do(a, reason, format, args...)
-	d.Verb = engine.Intend
+	d.Verb = statemachine.Persist
 	return d
 }
 
 // Shown puts a step into the status that takes a while, or that only the status shows.
 func Shown(d Decision) Decision {
-	d.Quiet = false
+	d.SkipStatus = false
 	return d
 }
 
 // Wait looks again after a while; watches may wake the restore before.
 func Wait(d time.Duration, reason, format string, args ...any) Decision {
-	return Decision{Verb: engine.Wait, Recheck: d, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision{Verb: statemachine.Wait, RequeueAfter: d, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 // Fail ends a restore that has nothing to undo.
 func Fail(reason, format string, args ...any) Decision {
-	return Decision{Verb: engine.Fail, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision{Verb: statemachine.Fail, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 // Conclude records how the restore ends; undoing and reporting follow from the record.
@@ -72,9 +72,9 @@ func Undone(reason, format string, args ...any) Decision {
 func Noted(change func(*world.World)) func(*world.World, context.Context) error {
 	return func(w *world.World, ctx context.Context) error {
 		change(w)
-		return w.Records.Save(ctx, w.Record)
+		return w.Records.Save(ctx, w.Checkpoint)
 	}
 }
 
 // Always applies.
-func Always(state.Seen) bool { return true }
+func Always(state.Observed) bool { return true }

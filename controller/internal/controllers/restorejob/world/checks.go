@@ -10,32 +10,32 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // StuckPodGrace is how long after its start a restore waits for a member's node to come back, before it is refused.
 const StuckPodGrace = time.Minute
 
 // unfit returns why the verified snapshot cannot replace the captured cluster. A restore, a dry run and a precheck share these checks.
-func (w *World) unfit(ctx context.Context) (*seen.Problem, error) {
-	if problem, err := w.tlsRefusal(ctx, w.Record.Cluster, w.Record.Options); problem != nil || err != nil {
+func (w *World) unfit(ctx context.Context) (*observed.Problem, error) {
+	if problem, err := w.tlsRefusal(ctx, w.Checkpoint.Cluster, w.Checkpoint.Options); problem != nil || err != nil {
 		return problem, err
 	}
 	minors, err := w.RestoreMinors(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if problem, err := Misfit(w.Record, minors); problem != nil || err != nil {
+	if problem, err := Misfit(w.Checkpoint, minors); problem != nil || err != nil {
 		return problem, err
 	}
 	if problem, err := w.unstartable(ctx); problem != nil || err != nil {
 		return problem, err
 	}
 	switch {
-	case w.Record.DryRun:
+	case w.Checkpoint.DryRun:
 		return obstacleOf(w.Rehearse(ctx))
 	case w.Seen.Now.Sub(w.Seen.Job.StartedAt) >= StuckPodGrace:
 		return obstacleOf(w.checkPodsEnd(ctx))
@@ -44,10 +44,10 @@ func (w *World) unfit(ctx context.Context) (*seen.Problem, error) {
 }
 
 // obstacleOf turns what a restore would wait for into a refusal. A failure to read stays an error.
-func obstacleOf(err error) (*seen.Problem, error) {
+func obstacleOf(err error) (*observed.Problem, error) {
 	var known *fault.Error
 	if errors.As(err, &known) && known.Class != fault.Conflict {
-		return &seen.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonRecreateRefused), Message: err.Error()}, nil
+		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonRecreateRefused), Message: err.Error()}, nil
 	}
 	return nil, err
 }
@@ -62,7 +62,7 @@ func (w *World) Rehearse(ctx context.Context) error {
 	if err := w.checkPodsEnd(ctx); err != nil {
 		return err
 	}
-	err := w.Client.Create(ctx, blueprint.Recreated(w.Record), client.DryRunAll, client.FieldOwner(record.FieldManager))
+	err := w.Client.Create(ctx, clusterspec.Recreated(w.Checkpoint), client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
 	switch {
 	case apierrors.IsAlreadyExists(err): // admission and validation come first
 		return nil

@@ -13,8 +13,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -22,16 +22,16 @@ import (
 func Seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
 // ClusterOf tells what a restore has to know of an EtcdCluster.
-func ClusterOf(u *unstructured.Unstructured, job types.UID) *seen.Cluster {
-	f := &seen.Cluster{
+func ClusterOf(u *unstructured.Unstructured, job types.UID) *observed.Cluster {
+	f := &observed.Cluster{
 		UID: string(u.GetUID()), Deleting: u.GetDeletionTimestamp() != nil, Finalizers: u.GetFinalizers(), CreatedAt: u.GetCreationTimestamp().Time,
 		Ours: u.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
 	}
 	f.ClusterID = members.ClusterID(u)
 	f.StartsFrom, _, _ = unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	f.Replicas, _ = blueprint.Number(u.Object, "spec", "replicas")
-	f.ReadyMembers, _ = blueprint.Number(u.Object, "status", "readyMembers")
-	if f.QuotaBytes, _ = blueprint.Number(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
+	f.Replicas, _ = clusterspec.Number(u.Object, "spec", "replicas")
+	f.ReadyMembers, _ = clusterspec.Number(u.Object, "status", "readyMembers")
+	if f.QuotaBytes, _ = clusterspec.Number(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
 		f.QuotaBytes = defaultQuota
 	}
 	readConditions(f, u)
@@ -41,14 +41,14 @@ func ClusterOf(u *unstructured.Unstructured, job types.UID) *seen.Cluster {
 // defaultQuota is etcd's own, in bytes.
 const defaultQuota = 2 << 30
 
-func readConditions(f *seen.Cluster, u *unstructured.Unstructured) {
+func readConditions(f *observed.Cluster, u *unstructured.Unstructured) {
 	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 	for _, c := range conditions {
 		condition, ok := c.(map[string]any)
 		if !ok {
 			continue
 		}
-		observed, _ := blueprint.Number(condition, "observedGeneration")
+		observed, _ := clusterspec.Number(condition, "observedGeneration")
 		kind, value, reason := condition["type"], condition["status"], condition["reason"]
 		if kind == etcdv1alpha2.ConditionProgressing && value == "False" && reason == etcdv1alpha2.ReasonReconciled && observed == u.GetGeneration() {
 			f.Reconciled = true
@@ -66,7 +66,7 @@ func readConditions(f *seen.Cluster, u *unstructured.Unstructured) {
 // ObserveCluster reads the live EtcdCluster.
 func (w *World) ObserveCluster(ctx context.Context) error {
 	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(blueprint.Kind)
+	u.SetGroupVersionKind(clusterspec.Kind)
 	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: w.Application()}, u)
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -76,14 +76,14 @@ func (w *World) ObserveCluster(ctx context.Context) error {
 	}
 	w.Cluster = u
 	w.Seen.Cluster = ClusterOf(u, w.Job.UID)
-	if w.Record == nil {
+	if w.Checkpoint == nil {
 		w.observeMemory()
 	} else {
 		w.observeFailed()
-		w.Seen.Cluster.Remembers = blueprint.Remembers(u, w.Record)
-		w.Seen.Cluster.Captured = blueprint.SameCapture(u, w.Record.Cluster)
-		w.Seen.Cluster.Owned = blueprint.OwnedAsWanted(u, w.Record)
-		w.Seen.Cluster.DeadlineRaised = blueprint.DeadlineRaised(u, w.Record)
+		w.Seen.Cluster.Remembers = clusterspec.Remembers(u, w.Checkpoint)
+		w.Seen.Cluster.Captured = clusterspec.SameCapture(u, w.Checkpoint.Cluster)
+		w.Seen.Cluster.Owned = clusterspec.OwnedAsWanted(u, w.Checkpoint)
+		w.Seen.Cluster.DeadlineRaised = clusterspec.DeadlineRaised(u, w.Checkpoint)
 	}
 	return nil
 }

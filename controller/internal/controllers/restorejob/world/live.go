@@ -17,28 +17,26 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/sleep"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // Keeper puts control planes to sleep for this restore. Once all keys are written, or the etcd is made anew, it also wakes those that another restore has left asleep.
-func (w *World) Keeper() sleep.Keeper {
-	return sleep.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Job.UID, All: w.Record.Written != nil || replaced(w.Record)}
+func (w *World) Keeper() kamaji.Keeper {
+	return kamaji.Keeper{Client: w.Client, Reader: w.Reader, Job: w.Job.UID, All: w.Checkpoint.Written != nil || replaced(w.Checkpoint)}
 }
 
 // replaced reports that the cluster was recreated from the Backup.
-func replaced(rec *record.Record) bool {
+func replaced(rec *checkpoint.Checkpoint) bool {
 	return !rec.Live() && !rec.DryRun && rec.Outcome != nil && rec.Outcome.Succeeded
 }
 
 // NoteStopped sets the time at which all API servers had stopped, for the caller to save.
 func (w *World) NoteStopped() {
-	if w.Record.AsleepAt.IsZero() {
-		w.Record.AsleepAt = metav1.NewMicroTime(w.Now())
+	if w.Checkpoint.AsleepAt.IsZero() {
+		w.Checkpoint.AsleepAt = metav1.NewMicroTime(w.Now())
 	}
 }
 
@@ -49,12 +47,12 @@ func HalfRestoredIn(backup *backupsv1alpha1.Backup) []string {
 }
 
 // Order is what this restore writes back into the running etcd.
-func (w *World) Order() writeback.Order {
-	o := writeback.Order{
-		Job: w.Job.UID, Members: w.Members(), Cluster: w.Cluster.DeepCopy(), Source: w.Record.Source, Prefix: w.Record.Prefix, QuotaBytes: w.Seen.Cluster.QuotaBytes,
-		Watched: w.Record.Awake, Resumed: w.Record.Intended(record.StepWrite),
+func (w *World) Order() keysync.Order {
+	o := keysync.Order{
+		Job: w.Job.UID, Members: w.Members(), Cluster: w.Cluster.DeepCopy(), Source: w.Checkpoint.Source, Prefix: w.Checkpoint.Prefix, QuotaBytes: w.Seen.Cluster.QuotaBytes,
+		Watched: w.Checkpoint.Awake, Resumed: w.Checkpoint.Intended(checkpoint.StepWrite),
 	}
-	if f := w.Record.Findings; f != nil {
+	if f := w.Checkpoint.Findings; f != nil {
 		o.Skip = func(context.Context, artifact.Facts) ([]string, error) { return f.Skipped, nil }
 	}
 	for _, p := range w.Sleepers {
@@ -77,15 +75,15 @@ func (w *World) observeChoice(ctx context.Context) error {
 }
 
 // choose gives a control plane its prefix, and a prefix its control plane. A prefix may also be of somebody who is not known here, but no part of a control plane's.
-func choose(o *record.Options, stores []string, planes []kamajiv1alpha1.TenantControlPlane) *seen.Problem {
-	refuse := func(format string, args ...any) *seen.Problem {
-		return &seen.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
+func choose(o *checkpoint.Options, stores []string, planes []kamajiv1alpha1.TenantControlPlane) *observed.Problem {
+	refuse := func(format string, args ...any) *observed.Problem {
+		return &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
 	}
 	names, found := []string{}, map[string]string{} // prefixes by names
-	var part *seen.Problem
+	var part *observed.Problem
 	for i := range planes {
 		storage := planes[i].Status.Storage
-		name, prefix := planes[i].Namespace+"/"+planes[i].Name, "/"+restorereport.SchemaOf(&planes[i])+"/"
+		name, prefix := planes[i].Namespace+"/"+planes[i].Name, "/"+kamaji.SchemaOf(&planes[i])+"/"
 		ready := storage.Setup.Schema != "" && slices.Contains(stores, storage.DataStoreName)
 		switch {
 		case ready && (name == o.ControlPlane || planes[i].Name == o.ControlPlane || prefix == o.Prefix):
@@ -119,16 +117,16 @@ func listed(names []string) string {
 }
 
 // unwritable tells why the proven snapshot cannot be written into the running etcd.
-func unwritable(rec *record.Record) *seen.Problem {
+func unwritable(rec *checkpoint.Checkpoint) *observed.Problem {
 	if f := rec.Findings; f != nil && f.Scope != nil && f.Scope.Reason != "" {
-		return &seen.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}
+		return &observed.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}
 	}
 	return nil
 }
 
 // observePlanes looks at the control planes that sleep, are to, or are to wake.
 func (w *World) observePlanes(ctx context.Context) error {
-	rec, f := w.Record, &w.Seen.Live
+	rec, f := w.Checkpoint, &w.Seen.Live
 	if rec == nil || state.Terminal(w.Seen) {
 		return nil
 	}
@@ -141,7 +139,7 @@ func (w *World) observePlanes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	planes, errs := make([]*sleep.Plane, len(names)), make([]error, len(names))
+	planes, errs := make([]*kamaji.Plane, len(names)), make([]error, len(names))
 	members.Each(len(names), func(i int) { planes[i], errs[i] = w.Keeper().Look(ctx, names[i]) })
 	for _, p := range planes {
 		if p != nil {
@@ -151,7 +149,7 @@ func (w *World) observePlanes(ctx context.Context) error {
 	}
 	err = errors.Join(errs...)
 	if err == nil && len(names) == 1 && len(f.Planes) == 0 && rec.ControlPlane != "" && state.Reversible(w.Seen) {
-		w.Seen.Unfit = &seen.Problem{Reason: backupsv1alpha1.ReasonAborted, Message: fmt.Sprintf("TenantControlPlane %s is gone", rec.ControlPlane)}
+		w.Seen.Unfit = &observed.Problem{Reason: backupsv1alpha1.ReasonAborted, Message: fmt.Sprintf("TenantControlPlane %s is gone", rec.ControlPlane)}
 	}
 	if w.Seen.Unfit == nil && state.Reversible(w.Seen) {
 		w.Seen.Unfit = unstoppable(f.Planes)
@@ -160,30 +158,30 @@ func (w *World) observePlanes(ctx context.Context) error {
 }
 
 // unstoppable returns why a control plane that must be stopped for the restore cannot be, or nil.
-func unstoppable(planes []seen.Plane) *seen.Problem {
+func unstoppable(planes []observed.ControlPlane) *observed.Problem {
 	for _, p := range planes {
 		if p.Blocked != "" {
-			return &seen.Problem{Reason: backupsv1alpha1.ReasonSleepRefused, Message: p.Blocked + "; then create a new RestoreJob"}
+			return &observed.Problem{Reason: backupsv1alpha1.ReasonSleepRefused, Message: p.Blocked + "; then create a new RestoreJob"}
 		}
 	}
 	return nil
 }
 
 // late reports that a control plane is skipped, or was created after the snapshot. Its keys stay as they are, so it neither has to sleep nor may it be woken.
-func late(rec *record.Record, plane *kamajiv1alpha1.TenantControlPlane) bool {
-	if rec.Findings.Skips("/" + restorereport.SchemaOf(plane) + "/") {
+func late(rec *checkpoint.Checkpoint, plane *kamajiv1alpha1.TenantControlPlane) bool {
+	if rec.Findings.Skips("/" + kamaji.SchemaOf(plane) + "/") {
 		return true
 	}
 	if rec.Findings == nil || rec.Findings.MoreTenants {
 		return false
 	}
-	_, there := slices.BinarySearch(rec.Findings.Tenants, restorereport.SchemaOf(plane))
+	_, there := slices.BinarySearch(rec.Findings.Tenants, kamaji.SchemaOf(plane))
 	return !there
 }
 
 // sleepers names the control planes that the restore scales down or up.
 func (w *World) sleepers(ctx context.Context) ([]string, error) {
-	rec := w.Record
+	rec := w.Checkpoint
 	switch {
 	case !rec.Live():
 		return w.sleepersOfReplace(ctx)
@@ -200,7 +198,7 @@ func (w *World) sleepers(ctx context.Context) ([]string, error) {
 // sleepersOfReplace names those that are half restored in the Backup and, once the cluster is recreated, those that an unfinished
 // restore or a migration has left stopped.
 func (w *World) sleepersOfReplace(ctx context.Context) ([]string, error) {
-	rec, finder := w.Record, w.Planes()
+	rec, finder := w.Checkpoint, w.Planes()
 	// A tenant can write the Backup's list, so only control planes on this etcd count.
 	listed := func(p *kamajiv1alpha1.TenantControlPlane) bool {
 		return slices.Contains(rec.HalfRestored, p.Namespace+"/"+p.Name)
@@ -221,7 +219,7 @@ func (w *World) sleepersOfReplace(ctx context.Context) ([]string, error) {
 }
 
 func (w *World) planeNames(
-	ctx context.Context, finder *consumers.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool,
+	ctx context.Context, finder *kamaji.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool,
 ) ([]string, error) {
 	_, planes, err := finder.ControlPlanes(ctx, w.Job.Namespace, w.Application())
 	var names []string

@@ -11,8 +11,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // A step is given up once the controller was killed during it this often. One kill may have another cause, such as a node failure.
@@ -24,7 +24,7 @@ const (
 
 // Advance starts a long step in the background, or saves the result of one that has ended. It records the start first: a step that
 // exhausts the controller's memory would otherwise kill every replica in turn, and with them the work of all other tenants.
-func (w *World) Advance(ctx context.Context, step string, limit time.Duration, do engine.Work[*record.Record]) error {
+func (w *World) Advance(ctx context.Context, step string, limit time.Duration, do statemachine.Work[*checkpoint.Checkpoint]) error {
 	if err := w.recordAttempt(ctx, step); err != nil {
 		return err
 	}
@@ -32,13 +32,13 @@ func (w *World) Advance(ctx context.Context, step string, limit time.Duration, d
 	if err != nil || apply == nil {
 		return err
 	}
-	apply(w.Record)
-	w.Record.Attempt = record.Attempt{}
-	return w.Records.Save(ctx, w.Record)
+	apply(w.Checkpoint)
+	w.Checkpoint.Attempt = checkpoint.Attempt{}
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 func (w *World) recordAttempt(ctx context.Context, step string) error {
-	last, attempt := w.Record.Attempt, record.Attempt{Step: step, Process: w.Seen.Awake.UnixNano()}
+	last, attempt := w.Checkpoint.Attempt, checkpoint.Attempt{Step: step, Process: w.Seen.Awake.UnixNano()}
 	if last.Step == step {
 		if last.Process == attempt.Process {
 			return nil
@@ -56,8 +56,8 @@ func (w *World) recordAttempt(ctx context.Context, step string) error {
 			"which is therefore not retried. If its Pods were OOMKilled, raise its memory limit before you create a new RestoreJob",
 			attempt.Interruptions, step)
 	}
-	w.Record.Attempt = attempt
-	return w.Records.Save(ctx, w.Record)
+	w.Checkpoint.Attempt = attempt
+	return w.Records.Save(ctx, w.Checkpoint)
 }
 
 // shutdownTimeout bounds RecordShutdown.
@@ -69,8 +69,8 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	process := t.Background.Awake(t.Now()).UnixNano()
-	records, err := t.Records.List(ctx, client.MatchingLabels{record.LabelKind: record.KindRestore})
+	process := t.Background.ActiveSince(t.Now()).UnixNano()
+	records, err := t.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	for _, rec := range records {
 		if rec.Attempt.Process == process && rec.Outcome == nil {
 			rec.Attempt.Process = 0

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // Of a control plane that was made since the snapshot nothing is written back: it runs on, and one that another restore has left asleep sleeps on.
@@ -14,10 +14,10 @@ func TestALaterControlPlaneIsLeftAlone(t *testing.T) {
 	plane := &kamajiv1alpha1.TenantControlPlane{}
 	plane.Status.Storage.Setup.Schema = "b"
 	for _, c := range []struct {
-		found *record.Findings
+		found *checkpoint.Findings
 		late  bool
-	}{{nil, false}, {&record.Findings{Tenants: []string{"a", "b"}}, false}, {&record.Findings{Tenants: []string{"a", "c"}}, true}, {&record.Findings{MoreTenants: true}, false}} {
-		require.Equal(t, c.late, late(&record.Record{Findings: c.found}, plane))
+	}{{nil, false}, {&checkpoint.Findings{Tenants: []string{"a", "b"}}, false}, {&checkpoint.Findings{Tenants: []string{"a", "c"}}, true}, {&checkpoint.Findings{MoreTenants: true}, false}} {
+		require.Equal(t, c.late, late(&checkpoint.Checkpoint{Findings: c.found}, plane))
 	}
 }
 
@@ -31,21 +31,21 @@ func TestWhoseKeysAreRestored(t *testing.T) {
 	planes := []kamajiv1alpha1.TenantControlPlane{plane("kube", "here", "a_kube"), plane("moved", "there", "a_moved"), plane("young", "", ""), plane("kube.b", "here", "a_kube.b"), plane("twin", "here", "a_twin"), plane("twin", "here", "b_twin")}
 	planes[5].Namespace = "b"
 	for _, c := range []struct {
-		ask, want record.Options
+		ask, want checkpoint.Options
 		say       string
 	}{
-		{record.Options{ControlPlane: "a/kube"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
-		{record.Options{ControlPlane: "kube"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
-		{record.Options{ControlPlane: "b/twin"}, record.Options{ControlPlane: "b/twin", Prefix: "/b_twin/"}, ""},
-		{record.Options{Prefix: "/a_kube.b/"}, record.Options{ControlPlane: "a/kube.b", Prefix: "/a_kube.b/"}, ""},
-		{record.Options{Prefix: "/a_kube/"}, record.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
-		{record.Options{Prefix: "/apps/config/"}, record.Options{Prefix: "/apps/config/"}, ""},
-		{record.Options{Prefix: "/a/"}, record.Options{Prefix: "/a/"}, ""},
-		{ask: record.Options{ControlPlane: "a/moved"}, say: "there are: a/kube, a/kube.b, a/twin, b/twin"},
-		{ask: record.Options{ControlPlane: "twin"}, say: "more than one on this etcd is called twin: give one of a/twin, b/twin"},
-		{ask: record.Options{ControlPlane: "a/kub"}, say: "spec.options.controlPlane: a/kub is no TenantControlPlane"},
-		{ask: record.Options{Prefix: "/a_kube/configmaps/"}, say: "Give controlPlane: a/kube in its place"},
-		{ask: record.Options{Prefix: "/a_young/"}, say: "TenantControlPlane a/young has its keys below /a_young/"},
+		{checkpoint.Options{ControlPlane: "a/kube"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{checkpoint.Options{ControlPlane: "kube"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{checkpoint.Options{ControlPlane: "b/twin"}, checkpoint.Options{ControlPlane: "b/twin", Prefix: "/b_twin/"}, ""},
+		{checkpoint.Options{Prefix: "/a_kube.b/"}, checkpoint.Options{ControlPlane: "a/kube.b", Prefix: "/a_kube.b/"}, ""},
+		{checkpoint.Options{Prefix: "/a_kube/"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
+		{checkpoint.Options{Prefix: "/apps/config/"}, checkpoint.Options{Prefix: "/apps/config/"}, ""},
+		{checkpoint.Options{Prefix: "/a/"}, checkpoint.Options{Prefix: "/a/"}, ""},
+		{ask: checkpoint.Options{ControlPlane: "a/moved"}, say: "there are: a/kube, a/kube.b, a/twin, b/twin"},
+		{ask: checkpoint.Options{ControlPlane: "twin"}, say: "more than one on this etcd is called twin: give one of a/twin, b/twin"},
+		{ask: checkpoint.Options{ControlPlane: "a/kub"}, say: "spec.options.controlPlane: a/kub is no TenantControlPlane"},
+		{ask: checkpoint.Options{Prefix: "/a_kube/configmaps/"}, say: "Give controlPlane: a/kube in its place"},
+		{ask: checkpoint.Options{Prefix: "/a_young/"}, say: "TenantControlPlane a/young has its keys below /a_young/"},
 	} {
 		o := c.ask
 		problem := choose(&o, []string{"here"}, planes)

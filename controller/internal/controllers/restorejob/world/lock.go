@@ -8,11 +8,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -27,8 +29,8 @@ func (w *World) observeLock(ctx context.Context) error {
 	f := state.LockFacts{Namespace: w.Job.Namespace, Name: lock.Name(application), Limit: w.WaitLimit(), Fence: l.Fence != nil}
 	if l.Fence != nil {
 		f.FencedAt = l.Fence.Since
-		f.Fenced = w.Record != nil && *l.Fence == w.fence(l.Fence)
-		f.FenceMine = w.Record != nil && l.Fence.Source == fencedSource(w.Record.Source, artifact.PreparedKey(w.Record.Source.Key, string(w.Job.UID)))
+		f.Fenced = w.Checkpoint != nil && *l.Fence == w.fence(l.Fence)
+		f.FenceMine = w.Checkpoint != nil && l.Fence.Source == fencedSource(w.Checkpoint.Source, artifact.PreparedKey(w.Checkpoint.Source.Key, string(w.Job.UID)))
 	}
 	if state.Terminal(w.Seen) {
 		f.Mine = l.Holder != nil && l.Holder.UID == w.Job.UID
@@ -44,15 +46,17 @@ func (w *World) observeLock(ctx context.Context) error {
 }
 
 // fencedSource writes an object as the admission policy does. The endpoint belongs to it: the same bucket and key elsewhere may hold anything.
-func fencedSource(s record.Source, key string) string { return s.Endpoint + "/" + s.Bucket + "/" + key }
+func fencedSource(s location.Source, key string) string {
+	return s.Endpoint + "/" + s.Bucket + "/" + key
+}
 
 // fence is what this restore fences: all but the object that its cluster starts from. Which release it is about is settled when it is first set up.
 func (w *World) fence(old *lock.Fence) lock.Fence {
-	start := w.Record.Start()
+	start := w.Checkpoint.Start()
 	f := lock.Fence{Job: w.Job.Name, Source: fencedSource(start, start.Key)}
 	switch {
-	case w.Record.Release != nil:
-		f.Release = lock.ReleaseRef(w.Record.Release.Name, w.Record.Release.UID)
+	case w.Checkpoint.Release != nil:
+		f.Release = lock.ReleaseRef(w.Checkpoint.Release.Name, w.Checkpoint.Release.UID)
 	case w.Release != nil:
 		f.Release = lock.ReleaseRef(w.Release.Typed.Name, w.Release.Typed.UID)
 	}
@@ -67,7 +71,7 @@ func (w *World) fence(old *lock.Fence) lock.Fence {
 func (w *World) observeFence(ctx context.Context) {
 	s := &w.Seen
 	s.Gates.Fenced = false
-	if s.Record == nil || state.Decided(*s) || !s.Lock.Fenced || (s.Record.DeleteIntended && !w.MissingFence) {
+	if s.Checkpoint == nil || state.Decided(*s) || !s.Lock.Fenced || (s.Checkpoint.DeleteIntended && !w.MissingFence) {
 		return
 	}
 	works, err := w.FenceWorks(ctx)
@@ -80,9 +84,9 @@ func (w *World) observeFence(ctx context.Context) {
 // FenceWorks asks the API server for an empty cluster, for show. Admission comes before the look whether the object exists, so the answer is the same while
 // the live cluster is there. An error is any other refusal, which proves nothing.
 func (w *World) FenceWorks(ctx context.Context) (bool, error) {
-	empty := blueprint.Recreated(w.Record)
+	empty := clusterspec.Recreated(w.Checkpoint)
 	unstructured.RemoveNestedField(empty.Object, "spec", "bootstrap")
-	err := w.Client.Create(ctx, empty, client.DryRunAll, client.FieldOwner(record.FieldManager))
+	err := w.Client.Create(ctx, empty, client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
 	switch {
 	case err == nil, apierrors.IsAlreadyExists(err), preflight.RefusedByQuota(err): // quotas come after all policies
 		return false, nil
@@ -94,7 +98,7 @@ func (w *World) FenceWorks(ctx context.Context) (bool, error) {
 
 // RefusedByFence tells our policy's refusal from any other.
 func RefusedByFence(err error) bool {
-	return guard.RefusedBy(err, state.FencePolicy)
+	return cozystack.RefusedBy(err, state.FencePolicy)
 }
 
 // TakeLock makes this restore the holder of the application's lock.
@@ -122,10 +126,10 @@ func (w *World) Unlock(ctx context.Context) error {
 
 // reached is the highest revision that a client may have seen. A copy that no cluster was to start from does not count.
 func (w *World) reached() int64 {
-	switch rec := w.Record; {
+	switch rec := w.Checkpoint; {
 	case rec == nil:
 		return 0
-	case !rec.Intended(record.StepDelete) && rec.Prepared != nil:
+	case !rec.Intended(checkpoint.StepDelete) && rec.Prepared != nil:
 		return max(rec.HighWater, rec.Prepared.Live)
 	default:
 		return rec.Highest()

@@ -20,21 +20,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/application"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // observeRemains lists what is left of the former cluster, between its deletion and the recreation.
 func (w *World) observeRemains(ctx context.Context) error {
-	if w.Seen.Record == nil || !w.Seen.Record.DeleteIntended || w.Seen.Ours() {
+	if w.Seen.Checkpoint == nil || !w.Seen.Checkpoint.DeleteIntended || w.Seen.Ours() {
 		return nil
 	}
-	left, err := application.Leftovers(ctx, w.Reader, client.ObjectKey{Namespace: w.Job.Namespace, Name: w.Application()})
+	left, err := cozystack.Leftovers(ctx, w.Reader, client.ObjectKey{Namespace: w.Job.Namespace, Name: w.Application()})
 	for _, o := range left {
 		text := o.Kind + " " + o.Name + state.HeldBy(o.Finalizers)
-		if o.Kind == "Pod" && w.Seen.Now.Sub(w.Seen.Record.DeleteAt) > StuckPodGrace {
+		if o.Kind == "Pod" && w.Seen.Now.Sub(w.Seen.Checkpoint.DeleteAt) > StuckPodGrace {
 			text += " (if its node is down, make sure that it is off and delete the Pod with --force)"
 		}
 		w.Seen.Leftovers = append(w.Seen.Leftovers, text)
@@ -44,7 +44,7 @@ func (w *World) observeRemains(ctx context.Context) error {
 
 // observeMembers looks at the recreated cluster until it is decided how the restore ends.
 func (w *World) observeMembers(ctx context.Context) error {
-	if !w.Seen.Ours() || w.Seen.Record == nil || w.Seen.Record.Outcome != nil {
+	if !w.Seen.Ours() || w.Seen.Checkpoint == nil || w.Seen.Checkpoint.Outcome != nil {
 		return nil
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
@@ -59,8 +59,8 @@ func (w *World) observeMembers(ctx context.Context) error {
 			continue
 		}
 		podless[m.UID] = m
-		w.Seen.Members = append(w.Seen.Members, seen.Member{
-			Name: m.Name, Host: m.Host(), Voter: m.Status.IsVoter, Credentials: w.credentialsOf(m), Defragmented: slices.Contains(w.Record.Defragmented, m.Name),
+		w.Seen.Members = append(w.Seen.Members, observed.Member{
+			Name: m.Name, Host: m.Host(), Voter: m.Status.IsVoter, Credentials: w.credentialsOf(m), Defragmented: slices.Contains(w.Checkpoint.Defragmented, m.Name),
 			Ready: m.DeletionTimestamp.IsZero() && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
 		})
 	}
@@ -161,8 +161,8 @@ func (w *World) ask(ctx context.Context) {
 
 // askKeys counts the keys at the revision that the restored cluster started with, so what clients have written since does not count. One member is enough:
 // the others' hashes are compared with its. A cluster with auth on does not let us count, and one that has compacted further no longer knows.
-func (w *World) askKeys(ctx context.Context, m *seen.Member, reader etcd.Reader) {
-	rec := w.Record
+func (w *World) askKeys(ctx context.Context, m *observed.Member, reader etcd.Reader) {
+	rec := w.Checkpoint
 	proven, start := rec.StartProof(), rec.StartRevision()
 	if proven == nil || proven.AuthEnabled || !rec.Prepared.Stored() || m.Etcd.Error != "" || m.Etcd.Revision < start {
 		return
@@ -193,7 +193,7 @@ func (w *World) askRead(ctx context.Context, member etcd.Target) {
 }
 
 func (w *World) read(ctx context.Context, member etcd.Target) error {
-	stores, err := w.Planes().DataStores(ctx, w.Job.Namespace, w.Record.Application)
+	stores, err := w.Planes().DataStores(ctx, w.Job.Namespace, w.Checkpoint.Application)
 	if err != nil {
 		return err
 	}
@@ -227,11 +227,11 @@ func (w *World) askCompacted(ctx context.Context, config *tls.Config) {
 	}
 	members.Each(len(w.Seen.Members), func(i int) {
 		m := &w.Seen.Members[i]
-		if e := m.Etcd; !e.Asked || e.Error != "" || e.Learner || e.Revision < w.Record.StartRevision() {
+		if e := m.Etcd; !e.Asked || e.Error != "" || e.Learner || e.Revision < w.Checkpoint.StartRevision() {
 			return
 		}
 		err := w.Members().Maintain(ctx, members.MemberTarget(m.Host, config), func(ctx context.Context, u etcd.Upkeep) error {
-			return u.AwaitCompaction(ctx, w.Record.StartRevision())
+			return u.AwaitCompaction(ctx, w.Checkpoint.StartRevision())
 		})
 		m.Etcd.Compacted = err == nil
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {

@@ -9,9 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // precheckName is the name and UID of the RestoreJob that a precheck assumes.
@@ -25,7 +27,7 @@ func (t *Tools) ObservePlanned(ctx context.Context, cluster types.NamespacedName
 	options, problem := state.ParseOptions(raw, "")
 	options.DryRun = true
 	f := &state.RequestFacts{Options: problem, Backup: &state.BackupFacts{Phase: backupsv1alpha1.BackupReady, Etcd: true}}
-	w := &World{Tools: t, Job: job, Request: &request{Backup: backup, Options: options}, Seen: state.Seen{Now: t.Now(), Request: f}}
+	w := &World{Tools: t, Job: job, Request: &request{Backup: backup, Options: options}, Seen: state.Observed{Now: t.Now(), Request: f}}
 	var err error
 	if f.Restorable, err = t.RestoreMinors(ctx); err != nil {
 		return nil, err
@@ -42,9 +44,9 @@ func (t *Tools) ObservePlanned(ctx context.Context, cluster types.NamespacedName
 }
 
 // UnfitFor returns why a planned restore would be refused once its snapshot has been verified; nil if it would not be.
-func (w *World) UnfitFor(ctx context.Context, source record.Source, expected record.Proof) (*seen.Problem, error) {
-	w.Record = &record.Record{
-		Job: record.Job{Namespace: w.Job.Namespace, Name: w.Job.Name, UID: w.Job.UID}, Application: w.Application(),
+func (w *World) UnfitFor(ctx context.Context, source location.Source, expected verifier.Verified) (*observed.Problem, error) {
+	w.Checkpoint = &checkpoint.Checkpoint{
+		Job: checkpoint.Job{Namespace: w.Job.Namespace, Name: w.Job.Name, UID: w.Job.UID}, Application: w.Application(),
 		Options: w.Request.Options, Source: source, Proof: &expected, OldUID: w.LiveUID(), Cluster: w.Request.Spec,
 	}
 	return w.unfit(ctx)

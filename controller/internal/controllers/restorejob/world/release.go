@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // ObserveRelease reads the HelmRelease that the cluster belongs to.
@@ -22,26 +22,26 @@ func (w *World) ObserveRelease(ctx context.Context) error {
 	name, elsewhere := w.releaseName()
 	if elsewhere != "" {
 		if held, err := w.heldElsewhere(ctx, elsewhere); err != nil || !held {
-			w.Seen.Release = &seen.Release{Name: name, Elsewhere: elsewhere}
+			w.Seen.Release = &observed.Release{Name: name, Elsewhere: elsewhere}
 			return err
 		}
 	}
 	u := fluxv2.WholeRelease()
 	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: name}, u)
-	recorded := w.Record != nil && w.Record.Release != nil
+	recorded := w.Checkpoint != nil && w.Checkpoint.Release != nil
 	if gone := apierrors.IsNotFound(err) && !noKind(err); gone || (noKind(err) && !recorded) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("read the HelmRelease: %w", err)
 	}
-	w.Release = &hold.Release{Object: u}
-	if w.Release.Typed, err = hold.TypedRelease(u); err != nil {
+	w.Release = &flux.Release{Object: u}
+	if w.Release.Typed, err = flux.TypedRelease(u); err != nil {
 		return err
 	}
-	w.Seen.Release = hold.ReleaseFacts(w.Release, w.Cluster, w.Job.UID)
-	if w.Record != nil {
-		w.Seen.Release.Busy = hold.BusyRelease(w.Release.Typed, w.Record.Steps[record.StepSuspend].Time, w.Seen.Now)
+	w.Seen.Release = flux.ReleaseFacts(w.Release, w.Cluster, w.Job.UID)
+	if w.Checkpoint != nil {
+		w.Seen.Release.Busy = flux.BusyRelease(w.Release.Typed, w.Checkpoint.Steps[checkpoint.StepSuspend].Time, w.Seen.Now)
 	}
 	return nil
 }
@@ -57,12 +57,12 @@ func (w *World) heldElsewhere(ctx context.Context, elsewhere string) (bool, erro
 		}
 		return false, fmt.Errorf("read HelmRelease %s: %w", elsewhere, err)
 	}
-	hr, err := hold.TypedRelease(u)
+	hr, err := flux.TypedRelease(u)
 	if err != nil {
 		return false, err
 	}
-	safe := hold.ReleaseFacts(&hold.Release{Object: u, Typed: hr}, w.Cluster, w.Job.UID).Unsafe == ""
-	return safe && hr.Spec.Suspend && hr.Spec.TargetNamespace == w.Job.Namespace && !hold.BusyRelease(hr, time.Time{}, w.Seen.Now), nil
+	safe := flux.ReleaseFacts(&flux.Release{Object: u, Typed: hr}, w.Cluster, w.Job.UID).Unsafe == ""
+	return safe && hr.Spec.Suspend && hr.Spec.TargetNamespace == w.Job.Namespace && !flux.BusyRelease(hr, time.Time{}, w.Seen.Now), nil
 }
 
 // noKind tells that the API server does not serve the kind, which says nothing of an object that was seen before: its discovery may only be incomplete.
@@ -73,8 +73,8 @@ func noKind(err error) bool {
 // releaseName is the HelmRelease that the cluster belongs to: the recorded one, else the one that Flux's labels on the cluster name, else the one with the
 // application's name. The labels are the tenant's to edit, so they are never followed into another namespace.
 func (w *World) releaseName() (name, elsewhere string) {
-	if w.Record != nil && w.Record.Release != nil {
-		return w.Record.Release.Name, ""
+	if w.Checkpoint != nil && w.Checkpoint.Release != nil {
+		return w.Checkpoint.Release.Name, ""
 	}
 	name = w.Application()
 	if w.Cluster == nil || w.Seen.Ours() {

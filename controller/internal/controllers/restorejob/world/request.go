@@ -12,23 +12,25 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // request is what the job asks for, resolved.
 type request struct {
 	Backup   *backupsv1alpha1.Backup
-	Source   record.Source
+	Source   location.Source
 	Revision int64
 	Version  string // of etcd; empty where the Backup does not say
-	Options  record.Options
+	Options  checkpoint.Options
 	// Spec is the object to recreate, and older the record that it came from, if it did.
 	Spec  map[string]any
-	Older *record.Record
+	Older *checkpoint.Checkpoint
 }
 
 // observeRequest reads what the job asks for. What is wrong with it is a fact; only what could not be read is an error.
@@ -101,7 +103,7 @@ func (w *World) observeSource(ctx context.Context) error {
 	}
 	source, err := w.Sources.Source(ctx, w.Request.Backup)
 	if fault.ClassOf(err) == fault.Terminal {
-		w.Seen.Request.Source = &seen.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), Message: err.Error()}
+		w.Seen.Request.Source = &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), Message: err.Error()}
 		return nil
 	}
 	w.Request.Source = source
@@ -140,9 +142,9 @@ func (w *World) observeSpec(ctx context.Context) error {
 	w.Request.Spec, w.Request.Older = object, older
 	f.SpecFrom = from
 	f.Version, _ = object["spec"].(map[string]any)["version"].(string)
-	replicas, set := blueprint.Number(object, "spec", "replicas")
+	replicas, set := clusterspec.Number(object, "spec", "replicas")
 	if f.Replicas = replicas; !set {
-		f.Replicas = blueprint.DefaultReplicas
+		f.Replicas = etcdv1alpha2.DefaultReplicas
 	}
 	if f.Options == nil && !w.Seen.Job.Deleting && !state.Terminal(w.Seen) {
 		f.Options, err = w.tlsRefusal(ctx, object, w.Request.Options)

@@ -11,10 +11,10 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/restorereport"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -22,9 +22,9 @@ import (
 
 // observeVolumes looks at the recorded volumes until they have done their part: before the deletion, and where it never came to that.
 func (w *World) observeVolumes(ctx context.Context) error {
-	f, rec := &w.Seen.Volumes, w.Record
-	f.Wanted, f.Intended = rec.KeepVolumesSeconds > 0 && rec.OldUID != "", rec.Intended(record.StepKeep)
-	if !f.Intended || rec.Intended(record.StepDelete) {
+	f, rec := &w.Seen.Volumes, w.Checkpoint
+	f.Wanted, f.Intended = rec.KeepVolumesSeconds > 0 && rec.OldUID != "", rec.Intended(checkpoint.StepKeep)
+	if !f.Intended || rec.Intended(checkpoint.StepDelete) {
 		return nil
 	}
 	for _, v := range rec.Volumes {
@@ -52,7 +52,7 @@ func (w *World) observeVolumes(ctx context.Context) error {
 
 // ObserveReport looks for the report where a step depends on it.
 func (w *World) ObserveReport(ctx context.Context) error {
-	rec := w.Record
+	rec := w.Checkpoint
 	if rec == nil || rec.Findings == nil || state.Terminal(w.Seen) {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (w *World) ObserveReport(ctx context.Context) error {
 	}
 	cm := &metav1.PartialObjectMetadata{}
 	cm.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: restorereport.ReportName(w.Job.Name)}, cm)
+	err := w.Reader.Get(ctx, types.NamespacedName{Namespace: w.Job.Namespace, Name: report.ReportName(w.Job.Name)}, cm)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -77,24 +77,24 @@ func (w *World) ObserveReport(ctx context.Context) error {
 
 // observeConsumers looks at the Pods of the control planes that are being restarted.
 func (w *World) observeConsumers(ctx context.Context) error {
-	rec := w.Record
+	rec := w.Checkpoint
 	if rec == nil || rec.Consumers == nil || state.Terminal(w.Seen) || !w.Seen.Restarting() {
 		return nil
 	}
 	f := &w.Seen.Consumers
 	f.Listed = true
-	look := func(namespace, plane string) ([]consumers.Pod, error) {
+	look := func(namespace, plane string) ([]kamaji.Pod, error) {
 		pods, err := w.Planes().APIServers(ctx, namespace, plane, "")
-		now := make([]consumers.Pod, 0, len(pods))
+		now := make([]kamaji.Pod, 0, len(pods))
 		for i := range pods {
-			now = append(now, consumers.Pod{UID: pods[i].UID, Ready: consumers.PodReady(&pods[i]), Going: !pods[i].DeletionTimestamp.IsZero()})
+			now = append(now, kamaji.Pod{UID: pods[i].UID, Ready: kamaji.PodReady(&pods[i]), Going: !pods[i].DeletionTimestamp.IsZero()})
 		}
 		return now, err
 	}
-	step := consumers.Advance(rec.Consumers, look, w.Seen.Now)
+	step := kamaji.Advance(rec.Consumers, look, w.Seen.Now)
 	w.Consumers = step.Consumers
 	f.Changed, f.Next, f.Waiting = step.Changed, step.Next, status.Brief(step.Waiting)
-	count := restorereport.Count(rec.Consumers)
+	count := report.Count(rec.Consumers)
 	f.Told = w.Report == nil || count.Empty() || w.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Mark()
 	return nil
 }
@@ -104,8 +104,8 @@ func (w *World) observeMemory() {
 	if w.Request == nil || w.Request.Options.DryRun || w.Cluster.GetDeletionTimestamp() != nil {
 		return
 	}
-	asked := blueprint.Remembered{Job: w.Job.Name, BackupUID: w.Request.Backup.UID}
-	for _, m := range blueprint.Memories(w.Cluster) {
+	asked := clusterspec.Remembered{Job: w.Job.Name, BackupUID: w.Request.Backup.UID}
+	for _, m := range clusterspec.Memories(w.Cluster) {
 		if m.Same(asked) {
 			w.Seen.Request.RestoredAt = m.At.Time
 		}
@@ -114,7 +114,7 @@ func (w *World) observeMemory() {
 
 // observeFailed tells the cluster that a rollback starts from the safety copy from the one that failed: both carry the mark of this restore.
 func (w *World) observeFailed() {
-	f, rec := w.Seen.Cluster, w.Record
+	f, rec := w.Seen.Cluster, w.Checkpoint
 	if rec.Rollback == nil || !f.Ours {
 		return
 	}
@@ -122,14 +122,14 @@ func (w *World) observeFailed() {
 	f.Failed = !f.Ours
 }
 
-func former(rec *record.Record) (uid, clusterID string) {
+func former(rec *checkpoint.Checkpoint) (uid, clusterID string) {
 	u, id := rec.Former()
 	return string(u), id
 }
 
 // EtcdVersion is that of the captured cluster.
 func (w *World) EtcdVersion() string {
-	spec, _ := w.Record.Cluster["spec"].(map[string]any)
+	spec, _ := w.Checkpoint.Cluster["spec"].(map[string]any)
 	version, _ := spec["version"].(string)
 	return version
 }

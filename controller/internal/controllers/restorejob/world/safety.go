@@ -15,10 +15,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -30,7 +31,7 @@ type safetyObjects struct {
 
 // observeSafety reads how far the copy of the live cluster is.
 func (w *World) observeSafety(ctx context.Context) error {
-	rec, f := w.Record, &w.Seen.Safety
+	rec, f := w.Checkpoint, &w.Seen.Safety
 	f.Off = rec.NoSafety
 	if err := w.observeQuorum(ctx); err != nil {
 		return err
@@ -54,7 +55,7 @@ func (w *World) observeSafety(ctx context.Context) error {
 	return nil
 }
 
-func safetyFromRecord(f *state.SafetyFacts, s *record.Safety) {
+func safetyFromRecord(f *state.SafetyFacts, s *checkpoint.Safety) {
 	f.Decided, f.Skipped, f.Name, f.Backup = true, s.Skipped, s.Snapshot, s.Backup
 	f.Proven, f.Prepared = s.Proof != nil, s.Ready()
 	f.Exists, f.Complete, f.Stored = f.Proven, f.Proven, f.Proven
@@ -64,7 +65,7 @@ func safetyFromRecord(f *state.SafetyFacts, s *record.Safety) {
 }
 
 // ReconsiderSafety looks again at what was decided for another cluster, or for one that could not serve then and can now.
-func ReconsiderSafety(f *state.SafetyFacts, s *record.Safety, now state.Seen) {
+func ReconsiderSafety(f *state.SafetyFacts, s *checkpoint.Safety, now state.Observed) {
 	uid := ""
 	if now.Cluster != nil {
 		uid = now.Cluster.UID
@@ -82,7 +83,7 @@ func ReconsiderSafety(f *state.SafetyFacts, s *record.Safety, now state.Seen) {
 
 // observeQuorum counts the votes of the live cluster, as long as a safety copy of it may be needed.
 func (w *World) observeQuorum(ctx context.Context) error {
-	if w.Record.NoSafety || w.Cluster == nil || !state.Reversible(w.Seen) || w.Record.Safety.Taken() {
+	if w.Checkpoint.NoSafety || w.Cluster == nil || !state.Reversible(w.Seen) || w.Checkpoint.Safety.Taken() {
 		w.Seen.Quorum = quorum.Count(nil)
 		return nil
 	}
@@ -110,15 +111,15 @@ func (w *World) observeSafetyObjects(ctx context.Context) error {
 	case err == nil:
 		w.Safety.Snapshot = snapshot
 		trouble := ""
-		if safekeep.InTrouble(snapshot, w.Seen.Now) {
-			trouble = w.Maker().Trouble(ctx, snapshot, DestinationBeside(w.Record.Safety.Source), w.Seen.Now)
+		if snapshots.InTrouble(snapshot, w.Seen.Now) {
+			trouble = w.Maker().Trouble(ctx, snapshot, DestinationBeside(w.Checkpoint.Safety.Source), w.Seen.Now)
 		}
 		safetyFromSnapshot(f, snapshot, w.Job, trouble)
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read EtcdSnapshot %q: %w", f.Name, err)
 	}
 	switch err := w.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: f.Backup}, backup); {
-	case err == nil && !safekeep.Holds(backup, f.Name):
+	case err == nil && !snapshots.Holds(backup, f.Name):
 		f.Problem = fmt.Sprintf("Backup %q exists already and holds another snapshot", f.Backup)
 	case err == nil:
 		w.Safety.Backup = backup
@@ -150,7 +151,7 @@ func safetyFromSnapshot(f *state.SafetyFacts, s *etcdv1alpha2.EtcdSnapshot, job 
 }
 
 // DestinationBeside is the place in which an object lies, as an administrator's strategy makes it.
-func DestinationBeside(s record.Source) backupstrategy.Destination {
+func DestinationBeside(s location.Source) backupstrategy.Destination {
 	return backupstrategy.Destination{
 		Endpoint: s.Endpoint, Bucket: s.Bucket, Prefix: strings.TrimSuffix(s.Key, path.Base(s.Key)), Region: s.Region, ForcePathStyle: s.ForcePathStyle,
 		CredentialsSecretName: s.CredentialsSecretName,

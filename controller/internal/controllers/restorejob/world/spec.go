@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 var errNoSpec = errors.New("no spec to recreate the cluster from")
@@ -23,34 +23,34 @@ var errNoSpec = errors.New("no spec to recreate the cluster from")
 // findSpec looks for the spec of the cluster: in the live one, else in the record of an earlier restore that ended without a cluster, else in the Backup,
 // else in the manifest of the Helm release. A spec from the Backup borrows its metadata from the manifest where that can be read. A record that the cluster has
 // outlived comes last.
-func (w *World) findSpec(ctx context.Context) (map[string]any, string, *record.Record, error) {
+func (w *World) findSpec(ctx context.Context) (map[string]any, string, *checkpoint.Checkpoint, error) {
 	if w.Cluster != nil {
-		return blueprint.Capture(w.Cluster), record.FromLive, nil, nil
+		return clusterspec.Capture(w.Cluster), checkpoint.FromLive, nil, nil
 	}
 	older, err := w.Records.Older(ctx, w.Job.Namespace, w.Application(), w.Job.UID)
 	if err != nil {
 		return nil, "", nil, err
 	}
 	if older != nil && !w.livedOn(older) {
-		return runtime.DeepCopyJSON(older.Cluster), record.FromRecord, older, nil
+		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromRecord, older, nil
 	}
 	manifest, err := w.manifestOf(ctx)
 	if err != nil {
 		return nil, "", nil, err
 	}
-	switch spec := blueprint.SpecOf(w.Request.Backup); {
+	switch spec := clusterspec.SpecOf(w.Request.Backup); {
 	case spec != nil:
 		object := assemble(w, manifest, spec)
 		keepTLS(object, manifest)
 		if older != nil {
 			keepTLS(object, older.Cluster)
 		}
-		return object, record.FromBackup, nil, nil
+		return object, checkpoint.FromBackup, nil, nil
 	case manifest != nil:
 		manifestSpec, _ := manifest["spec"].(map[string]any)
-		return assemble(w, manifest, manifestSpec), record.FromRelease, nil, nil
+		return assemble(w, manifest, manifestSpec), checkpoint.FromRelease, nil, nil
 	case older != nil:
-		return runtime.DeepCopyJSON(older.Cluster), record.FromRecord, older, nil
+		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromRecord, older, nil
 	}
 	return nil, "", nil, errNoSpec
 }
@@ -58,7 +58,7 @@ func (w *World) findSpec(ctx context.Context) (map[string]any, string, *record.R
 // keepTLS gives a cluster the spec.tls of another description of it, if its own protects less.
 // A user who may write Backups must not be able to turn TLS off through the spec in one.
 func keepTLS(cluster, known map[string]any) {
-	if len(blueprint.DroppedTLS(known, cluster)) > 0 {
+	if len(clusterspec.DroppedTLS(known, cluster)) > 0 {
 		tls, _, _ := unstructured.NestedFieldNoCopy(known, "spec", "tls")
 		_ = unstructured.SetNestedField(cluster, tls, "spec", "tls") // spec is a map: assemble made it
 	}
@@ -66,14 +66,14 @@ func keepTLS(cluster, known map[string]any) {
 
 // livedOn tells that the application had a cluster again after a record of it was left: the Backup was taken of that one. It may have been brought back by hand, or
 // the namespace is another tenant's by now.
-func (w *World) livedOn(older *record.Record) bool {
+func (w *World) livedOn(older *checkpoint.Checkpoint) bool {
 	return w.Request.Backup.Spec.TakenAt.After(older.LeftAt())
 }
 
 // assemble makes an object from a spec and what Helm would have added to its metadata, so that the release knows the object as its own.
 func assemble(w *World, manifest, spec map[string]any) map[string]any {
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	u.SetGroupVersionKind(blueprint.Kind)
+	u.SetGroupVersionKind(clusterspec.Kind)
 	u.SetNamespace(w.Job.Namespace)
 	u.SetName(w.Application())
 	labels, annotations := map[string]string{}, map[string]string{}
@@ -132,10 +132,10 @@ func (w *World) manifestOf(ctx context.Context) (map[string]any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read Helm's record %s: %w", name, err)
 	}
-	manifest, err := blueprint.ManifestIn(secret.Data["release"])
+	manifest, err := clusterspec.ManifestIn(secret.Data["release"])
 	if err == nil {
 		var cluster map[string]any
-		if cluster, err = blueprint.ClusterIn(manifest, w.Application()); err == nil {
+		if cluster, err = clusterspec.ClusterIn(manifest, w.Application()); err == nil {
 			return cluster, nil
 		}
 	}

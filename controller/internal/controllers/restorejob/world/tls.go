@@ -11,10 +11,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/guard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=create
@@ -26,14 +26,14 @@ const (
 )
 
 // tlsRefusal returns why the options may not change spec.tls of a cluster; nil if they may, or leave it unchanged.
-func (w *World) tlsRefusal(ctx context.Context, cluster map[string]any, options record.Options) (*seen.Problem, error) {
+func (w *World) tlsRefusal(ctx context.Context, cluster map[string]any, options checkpoint.Options) (*observed.Problem, error) {
 	if options.TLS == "" {
 		return nil, nil
 	}
-	dropped := blueprint.DroppedTLS(cluster, blueprint.Changed(&record.Record{Cluster: cluster, Options: options}))
+	dropped := clusterspec.DroppedTLS(cluster, clusterspec.Changed(&checkpoint.Checkpoint{Cluster: cluster, Options: options}))
 	confirmation, _, _ := unstructured.NestedString(cluster, "metadata", "annotations", backupsv1alpha1.AnnotationAllowTLSDowngrade)
 	if len(dropped) > 0 && !strings.EqualFold(confirmation, "true") {
-		return &seen.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: fmt.Sprintf(
+		return &observed.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: fmt.Sprintf(
 			"the new tls replaces spec.tls as a whole, and would turn off %s. Nothing was changed. Add what is missing, "+
 				"or confirm the downgrade and try again: kubectl -n %s annotate etcdcluster %s %s=true",
 			strings.Join(dropped, " and "), w.Job.Namespace, w.Application(), backupsv1alpha1.AnnotationAllowTLSDowngrade)}, nil
@@ -41,12 +41,12 @@ func (w *World) tlsRefusal(ctx context.Context, cluster map[string]any, options 
 	probe := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: w.Job.Namespace, Name: authorityProbe}}
 	probe.Spec.BackupRef.Name = authorityProbe
 	switch err := w.Client.Create(ctx, probe, client.DryRunAll); {
-	case guard.RefusedBy(err, authorityPolicy):
+	case cozystack.RefusedBy(err, authorityPolicy):
 		return nil, nil
 	case err != nil && !apierrors.IsAlreadyExists(err):
 		return nil, fmt.Errorf("check ValidatingAdmissionPolicy %s: %w", authorityPolicy, err)
 	}
-	return &seen.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: fmt.Sprintf(
+	return &observed.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: fmt.Sprintf(
 		"spec.tls cannot be changed, because the API server does not check who asks for it. Nothing was changed. "+
 			"Install ValidatingAdmissionPolicy and ValidatingAdmissionPolicyBinding %s of the chart etcd-controller", authorityPolicy)}, nil
 }

@@ -19,25 +19,25 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/safekeep"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/hold"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/sleep"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/blueprint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/copies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/record"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/writeback"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Sources tells which object in S3 a Backup means, by the administrator's word and not the Backup's alone. A terminal fault says why it may not be read.
 type Sources interface {
-	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (record.Source, error)
+	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 	// Method is how a Backup is restored where the job does not say it; empty where nobody else does either.
 	Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
 }
@@ -46,7 +46,7 @@ type Sources interface {
 type Tools struct {
 	Client  client.Client
 	Reader  client.Reader // uncached
-	Records *record.Store
+	Records *checkpoint.Store
 	Sources Sources
 	// Locks of the applications, read uncached.
 	Locks *lock.Store
@@ -57,16 +57,11 @@ type Tools struct {
 	// MendCertificates lets safety snapshots add a name to a server certificate that lacks it.
 	MendCertificates bool
 	// Artifacts is the object store with the scratch folder, and Background where the long work on them is done.
-	Artifacts  copies.Artifacts
-	Background *engine.Background[*record.Record]
+	Artifacts  staging.Artifacts
+	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
-	Keys       etcd.KeyDialer
-	Alarms     etcd.AlarmDialer
-	Upkeep     etcd.UpkeepDialer
-	Logins     etcd.LoginDialer
-	Changes    etcd.ChangeDialer
 	// WriteBacks are the restores into a running etcd.
-	WriteBacks *writeback.Desk
+	WriteBacks *keysync.Desk
 	TLS        members.TLSConfig
 	Events     events.EventRecorder
 	Now        func() time.Time
@@ -77,29 +72,29 @@ type Tools struct {
 }
 
 // NewBackground is where the long steps of restores run.
-func NewBackground() *engine.Background[*record.Record] {
-	return engine.NewBackground[*record.Record](artifact.OnWaiting)
+func NewBackground() *statemachine.Background[*checkpoint.Checkpoint] {
+	return statemachine.NewBackground[*checkpoint.Checkpoint](artifact.OnWaiting)
 }
 
 // Members asks etcd's members.
 func (t *Tools) Members() *members.Asker {
-	return &members.Asker{Reader: t.Reader, Dialer: t.Dialer, Logins: t.Logins, Upkeep: t.Upkeep, TLS: t.TLS}
+	return &members.Asker{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
 }
 
 // Preflight looks whether a cluster that is made anew could start.
 func (t *Tools) Preflight() *preflight.Checks { return &preflight.Checks{Reader: t.Reader} }
 
 // Planes finds the control planes that use an etcd.
-func (t *Tools) Planes() *consumers.Finder { return &consumers.Finder{Reader: t.Reader} }
+func (t *Tools) Planes() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
 
 // Copies looks after the copies of this reconciler's restores.
-func (t *Tools) Copies() *copies.Copies {
-	return &copies.Copies{Records: t.Records, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Over: Over, Events: t.Events, Now: t.Now}
+func (t *Tools) Copies() *staging.Copies {
+	return &staging.Copies{Records: t.Records, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Over: Over, Events: t.Events, Now: t.Now}
 }
 
 // Maker makes snapshots and Backups.
-func (t *Tools) Maker() safekeep.Maker {
-	return safekeep.Maker{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, MendCertificates: t.MendCertificates}
+func (t *Tools) Maker() snapshots.Maker {
+	return snapshots.Maker{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, MendCertificates: t.MendCertificates}
 }
 
 // WaitLimit is how long a restore waits for its turn.
@@ -113,32 +108,32 @@ func (t *Tools) WaitLimit() time.Duration {
 // World is what a pass has read: the facts, and the objects behind them for whoever acts.
 type World struct {
 	*Tools
-	Seen state.Seen
+	Seen state.Observed
 	// Saved is the record as it was read.
-	Saved *record.Record
+	Saved *checkpoint.Checkpoint
 
-	Job     *backupsv1alpha1.RestoreJob
-	Record  *record.Record
-	Request *request
-	Cluster *unstructured.Unstructured
-	Release *hold.Release
+	Job        *backupsv1alpha1.RestoreJob
+	Checkpoint *checkpoint.Checkpoint
+	Request    *request
+	Cluster    *unstructured.Unstructured
+	Release    *flux.Release
 	// Report is the ConfigMap of this job's report; nil where there is none, or where it was not looked for.
 	Report *metav1.PartialObjectMetadata
 	// Consumers is the record's list, brought up to date with the Pods that are there.
-	Consumers *record.Consumers
+	Consumers *kamaji.Consumers
 	Lock      *lock.Lock
 	Safety    safetyObjects
 	Volumes   []corev1.PersistentVolume
 	// Sleepers are the control planes that sleep while their keys are written, or are to wake.
-	Sleepers []*sleep.Plane
+	Sleepers []*kamaji.Plane
 }
 
 // KeepRecord copies what a step may change before it saves: where the step fails, only what is saved counts.
-func (w *World) KeepRecord() *record.Record {
-	if w.Record == nil {
+func (w *World) KeepRecord() *checkpoint.Checkpoint {
+	if w.Checkpoint == nil {
 		return nil
 	}
-	kept := *w.Record
+	kept := *w.Checkpoint
 	kept.Steps = maps.Clone(kept.Steps)
 	kept.Safety = copyOf(kept.Safety)
 	kept.Prepared = copyOf(kept.Prepared)
@@ -155,25 +150,25 @@ func copyOf[T any](p *T) *T {
 
 // Over spares finished jobs every read.
 func Over(job *backupsv1alpha1.RestoreJob) bool {
-	s := state.Seen{Job: JobFacts(job)}
+	s := state.Observed{Job: JobFacts(job)}
 	return state.Terminal(s) && !s.HoldsJob()
 }
 
 // Observe reads the world. Everything but the strategy and classes comes uncached: a decision to delete must not rest on a stale cache.
 func (t *Tools) Observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*World, error) {
 	now := t.Now()
-	w := &World{Tools: t, Job: job, Seen: state.Seen{Now: now, Awake: t.Background.Awake(now), Job: JobFacts(job)}}
+	w := &World{Tools: t, Job: job, Seen: state.Observed{Now: now, Awake: t.Background.ActiveSince(now), Job: JobFacts(job)}}
 	var err error
-	if w.Record, err = t.Records.Get(ctx, job.UID); err != nil {
+	if w.Checkpoint, err = t.Records.Get(ctx, job.UID); err != nil {
 		return nil, err
 	}
-	if w.Record == nil && w.Seen.Cleared() {
+	if w.Checkpoint == nil && w.Seen.Cleared() {
 		return w, nil
 	}
 	if err := w.observeNamespace(ctx); err != nil {
 		return nil, err
 	}
-	if w.Record == nil {
+	if w.Checkpoint == nil {
 		if err := w.observeRequest(ctx); err != nil {
 			return nil, err
 		}
@@ -199,7 +194,7 @@ func (t *Tools) Observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 
 // observeArtifact reads from the record how far the artifact is.
 func (w *World) observeArtifact(ctx context.Context) error {
-	rec := w.Record
+	rec := w.Checkpoint
 	if rec == nil {
 		return nil
 	}
@@ -230,8 +225,8 @@ func (w *World) observeArtifact(ctx context.Context) error {
 // Application is the name of the application, its EtcdCluster and, as a rule, its HelmRelease; empty while it is not known to be one of ours.
 func (w *World) Application() string {
 	switch {
-	case w.Record != nil:
-		return w.Record.Application
+	case w.Checkpoint != nil:
+		return w.Checkpoint.Application
 	case w.Request.Backup != nil && w.Seen.Request.Backup.Etcd:
 		return w.Request.Backup.Spec.ApplicationRef.Name
 	}
@@ -287,23 +282,23 @@ func (w *World) observeNamespace(ctx context.Context) error {
 
 // ObserveRecord tells what the record says.
 func (w *World) ObserveRecord(ctx context.Context) error {
-	rec := w.Record
+	rec := w.Checkpoint
 	if rec == nil {
 		return nil
 	}
 	f := &state.RecordFacts{
 		Timeout: Seconds(rec.TimeoutSeconds), SHA256: rec.SHA256, Revision: rec.StartRevision(), Backup: w.Job.Spec.BackupRef.Name,
-		SuspendIntended: rec.Intended(record.StepSuspend), DeleteIntended: rec.Intended(record.StepDelete),
+		SuspendIntended: rec.Intended(checkpoint.StepSuspend), DeleteIntended: rec.Intended(checkpoint.StepDelete),
 		HasRelease: rec.Release != nil, WasSuspended: rec.Release.WasSuspended(),
-		Options: rec.Options, FromLive: rec.SpecFrom == record.FromLive,
+		Options: rec.Options, FromLive: rec.SpecFrom == checkpoint.FromLive,
 	}
 	_, f.Unnoted = w.Background.Waiting(w.Job.UID)
 	f.Waited = Seconds(rec.WaitedSeconds) + f.Unnoted
-	replicas, set := blueprint.Number(rec.Cluster, "spec", "replicas")
+	replicas, set := clusterspec.Number(rec.Cluster, "spec", "replicas")
 	f.Parked = set && replicas == 0
-	f.DeleteAt = rec.Steps[record.StepDelete].Time
-	f.SleepIntended, f.WriteIntended, f.WriteAt, f.Written = rec.Intended(record.StepSleep), rec.Intended(record.StepWrite), rec.Steps[record.StepWrite].Time, rec.Written
-	f.SleepAt, f.SleptSeconds, f.Kept = rec.Steps[record.StepSleep].Time, rec.SleptSeconds, time.Duration(rec.KeptMilliseconds)*time.Millisecond
+	f.DeleteAt = rec.Steps[checkpoint.StepDelete].Time
+	f.SleepIntended, f.WriteIntended, f.WriteAt, f.Written = rec.Intended(checkpoint.StepSleep), rec.Intended(checkpoint.StepWrite), rec.Steps[checkpoint.StepWrite].Time, rec.Written
+	f.SleepAt, f.SleptSeconds, f.Kept = rec.Steps[checkpoint.StepSleep].Time, rec.SleptSeconds, time.Duration(rec.KeptMilliseconds)*time.Millisecond
 	f.AsleepAt = rec.AsleepAt.Time
 	if rec.GraceUntil != nil {
 		f.GraceUntil = rec.GraceUntil.Time
@@ -326,7 +321,7 @@ func (w *World) ObserveRecord(ctx context.Context) error {
 		f.DecidedAt = o.At.Time
 		f.Outcome = &state.OutcomeFacts{Succeeded: o.Succeeded, Resume: o.Resume, Keep: o.Keep, Reason: o.Reason, Message: o.Message}
 	}
-	w.Seen.Record = f
+	w.Seen.Checkpoint = f
 	if captured := meta.FindStatusCondition(w.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); captured != nil && strings.Contains(captured.Message, rec.SHA256) {
 		w.Seen.Job.Announced = rec.SHA256
 	}
@@ -335,7 +330,7 @@ func (w *World) ObserveRecord(ctx context.Context) error {
 	}
 	older, err := w.Records.Outlived(ctx, rec)
 	if older != nil {
-		f.Superseded = record.Name(older.Job.UID)
+		f.Superseded = checkpoint.Name(older.Job.UID)
 	}
 	return err
 }

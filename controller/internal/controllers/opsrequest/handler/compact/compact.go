@@ -13,26 +13,26 @@ import (
 )
 
 // Operation compacts to spec.revision, else to the revision at its start. The first member does it for all; with the others it waits until they have deleted what is old.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:      "have forgotten older revisions",
 	Harmless: true,
-	Admit: func(_ context.Context, w *operation.World) (*operation.Refusal, error) {
+	Admit: func(_ context.Context, w *handler.Context) (*handler.Refusal, error) {
 		if now := revision(w); w.Request.Spec.Revision > now {
-			return &operation.Refusal{Reason: opsv1alpha1.ReasonRevisionAhead, Message: fmt.Sprintf("spec.revision is %d, and etcd is at %d", w.Request.Spec.Revision, now)}, nil
+			return &handler.Refusal{Reason: opsv1alpha1.ReasonRevisionAhead, Message: fmt.Sprintf("spec.revision is %d, and etcd is at %d", w.Request.Spec.Revision, now)}, nil
 		}
 		return w.Corruption(), nil
 	},
-	Begins: func(w *operation.World, s *opsv1alpha1.EtcdOpsRequestStatus) {
+	Begins: func(w *handler.Context, s *opsv1alpha1.EtcdOpsRequestStatus) {
 		if s.Revision = w.Request.Spec.Revision; s.Revision == 0 {
 			s.Revision = revision(w)
 		}
 	},
-	Current: func(_ *operation.World, m *operation.Member) bool { return m.Done },
+	Current: func(_ *handler.Context, m *handler.Member) bool { return m.Done },
 	InPlace: one,
-	Awaits:  operation.Silence,
+	Awaits:  handler.Silence,
 }
 
-func revision(w *operation.World) int64 {
+func revision(w *handler.Context) int64 {
 	var highest int64
 	for _, m := range w.Members {
 		highest = max(highest, m.Answer.Revision)
@@ -40,7 +40,7 @@ func revision(w *operation.World) int64 {
 	return highest
 }
 
-func one(ctx context.Context, w *operation.World, m *operation.Member) error {
+func one(ctx context.Context, w *handler.Context, m *handler.Member) error {
 	target, err := w.Target(ctx, m)
 	if err == nil {
 		err = w.Ask.Maintain(ctx, target, func(ctx context.Context, u etcd.Upkeep) error {

@@ -8,11 +8,11 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // admit refuses a defragmentation that would run out of disk space or leave the database full.
-func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 	if futile(w) == nil {
 		return nil, nil
 	}
@@ -33,18 +33,18 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 	return futile(w), nil
 }
 
-func futile(w *operation.World) *operation.Refusal {
+func futile(w *handler.Context) *handler.Refusal {
 	for _, m := range w.Members {
 		a := m.Answer
 		if !a.Responded() {
 			continue
 		}
-		if w.NoSpace() && !operation.Fits(a.DBInUse, m.RunningQuota()) {
-			return operation.Refuse(opsv1alpha1.ReasonDatabaseFull, "a defragmentation would not clear the NOSPACE alarm: "+
-				"member %s uses %d bytes, with a quota of %d. %s", m.Name, a.DBInUse, m.RunningQuota(), operation.FreeSpaceRemedy)
+		if w.NoSpace() && !handler.Fits(a.DBInUse, m.RunningQuota()) {
+			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull, "a defragmentation would not clear the NOSPACE alarm: "+
+				"member %s uses %d bytes, with a quota of %d. %s", m.Name, a.DBInUse, m.RunningQuota(), handler.FreeSpaceRemedy)
 		}
 		if has, needs := capacity(m), a.DBSize+a.DBInUse+walSize(a); has > 0 && has < needs {
-			return operation.Refuse(opsv1alpha1.ReasonNotEnoughSpace, "member %s needs a volume of %d bytes to defragment, and has %d: "+
+			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace, "member %s needs a volume of %d bytes to defragment, and has %d: "+
 				"%d for the database, %d for its copy, and about %d for the write-ahead log. %s",
 				m.Name, needs, has, a.DBSize, a.DBInUse, walSize(a), growRemedy)
 		}
@@ -53,7 +53,7 @@ func futile(w *operation.World) *operation.Refusal {
 }
 
 // capacity returns the size of a member's volume, or 0 if it is unknown.
-func capacity(m *operation.Member) int64 {
+func capacity(m *handler.Member) int64 {
 	if m.Claim == nil {
 		return m.Spec.Storage.Size.Value()
 	}
@@ -69,7 +69,7 @@ const (
 )
 
 // walSize estimates the write-ahead log from what was written, because neither etcd nor the Kubernetes API reports free disk space.
-func walSize(a seen.Answer) int64 {
+func walSize(a observed.Answer) int64 {
 	entries := int64(min(a.Applied, maxWALSegments*walSegment/typicalEntry)) //nolint:gosec // bounded by the constant
 	written := max(a.DBSize, entries*typicalEntry)
 	return (min(written/walSegment+1, maxWALSegments) + 1) * walSegment

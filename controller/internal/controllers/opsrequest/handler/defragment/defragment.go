@@ -12,19 +12,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Operation defragments one member at a time, and verifies that its file has shrunk.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:           "were defragmented",
 	RunsWhileFull: true,
 	Admit:         admit,
-	Current:       func(_ *operation.World, m *operation.Member) bool { return m.Done },
+	Current:       func(_ *handler.Context, m *handler.Member) bool { return m.Done },
 	InPlace:       one,
-	Awaits:        operation.Silence,
-	Unmet:         (*operation.World).DatabaseFull,
+	Awaits:        handler.Silence,
+	Unmet:         (*handler.Context).DatabaseFull,
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 
 // one starts the defragmentation of a member, or judges the one that an earlier reconcile started.
 // etcd continues when the call times out, so a timeout says nothing about the result.
-func one(ctx context.Context, w *operation.World, m *operation.Member) error {
+func one(ctx context.Context, w *handler.Context, m *handler.Member) error {
 	if err := awaitIdle(ctx, w); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func one(ctx context.Context, w *operation.World, m *operation.Member) error {
 	return nil
 }
 
-func status(ctx context.Context, w *operation.World, m *operation.Member) (seen.Answer, error) {
+func status(ctx context.Context, w *handler.Context, m *handler.Member) (observed.Answer, error) {
 	answer := w.Ask.AskRevisions(ctx, w.Whole, []string{m.Host()})[0]
 	if answer.Error != "" {
 		return answer, fmt.Errorf("read the database size of member %s: %s", m.Name, answer.Error)
@@ -68,7 +68,7 @@ func status(ctx context.Context, w *operation.World, m *operation.Member) (seen.
 	return answer, nil
 }
 
-func start(ctx context.Context, w *operation.World, m *operation.Member) error {
+func start(ctx context.Context, w *handler.Context, m *handler.Member) error {
 	target, err := w.Target(ctx, m)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func start(ctx context.Context, w *operation.World, m *operation.Member) error {
 }
 
 // awaitIdle fails while any member is defragmenting, including one that another client or an earlier controller started.
-func awaitIdle(ctx context.Context, w *operation.World) error {
+func awaitIdle(ctx context.Context, w *handler.Context) error {
 	for _, m := range w.Members {
 		if !m.Answer.Responded() {
 			continue // the quorum check counts it as unavailable
@@ -109,7 +109,7 @@ func awaitIdle(ctx context.Context, w *operation.World) error {
 	return nil
 }
 
-func busy(m *operation.Member) error {
+func busy(m *handler.Member) error {
 	err := fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is busy, or still defragmenting", m.Name)
-	return engine.PauseOf(err, time.Now().Add(recheckBusy))
+	return statemachine.NewBackoffError(err, time.Now().Add(recheckBusy))
 }

@@ -14,11 +14,11 @@ import (
 // most is the size beyond which etcd only gets slower: each write has to reach more than half of the members.
 const most = 7
 
-func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 	const field = "spec.horizontalScaling.replicas"
 	to := target(w)
-	refuse := func(reason, format string, args ...any) (*operation.Refusal, error) {
-		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}, nil
+	refuse := func(reason, format string, args ...any) (*handler.Refusal, error) {
+		return &handler.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}, nil
 	}
 	switch {
 	case to == 0:

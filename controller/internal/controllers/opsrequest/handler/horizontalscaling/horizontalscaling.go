@@ -13,34 +13,34 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=patch
 
 // Operation writes spec.replicas, the next odd number each time, and waits until so many members vote.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:   "vote",
 	Admit: admit,
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		return w.Trouble(m) == "" && slices.Index(byAge(w), m) < target(w)
 	},
 	Awaits:    awaits,
-	Wide:      &operation.Wide{Due: due, Do: step},
+	Wide:      &handler.Wide{Due: due, Do: step},
 	Overruled: overruled,
 }
 
-func target(w *operation.World) int { return int(w.Request.Spec.HorizontalScaling.Replicas) }
+func target(w *handler.Context) int { return int(w.Request.Spec.HorizontalScaling.Replicas) }
 
 // byAge has the members that the operator removes first at the end: the newest.
-func byAge(w *operation.World) []*operation.Member {
-	return slices.SortedFunc(slices.Values(w.Members), func(a, b *operation.Member) int {
+func byAge(w *handler.Context) []*handler.Member {
+	return slices.SortedFunc(slices.Values(w.Members), func(a, b *handler.Member) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 	})
 }
 
 // due tells the next step, once all members that stay are healthy and the quorum bears that the others go.
-func due(w *operation.World) string {
+func due(w *handler.Context) string {
 	next, members := quorum.Step(w.Size, target(w)), byAge(w)
 	if next == w.Size || next > w.Size && len(members) < w.Size {
 		return ""
@@ -62,7 +62,7 @@ func due(w *operation.World) string {
 }
 
 // step asks the operator for the next number of members. If the one that leads would go, it hands that over first, so that clients need not wait for an election.
-func step(ctx context.Context, w *operation.World) error {
+func step(ctx context.Context, w *handler.Context) error {
 	next, members := quorum.Step(w.Size, target(w)), byAge(w)
 	for _, m := range members[min(next, len(members)):] {
 		if m.Answer.Leads {
@@ -74,11 +74,11 @@ func step(ctx context.Context, w *operation.World) error {
 		return err
 	}
 	err := w.Client.Patch(ctx, cluster, client.MergeFromWithOptions(w.Whole, client.MergeFromWithOptimisticLock{}), client.FieldOwner("cozy-etcd-ops"))
-	return engine.Refused(err, opsv1alpha1.ReasonReplicas, "change spec.replicas of the EtcdCluster")
+	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonReplicas, "change spec.replicas of the EtcdCluster")
 }
 
 // awaits says of a member that is not healthy, or has to go, why that takes time. It is never empty: nothing is ever done to a single member.
-func awaits(w *operation.World, m *operation.Member) string {
+func awaits(w *handler.Context, m *handler.Member) string {
 	if why := w.Trouble(m); why != "" {
 		return why
 	}
@@ -94,7 +94,7 @@ func awaits(w *operation.World, m *operation.Member) string {
 }
 
 // overruled tells that spec.replicas is neither what it was nor the next step from there. Whoever writes it would go on doing so, and members come and go without end.
-func overruled(w *operation.World) string {
+func overruled(w *handler.Context) string {
 	was := int(w.Request.Status.Replicas)
 	if w.Size == was || w.Size == quorum.Step(was, target(w)) {
 		return ""

@@ -12,22 +12,22 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // world has members of which each is healthy or not, the oldest first; their names tell nothing of their age.
-func world(from, to int, healthy ...bool) *operation.World {
-	w := &operation.World{Size: from, Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{HorizontalScaling: &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}}}}
+func world(from, to int, healthy ...bool) *handler.Context {
+	w := &handler.Context{Size: from, Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{HorizontalScaling: &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}}}}
 	for i, up := range healthy {
 		m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("etcd-%c", 'z'-i), CreationTimestamp: metav1.Unix(int64(i)*60, 0)}}
 		m.Status.IsVoter = true
 		m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
-		one := &operation.Member{Member: drift.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: seen.Answer{Asked: true, HasLeader: true}}
+		one := &handler.Member{Member: specdiff.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: observed.Answer{Asked: true, HasLeader: true}}
 		if !up {
-			one.Answer = seen.Answer{Asked: true, Error: "it does not answer"}
+			one.Answer = observed.Answer{Asked: true, Error: "it does not answer"}
 		}
-		w.Members = append([]*operation.Member{one}, w.Members...)
+		w.Members = append([]*handler.Member{one}, w.Members...)
 	}
 	return w
 }

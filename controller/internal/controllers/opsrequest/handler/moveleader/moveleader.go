@@ -8,18 +8,18 @@ import (
 )
 
 // Operation makes the member that spec.member names the leader.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:      "follow it, or lead as asked",
 	Harmless: true,
-	Admit: func(_ context.Context, w *operation.World) (*operation.Refusal, error) {
+	Admit: func(_ context.Context, w *handler.Context) (*handler.Refusal, error) {
 		_, refusal := w.Chosen()
 		return refusal, nil
 	},
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		heir := w.Named(w.Request.Spec.Member) // a member that is down follows when it is back
 		return heir != nil && m.Answer.Leads == (m == heir)
 	},
-	Awaits: func(w *operation.World, _ *operation.Member) string {
+	Awaits: func(w *handler.Context, _ *handler.Member) string {
 		heir, leader := w.Named(w.Request.Spec.Member), leaderOf(w)
 		switch {
 		case heir == nil:
@@ -29,12 +29,12 @@ var Operation = operation.Operation{
 		}
 		return w.Trouble(heir)
 	},
-	InPlace: func(ctx context.Context, w *operation.World, _ *operation.Member) error {
+	InPlace: func(ctx context.Context, w *handler.Context, _ *handler.Member) error {
 		return w.MoveLeader(ctx, leaderOf(w), w.Named(w.Request.Spec.Member))
 	},
 }
 
-func leaderOf(w *operation.World) *operation.Member {
+func leaderOf(w *handler.Context) *handler.Member {
 	for _, m := range w.Members {
 		if m.Answer.Leads {
 			return m

@@ -10,36 +10,36 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // Operation starts members with other options.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Wish: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.options of the EtcdCluster" },
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		return m.HasOptions(w.Cluster.Spec.Options)
 	},
-	Bring:         func(to, from *operation.Values) { to.Options = from.Options },
+	Bring:         func(to, from *handler.Values) { to.Options = from.Options },
 	Admit:         admit,
 	RunsWhileFull: true,
-	Unmet:         (*operation.World).DatabaseFull,
+	Unmet:         (*handler.Context).DatabaseFull,
 }
 
-func admit(_ context.Context, w *operation.World) (*operation.Refusal, error) {
-	quota := drift.Quota(w.Cluster.Spec.Options)
+func admit(_ context.Context, w *handler.Context) (*handler.Refusal, error) {
+	quota := specdiff.Quota(w.Cluster.Spec.Options)
 	for _, m := range w.Members {
-		if m.Answer.DBSize >= quota || w.NoSpace() && !operation.Fits(m.Answer.DBSize, quota) {
-			return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooSmall, Message: fmt.Sprintf(
+		if m.Answer.DBSize >= quota || w.NoSpace() && !handler.Fits(m.Answer.DBSize, quota) {
+			return &handler.Refusal{Reason: opsv1alpha1.ReasonQuotaTooSmall, Message: fmt.Sprintf(
 				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: etcd would refuse all writes; "+
 					"raise it to at least 2 MiB above the size of the database", m.Name, m.Answer.DBSize, quota)}, nil
 		}
 	}
 	for _, m := range w.Members {
-		if m.Claim == nil || drift.Quota(m.Spec.Options) >= quota {
+		if m.Claim == nil || specdiff.Quota(m.Spec.Options) >= quota {
 			continue // it is as it was
 		}
 		if has := m.Claim.Status.Capacity[corev1.ResourceStorage]; has.CmpInt64(quota) < 0 {
-			return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooLarge, Message: fmt.Sprintf(
+			return &handler.Refusal{Reason: opsv1alpha1.ReasonQuotaTooLarge, Message: fmt.Sprintf(
 				"spec.options.quotaBackendBytes would be %d, and the volume of member %s has %s: raise spec.storage.size first, and have it brought by a VolumeExpansion", quota, m.Name, has.String())}, nil
 		}
 	}

@@ -12,16 +12,16 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/anew"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/recreate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/consumers"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // Operation makes the cluster anew: the API server lets nobody change spec.tls of an EtcdCluster, and members with certificates of two authorities would be strangers.
-var Operation = anew.Change{
+var Operation = recreate.Change{
 	Did:   "have their new certificates",
 	Field: "spec.tls",
-	Wish:  func(*operation.World) string { return "spec.reconfigureTLS.tls as its spec.tls" },
+	Wish:  func(*handler.Context) string { return "spec.reconfigureTLS.tls as its spec.tls" },
 	Apply: func(from *opsv1alpha1.EtcdOpsRequestSpec, to *etcdv1alpha2.EtcdClusterSpec) {
 		to.TLS = from.ReconfigureTLS.TLS.DeepCopy()
 	},
@@ -31,11 +31,11 @@ var Operation = anew.Change{
 	Admit: admit,
 }.Operation()
 
-func refuse(reason, format string, args ...any) (*operation.Refusal, error) {
-	return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}, nil
+func refuse(reason, format string, args ...any) (*handler.Refusal, error) {
+	return &handler.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}, nil
 }
 
-func admit(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCluster) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error) {
 	tls := changed.Spec.TLS
 	switch {
 	case equality.Semantic.DeepEqual(tls, w.Cluster.Spec.TLS):
@@ -59,12 +59,12 @@ func admit(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCl
 }
 
 // clients looks whether those who know the etcd now would still find it: the operator's snapshots, and the control planes on it.
-func clients(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCluster) (*operation.Refusal, error) {
+func clients(ctx context.Context, w *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error) {
 	access, err := etcd.AccessTo(ctx, w.Reader, changed)
 	if err != nil {
 		return nil, err
 	}
-	finder := &consumers.Finder{Reader: w.Reader}
+	finder := &kamaji.Finder{Reader: w.Reader}
 	stores, err := finder.DataStores(ctx, changed.Namespace, changed.Name)
 	if err != nil {
 		return nil, err

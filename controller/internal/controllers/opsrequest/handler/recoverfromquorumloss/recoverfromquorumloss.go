@@ -12,28 +12,28 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/anew"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/recreate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/plural"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Operation does nothing before somebody has repeated the survivor's name. Until the RestoreJob is there, nothing is destroyed.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:      "are healthy",
 	Harmless: true,
 	Admit:    admit,
 	Propose:  propose,
-	Current:  func(w *operation.World, m *operation.Member) bool { return w.Trouble(m) == "" },
-	Awaits:   (*operation.World).Trouble,
-	Wide: &operation.Wide{Due: due, Do: func(ctx context.Context, w *operation.World) error {
-		return anew.From(ctx, w, w.Named(w.Request.Spec.Member), map[string]any{})
+	Current:  func(w *handler.Context, m *handler.Member) bool { return w.Trouble(m) == "" },
+	Awaits:   (*handler.Context).Trouble,
+	Wide: &handler.Wide{Due: due, Do: func(ctx context.Context, w *handler.Context) error {
+		return recreate.From(ctx, w, w.Named(w.Request.Spec.Member), map[string]any{})
 	}},
 	Overruled: overruled,
 }
 
 // survivor is the member that has the most of what was ever written. The refusal says why nothing is to be recovered from it.
-func survivor(w *operation.World) (*operation.Member, *operation.Refusal) {
-	var most *operation.Member
+func survivor(w *handler.Context) (*handler.Member, *handler.Refusal) {
+	var most *handler.Member
 	voters, answers := 0, 0
 	for _, m := range w.Members {
 		if m.Status.IsVoter {
@@ -41,7 +41,7 @@ func survivor(w *operation.World) (*operation.Member, *operation.Refusal) {
 		}
 		// No member is ready without a quorum. Where it is, and does not answer here, others may well reach it.
 		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
-			return nil, &operation.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
+			return nil, &handler.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
 				"etcd has its quorum, as member %s is ready or sees a leader: replace members that are lost one by one (type ReplaceMember)", m.Name)}
 		}
 		if !m.Answer.Asked || m.Answer.Error != "" {
@@ -53,37 +53,37 @@ func survivor(w *operation.World) (*operation.Member, *operation.Refusal) {
 		}
 	}
 	voters = max(voters, w.Size)
-	ended := count(w, func(m *operation.Member) bool { return m.PodEnded() && hasVolume(m) })
+	ended := count(w, func(m *handler.Member) bool { return m.PodEnded() && hasVolume(m) })
 	switch {
 	case answers >= quorum.Of(voters):
-		return nil, &operation.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
+		return nil, &handler.Refusal{Reason: opsv1alpha1.ReasonQuorumThere, Message: fmt.Sprintf(
 			"%d of %d members answer, which are enough for a quorum once they reach each other: look at their logs, the network and the peers' certificates", answers, voters)}
 	case ended > 0 && answers+ended >= quorum.Of(voters):
-		return nil, operation.Refuse(opsv1alpha1.ReasonPodsEnded, "no recovery is needed: %s ended, and the volumes are intact. "+
+		return nil, handler.Refuse(opsv1alpha1.ReasonPodsEnded, "no recovery is needed: %s ended, and the volumes are intact. "+
 			"Delete the ended Pods, or create a Restart request: the operator recreates them with their data%s",
-			plural.Count(ended, "member Pod")+plural.Form(ended, " has", " have"), others(w, nil))
+			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), others(w, nil))
 	case most == nil:
-		return nil, operation.Refuse(opsv1alpha1.ReasonNobodyAnswers, "no member responds, so there is nothing to copy%s. %s",
+		return nil, handler.Refuse(opsv1alpha1.ReasonNobodyAnswers, "no member responds, so there is nothing to copy%s. %s",
 			others(w, nil), advice(w))
 	}
 	return most, nil
 }
 
 // advice recommends a restore only if no volume is left: a restore loses everything since the Backup.
-func advice(w *operation.World) string {
+func advice(w *handler.Context) string {
 	volumes := count(w, hasVolume)
 	if volumes == 0 {
 		return "No member has a volume any more: restore the last Backup"
 	}
 	return fmt.Sprintf("The data is still on %s, and a restarted member responds only once a quorum is running. "+
-		"Keep the volumes, and fix what keeps the Pods from running", plural.Count(volumes, "volume"))
+		"Keep the volumes, and fix what keeps the Pods from running", text.Count(volumes, "volume"))
 }
 
-func hasVolume(m *operation.Member) bool {
+func hasVolume(m *handler.Member) bool {
 	return m.Claim != nil && m.Claim.DeletionTimestamp.IsZero() && m.Claim.Status.Phase != corev1.ClaimLost
 }
 
-func count(w *operation.World, is func(*operation.Member) bool) int {
+func count(w *handler.Context, is func(*handler.Member) bool) int {
 	n := 0
 	for _, m := range w.Members {
 		if is(m) {
@@ -94,7 +94,7 @@ func count(w *operation.World, is func(*operation.Member) bool) int {
 }
 
 // others says what is wrong with all members but one.
-func others(w *operation.World, but *operation.Member) string {
+func others(w *handler.Context, but *handler.Member) string {
 	var text strings.Builder
 	for _, m := range w.Members {
 		if m != but {
@@ -104,22 +104,22 @@ func others(w *operation.World, but *operation.Member) string {
 	return text.String()
 }
 
-func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 	most, refusal := survivor(w)
 	if refusal != nil {
 		return refusal, nil
 	}
 	if named := w.Request.Spec.Member; named != "" && named != most.Name {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonMemberNotFound, Message: fmt.Sprintf("spec.member is %q, and the member that has the most is %q: name that one, in another request", named, most.Name)}, nil
+		return &handler.Refusal{Reason: opsv1alpha1.ReasonMemberNotFound, Message: fmt.Sprintf("spec.member is %q, and the member that has the most is %q: name that one, in another request", named, most.Name)}, nil
 	}
-	_, err := anew.Place(ctx, w)
+	_, err := recreate.Place(ctx, w)
 	if fault.ClassOf(err) == fault.Terminal {
-		return &operation.Refusal{Reason: fault.ReasonOf(err, opsv1alpha1.ReasonSpecUnclear), Message: "spec.backupClassName: " + err.Error()}, nil
+		return &handler.Refusal{Reason: fault.ReasonOf(err, opsv1alpha1.ReasonSpecUnclear), Message: "spec.backupClassName: " + err.Error()}, nil
 	}
 	return nil, err
 }
 
-func propose(w *operation.World) string {
+func propose(w *handler.Context) string {
 	most, refusal := survivor(w)
 	if refusal != nil {
 		return refusal.Message
@@ -129,7 +129,7 @@ func propose(w *operation.World) string {
 		most.Name, most.Answer.Revision, most.Answer.Applied, others(w, most), w.Request.Namespace, w.Request.Name, most.Name)
 }
 
-func due(w *operation.World) string {
+func due(w *handler.Context) string {
 	most, refusal := survivor(w)
 	if refusal != nil || most.Name != w.Request.Spec.Member {
 		return ""
@@ -138,7 +138,7 @@ func due(w *operation.World) string {
 }
 
 // overruled tells that others have come back since. Nothing was deleted by then.
-func overruled(w *operation.World) string {
+func overruled(w *handler.Context) string {
 	most, refusal := survivor(w)
 	switch {
 	case refusal != nil && refusal.Reason != opsv1alpha1.ReasonNobodyAnswers:

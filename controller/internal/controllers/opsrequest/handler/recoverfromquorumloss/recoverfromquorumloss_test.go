@@ -11,22 +11,22 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 var (
-	dead    = seen.Answer{Asked: true, Error: "it does not answer"}
-	follows = seen.Answer{Asked: true, HasLeader: true}
+	dead    = observed.Answer{Asked: true, Error: "it does not answer"}
+	follows = observed.Answer{Asked: true, HasLeader: true}
 )
 
-func alone(applied uint64) seen.Answer { return seen.Answer{Asked: true, Applied: applied} }
+func alone(applied uint64) observed.Answer { return observed.Answer{Asked: true, Applied: applied} }
 
-func world(named string, answers ...seen.Answer) *operation.World {
-	w := &operation.World{Size: len(answers), Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{Member: named}}}
+func world(named string, answers ...observed.Answer) *handler.Context {
+	w := &handler.Context{Size: len(answers), Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{Member: named}}}
 	for i, answer := range answers {
 		m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("etcd-", i)}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true}}
-		w.Members = append(w.Members, &operation.Member{Member: drift.Member{EtcdMember: m}, Answer: answer})
+		w.Members = append(w.Members, &handler.Member{Member: specdiff.Member{EtcdMember: m}, Answer: answer})
 	}
 	return w
 }
@@ -37,7 +37,7 @@ func TestSurvivor(t *testing.T) {
 	forgotten := world("", alone(5)) // somebody has removed the other EtcdMembers by force
 	forgotten.Size = 3
 	for name, c := range map[string]struct {
-		w            *operation.World
+		w            *handler.Context
 		most, reason string
 	}{
 		"one of three is left":                      {world("", dead, alone(7), dead), "etcd-1", ""},
@@ -61,7 +61,7 @@ func TestSurvivor(t *testing.T) {
 // Nothing is done without the name, nor once others are back.
 func TestNothingWithoutTheName(t *testing.T) {
 	for _, c := range []struct {
-		w         *operation.World
+		w         *handler.Context
 		due, over bool
 	}{
 		{world("etcd-1", dead, alone(7), dead), true, false},
@@ -77,7 +77,7 @@ func TestNothingWithoutTheName(t *testing.T) {
 }
 
 func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
-	withPods := func(phase corev1.PodPhase, answers ...seen.Answer) *operation.World {
+	withPods := func(phase corev1.PodPhase, answers ...observed.Answer) *handler.Context {
 		w := world("", answers...)
 		for _, m := range w.Members {
 			m.Pod, m.Claim = &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
@@ -87,7 +87,7 @@ func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
 		}
 		return w
 	}
-	for w, reason := range map[*operation.World]string{
+	for w, reason := range map[*handler.Context]string{
 		withPods(corev1.PodSucceeded, dead, dead, dead):  opsv1alpha1.ReasonPodsEnded,
 		withPods(corev1.PodFailed, alone(7), dead, dead): opsv1alpha1.ReasonPodsEnded,
 		withPods(corev1.PodPending, dead, dead, dead):    opsv1alpha1.ReasonNobodyAnswers,

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
-func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 	auth := w.Cluster.Spec.Auth
 	if auth == nil || !auth.Enabled || auth.RootCredentialsSecretRef == nil {
 		return refuse(opsv1alpha1.ReasonAuthOff, "this etcd has no password, as spec.auth of the EtcdCluster is off, and nobody can turn that on later. "+
@@ -36,14 +36,14 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 	}
 	if len(secret.Data[keyNext]) == 0 { // else a change that has begun is finished
 		if _, err := choose(ctx, w); err != nil {
-			return operation.Terminal(err, "")
+			return handler.Terminal(err, "")
 		}
 	}
 	return rehearse(ctx, w, secret)
 }
 
 // rehearse tries whether the Secret can be written before etcd learns of anything.
-func rehearse(ctx context.Context, w *operation.World, secret *corev1.Secret) (*operation.Refusal, error) {
+func rehearse(ctx context.Context, w *handler.Context, secret *corev1.Secret) (*handler.Refusal, error) {
 	tried := secret.DeepCopy()
 	tried.Data[keyNext] = tried.Data[corev1.BasicAuthPasswordKey]
 	err := w.Client.Patch(ctx, tried, client.MergeFrom(secret), client.DryRunAll)
@@ -56,12 +56,12 @@ func rehearse(ctx context.Context, w *operation.World, secret *corev1.Secret) (*
 	return nil, err
 }
 
-func refuse(reason, format string, args ...any) *operation.Refusal {
-	return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
+func refuse(reason, format string, args ...any) *handler.Refusal {
+	return &handler.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 // fixed tells that somebody would write the former password back, and lock everybody out who reads it there.
-func fixed(secret *corev1.Secret) *operation.Refusal {
+func fixed(secret *corev1.Secret) *handler.Refusal {
 	if c := metav1.GetControllerOf(secret); c != nil {
 		return refuse(opsv1alpha1.ReasonSecretFixed, "Secret %q belongs to %s %q, which would write the former password back: have that one leave the Secret to itself, and take the owner reference off",
 			secret.Name, c.Kind, c.Name)

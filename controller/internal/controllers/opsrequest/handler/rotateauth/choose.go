@@ -10,18 +10,18 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // choose gives the next password: that of the Secret which the Etcd in Git names in place of the cluster's own, or else a random one. A terminal fault says why there is none.
-func choose(ctx context.Context, w *operation.World) ([]byte, error) {
+func choose(ctx context.Context, w *handler.Context) ([]byte, error) {
 	wish, err := w.InGit(ctx)
 	if err != nil {
 		return nil, err
 	}
 	other := ""
 	if wish != nil {
-		other = drift.OtherRootSecret(*wish, w.Cluster.Spec)
+		other = specdiff.OtherRootSecret(*wish, w.Cluster.Spec)
 	}
 	if other == "" {
 		if w.Request.Labels[opsv1alpha1.LabelEdited] != "" {
@@ -29,7 +29,7 @@ func choose(ctx context.Context, w *operation.World) ([]byte, error) {
 		}
 		return []byte(rand.Text()), nil
 	}
-	wanted, arrived, err := drift.Password(ctx, w.Reader, w.Cluster, other)
+	wanted, arrived, err := specdiff.Password(ctx, w.Reader, w.Cluster, other)
 	switch {
 	case err != nil:
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // The right to write the Secret is not the chart's: whoever wants this grants it, for that one Secret.
@@ -23,19 +23,19 @@ import (
 
 // Operation changes the password once for all members. The next one lies in the Secret before etcd learns of it, so it is never lost, and whoever comes after a crash finds out by
 // logging in how far it came.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Did:      "take the password that is in the Secret now",
 	Harmless: true,
 	HalfDone: "If the Secret has a key " + keyNext + ", etcd may have that password already: another RotateAuth finishes the change",
 	Admit:    admit,
-	Current:  func(_ *operation.World, m *operation.Member) bool { return m.Done },
-	Awaits: func(w *operation.World, _ *operation.Member) string {
+	Current:  func(_ *handler.Context, m *handler.Member) bool { return m.Done },
+	Awaits: func(w *handler.Context, _ *handler.Member) string {
 		if speaker(w) == nil {
 			return "etcd has no quorum, and changes no password without one"
 		}
 		return ""
 	},
-	InPlace: func(ctx context.Context, w *operation.World, _ *operation.Member) error { return rotate(ctx, w) },
+	InPlace: func(ctx context.Context, w *handler.Context, _ *handler.Member) error { return rotate(ctx, w) },
 }
 
 const (
@@ -49,7 +49,7 @@ const (
 )
 
 // speaker is a member that can change the password.
-func speaker(w *operation.World) *operation.Member {
+func speaker(w *handler.Context) *handler.Member {
 	for _, m := range w.Members {
 		// Halfway through a rotation, the password in the Secret is not accepted for a status call. A ready member has quorum.
 		if m.Answer.HasLeader && w.Trouble(m) == "" || m.Answer.Unauthorized && m.Ready() {
@@ -59,7 +59,7 @@ func speaker(w *operation.World) *operation.Member {
 	return nil
 }
 
-func rotate(ctx context.Context, w *operation.World) error {
+func rotate(ctx context.Context, w *handler.Context) error {
 	secret, err := read(ctx, w)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func rotate(ctx context.Context, w *operation.World) error {
 }
 
 // change logs in with the present password. Where somebody has put a wrong one into the Secret, the operator's certificate may still be root's.
-func change(ctx context.Context, w *operation.World, secret *corev1.Secret, next string) error {
+func change(ctx context.Context, w *handler.Context, secret *corev1.Secret, next string) error {
 	to := func(ctx context.Context, p etcd.Passwords) error { return p.Change(ctx, root, next) }
 	err := login(ctx, w, string(secret.Data[corev1.BasicAuthPasswordKey]), to)
 	if errors.Is(err, etcd.ErrLoginRefused) {
@@ -118,7 +118,7 @@ func change(ctx context.Context, w *operation.World, secret *corev1.Secret, next
 }
 
 // login does something as root: with a password, or, without one, by the client certificate.
-func login(ctx context.Context, w *operation.World, password string, do func(context.Context, etcd.Passwords) error) error {
+func login(ctx context.Context, w *handler.Context, password string, do func(context.Context, etcd.Passwords) error) error {
 	config, err := w.Ask.TLS(ctx, w.Whole)
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func login(ctx context.Context, w *operation.World, password string, do func(con
 	}
 	ctx, cancel := context.WithTimeout(ctx, etcd.PasswordTimeout)
 	defer cancel()
-	p, err := w.Passwords.DialPasswords(ctx, target)
+	p, err := w.Dialer.DialPasswords(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func login(ctx context.Context, w *operation.World, password string, do func(con
 	return errors.Join(err, p.Close())
 }
 
-func read(ctx context.Context, w *operation.World) (*corev1.Secret, error) {
+func read(ctx context.Context, w *handler.Context) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	name := w.Cluster.Spec.Auth.RootCredentialsSecretRef.Name
 	if err := w.Reader.Get(ctx, client.ObjectKey{Namespace: w.Request.Namespace, Name: name}, secret); err != nil {
@@ -156,9 +156,9 @@ func read(ctx context.Context, w *operation.World) (*corev1.Secret, error) {
 }
 
 // write changes exactly the Secret that was read.
-func write(ctx context.Context, w *operation.World, secret *corev1.Secret, edit func()) error {
+func write(ctx context.Context, w *handler.Context, secret *corev1.Secret, edit func()) error {
 	before := secret.DeepCopy()
 	edit()
 	err := w.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), client.FieldOwner("cozy-etcd-ops"))
-	return engine.Refused(err, opsv1alpha1.ReasonSecretFixed, fmt.Sprintf("write a password into Secret %q", secret.Name))
+	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonSecretFixed, fmt.Sprintf("write a password into Secret %q", secret.Name))
 }

@@ -24,14 +24,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/seen"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 )
 
 // guarded is a real etcd that asks for a password, as the one member of a cluster. The API server is a double.
-func guarded(t *testing.T, password string) (*operation.World, func(string) error) {
+func guarded(t *testing.T, password string) (*handler.Context, func(string) error) {
 	t.Helper()
 	bin := os.Getenv("COZY_ETCD_BIN")
 	if bin == "" {
@@ -53,10 +53,10 @@ func guarded(t *testing.T, password string) (*operation.World, func(string) erro
 	require.NoError(t, dialer.Resolve.Set("*="+s.Address))
 	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd-a"}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true}}
 	m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
-	w := &operation.World{
-		Tools:   operation.Tools{Passwords: dialer, Ask: &members.Asker{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}},
-		Cluster: &etcdv1alpha2.EtcdCluster{Spec: etcdv1alpha2.EtcdClusterSpec{Auth: &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: "s"}}}},
-		Members: []*operation.Member{{Member: drift.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: seen.Answer{Asked: true, HasLeader: true}}},
+	w := &handler.Context{
+		Dependencies: handler.Dependencies{Dialer: dialer, Ask: &members.Asker{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}},
+		Cluster:      &etcdv1alpha2.EtcdCluster{Spec: etcdv1alpha2.EtcdClusterSpec{Auth: &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: "s"}}}},
+		Members:      []*handler.Member{{Member: specdiff.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: observed.Answer{Asked: true, HasLeader: true}}},
 	}
 	return w, func(password string) error { return login(t.Context(), w, password, nil) }
 }

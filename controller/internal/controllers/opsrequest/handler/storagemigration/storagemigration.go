@@ -14,17 +14,17 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/anew"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/recreate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
 
 // Operation makes the cluster anew: the API server lets nobody change the class of an EtcdCluster, and no volume shrinks.
-var Operation = anew.Change{
+var Operation = recreate.Change{
 	Did:   "have their new volumes",
 	Field: "spec.storage",
-	Wish: func(w *operation.World) string {
+	Wish: func(w *handler.Context) string {
 		to, size := w.Request.Spec.StorageMigration, ""
 		if to.Size != nil {
 			size = " of " + to.Size.String()
@@ -47,7 +47,7 @@ var Operation = anew.Change{
 	Admit: admit,
 }.Operation()
 
-func admit(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCluster) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error) {
 	name, size := *changed.Spec.Storage.StorageClassName, changed.Spec.Storage.Size
 	class := &storagev1.StorageClass{}
 	err := w.Reader.Get(ctx, client.ObjectKey{Name: name}, class)
@@ -58,17 +58,17 @@ func admit(ctx context.Context, w *operation.World, changed *etcdv1alpha2.EtcdCl
 		return nil, fmt.Errorf("read StorageClass %q: %w", name, err)
 	}
 	if has(w, name) && size.Cmp(w.Cluster.Spec.Storage.Size) == 0 {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonNothingToChange, Message: fmt.Sprintf("all volumes of this etcd are of StorageClass %q and %s already", name, size.String())}, nil
+		return &handler.Refusal{Reason: opsv1alpha1.ReasonNothingToChange, Message: fmt.Sprintf("all volumes of this etcd are of StorageClass %q and %s already", name, size.String())}, nil
 	}
-	if quota := drift.Quota(changed.Spec.Options); size.CmpInt64(quota) < 0 {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonQuotaTooLarge, Message: fmt.Sprintf(
+	if quota := specdiff.Quota(changed.Spec.Options); size.CmpInt64(quota) < 0 {
+		return &handler.Refusal{Reason: opsv1alpha1.ReasonQuotaTooLarge, Message: fmt.Sprintf(
 			"spec.storageMigration.size is %s, and etcd may grow to %d bytes (quotaBackendBytes): lower that first, or ask for more", size.String(), quota)}, nil
 	}
 	return nil, nil
 }
 
 // has tells that each member has a volume of the class.
-func has(w *operation.World, class string) bool {
+func has(w *handler.Context, class string) bool {
 	for _, m := range w.Members {
 		if !m.HasClass(class) {
 			return false
@@ -77,7 +77,7 @@ func has(w *operation.World, class string) bool {
 	return true
 }
 
-func unknown(ctx context.Context, w *operation.World, name string) (*operation.Refusal, error) {
+func unknown(ctx context.Context, w *handler.Context, name string) (*handler.Refusal, error) {
 	classes := &storagev1.StorageClassList{}
 	if err := w.Reader.List(ctx, classes); err != nil {
 		return nil, fmt.Errorf("list StorageClasses: %w", err)
@@ -86,6 +86,6 @@ func unknown(ctx context.Context, w *operation.World, name string) (*operation.R
 	for i := range classes.Items {
 		there = append(there, classes.Items[i].Name)
 	}
-	return &operation.Refusal{Reason: backupsv1alpha1.ReasonStorageClassNotFound, Message: fmt.Sprintf(
+	return &handler.Refusal{Reason: backupsv1alpha1.ReasonStorageClassNotFound, Message: fmt.Sprintf(
 		"spec.storageMigration.storageClassName: there is no StorageClass %q, but %s", name, strings.Join(there, ", "))}, nil
 }

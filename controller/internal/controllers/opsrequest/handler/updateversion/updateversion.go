@@ -15,17 +15,17 @@ import (
 )
 
 // Operation starts members with another version of etcd.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Wish: func(spec etcdv1alpha2.EtcdClusterSpec) string { return "spec.version " + spec.Version },
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		return m.Spec.Version == w.Cluster.Spec.Version && m.Answer.Version == w.Cluster.Spec.Version
 	},
-	Bring: func(to, from *operation.Values) { to.Version = from.Version },
-	Admit: func(_ context.Context, w *operation.World) (*operation.Refusal, error) {
+	Bring: func(to, from *handler.Values) { to.Version = from.Version },
+	Admit: func(_ context.Context, w *handler.Context) (*handler.Refusal, error) {
 		return w.VersionRefused(), nil
 	},
-	Irreversible: func(w *operation.World, former operation.Values) string { return upgraded(w, former.Version) },
-	Overruled: func(w *operation.World) string {
+	Irreversible: func(w *handler.Context, former handler.Values) string { return upgraded(w, former.Version) },
+	Overruled: func(w *handler.Context) string {
 		if why := upgraded(w, w.Cluster.Spec.Version); why != "" {
 			return "spec.version was set back, but " + why + ". Set it to the new version again"
 		}
@@ -35,8 +35,8 @@ var Operation = operation.Operation{
 
 // upgraded explains why an earlier minor version can no longer start on the members' data. It is empty while it can.
 // etcd upgrades the data once all members have run the new minor version, however briefly.
-func upgraded(w *operation.World, earlier string) string {
-	holdsBack := func(m *operation.Member) bool { return !newerMinor(lastStarted(m), earlier) }
+func upgraded(w *handler.Context, earlier string) string {
+	holdsBack := func(m *handler.Member) bool { return !newerMinor(lastStarted(m), earlier) }
 	if len(w.Members) == 0 || slices.ContainsFunc(w.Members, holdsBack) {
 		return ""
 	}
@@ -44,7 +44,7 @@ func upgraded(w *operation.World, earlier string) string {
 }
 
 // lastStarted returns the newest version that the member may have run. In doubt, that is the version in its spec.
-func lastStarted(m *operation.Member) string {
+func lastStarted(m *handler.Member) string {
 	if m.Pod != nil && !slices.ContainsFunc(m.Pod.Status.ContainerStatuses, hasStarted) {
 		return cmp.Or(m.Answer.Version, m.Status.Version)
 	}

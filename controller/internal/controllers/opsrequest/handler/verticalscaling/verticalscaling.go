@@ -11,17 +11,17 @@ import (
 )
 
 // Operation gives members other memory and CPU.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Wish: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" },
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		return m.HasResources(w.Cluster.Spec.Resources)
 	},
 	RunsWhileFull: true, // a larger quota may need more memory first
-	Bring:         func(to, from *operation.Values) { to.Resources = from.Resources },
-	Admit: func(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+	Bring:         func(to, from *handler.Values) { to.Resources = from.Resources },
+	Admit: func(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 		err := w.Preflight.CheckLimits(ctx, w.Cluster, true, 0)
 		if fault.ClassOf(err) == fault.Terminal {
-			return &operation.Refusal{Reason: opsv1alpha1.ReasonMembersNotAdmitted, Message: err.Error()}, nil
+			return &handler.Refusal{Reason: opsv1alpha1.ReasonMembersNotAdmitted, Message: err.Error()}, nil
 		}
 		return nil, err
 	},

@@ -17,20 +17,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/engine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get
 
 // Operation makes volumes larger. Members keep serving, unless a file system only grows when it is mounted again.
-var Operation = operation.Operation{
+var Operation = handler.Handler{
 	Wish: func(spec etcdv1alpha2.EtcdClusterSpec) string {
 		return "spec.storage.size " + spec.Storage.Size.String()
 	},
 	Harmless: true,
 	Admit:    admit,
-	Current: func(w *operation.World, m *operation.Member) bool {
+	Current: func(w *handler.Context, m *handler.Member) bool {
 		return m.HasVolume(w.Cluster.Spec.Storage.Size) && m.Spec.Storage.Size.Cmp(w.Cluster.Spec.Storage.Size) >= 0
 	},
 	Awaits:       awaits,
@@ -42,7 +42,7 @@ var Operation = operation.Operation{
 const onlineResize = 3 * time.Minute
 
 // needsRestart reports that the volume has grown, but its file system waits for the next mount. One restart is tried.
-func needsRestart(w *operation.World, m *operation.Member) bool {
+func needsRestart(w *handler.Context, m *handler.Member) bool {
 	if m.Claim == nil || m.Pod == nil {
 		return false
 	}
@@ -55,12 +55,12 @@ func needsRestart(w *operation.World, m *operation.Member) bool {
 	return false
 }
 
-func requested(m *operation.Member) resource.Quantity {
+func requested(m *handler.Member) resource.Quantity {
 	return m.Claim.Spec.Resources.Requests[corev1.ResourceStorage]
 }
 
 // expand asks for a larger volume first. Once that is there, the EtcdMember says so too: the operator compares nothing else.
-func expand(ctx context.Context, w *operation.World, m *operation.Member) error {
+func expand(ctx context.Context, w *handler.Context, m *handler.Member) error {
 	size := w.Cluster.Spec.Storage.Size
 	if now := requested(m); now.Cmp(size) < 0 {
 		before := m.Claim.DeepCopy()
@@ -69,16 +69,16 @@ func expand(ctx context.Context, w *operation.World, m *operation.Member) error 
 		if apierrors.IsForbidden(err) { // by a ResourceQuota, or by the class
 			return fault.Terminalf(opsv1alpha1.ReasonVolumeNotExpanded, "PersistentVolumeClaim %s must not grow: %w", before.Name, err)
 		}
-		return engine.Refused(err, opsv1alpha1.ReasonVolumeNotExpanded, "expand PersistentVolumeClaim "+before.Name)
+		return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonVolumeNotExpanded, "expand PersistentVolumeClaim "+before.Name)
 	}
 	before := m.EtcdMember.DeepCopy()
 	m.Spec.Storage.Size = size
 	err := w.Client.Patch(ctx, m.EtcdMember, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
-	return engine.Refused(err, opsv1alpha1.ReasonVolumeNotExpanded, "change EtcdMember "+m.Name)
+	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonVolumeNotExpanded, "change EtcdMember "+m.Name)
 }
 
 // awaits waits for the volume that was asked for.
-func awaits(w *operation.World, m *operation.Member) string {
+func awaits(w *handler.Context, m *handler.Member) string {
 	size := w.Cluster.Spec.Storage.Size
 	if m.Claim == nil {
 		return "it has no PersistentVolumeClaim yet"
@@ -94,9 +94,9 @@ func awaits(w *operation.World, m *operation.Member) string {
 	return "its volume grows"
 }
 
-func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) {
+func admit(ctx context.Context, w *handler.Context) (*handler.Refusal, error) {
 	if w.Cluster.Spec.Storage.Medium != "" {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonStorageInMemory, Message: "spec.storage.medium is Memory: members have no volumes"}, nil
+		return &handler.Refusal{Reason: opsv1alpha1.ReasonStorageInMemory, Message: "spec.storage.medium is Memory: members have no volumes"}, nil
 	}
 	size, larger, grows := w.Cluster.Spec.Storage.Size, "", false
 	for _, m := range w.Members {
@@ -110,12 +110,12 @@ func admit(ctx context.Context, w *operation.World) (*operation.Refusal, error) 
 		case -1:
 			grows = true
 			if why, err := fixed(ctx, w.Reader, m.Claim); why != "" || err != nil {
-				return &operation.Refusal{Reason: opsv1alpha1.ReasonVolumeFixed, Message: why}, err
+				return &handler.Refusal{Reason: opsv1alpha1.ReasonVolumeFixed, Message: why}, err
 			}
 		}
 	}
 	if larger != "" && !grows {
-		return &operation.Refusal{Reason: opsv1alpha1.ReasonVolumeLarger, Message: larger}, nil
+		return &handler.Refusal{Reason: opsv1alpha1.ReasonVolumeLarger, Message: larger}, nil
 	}
 	return nil, nil
 }

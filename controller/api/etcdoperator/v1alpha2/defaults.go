@@ -1,0 +1,4 @@
+package v1alpha2
+
+// DefaultReplicas is the operator's default of spec.replicas.
+const DefaultReplicas = 3

@@ -1,0 +1,62 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
+)
+
+// An import that dies after any write is ended by the next one.
+func TestKilledAfterEachWrite(t *testing.T) {
+	ctx, c := t.Context(), controlPlane.Env(t).Client
+	pair, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	writes := 0
+	for dead := true; dead; {
+		writes++
+		namespace, m := controlPlane.Namespace(t), storetest.NewMemory()
+		for _, name := range []string{"one", "two"} {
+			key := fmt.Sprintf("here/%s/etcd/%s-1.db", namespace, name)
+			stored(t, m, key, namespace, name, backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"})
+			sealed, err := sealing.Seal([]sealing.Secret{{Namespace: namespace, Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("x")}}}, []age.Recipient{pair.Recipient()})
+			require.NoError(t, err)
+			require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(sealed)))
+		}
+		bring := func(c client.Client) error {
+			v, k := &Inventory{Bucket: m, Places: places()}, Keeper{Client: c, Keys: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
+			items, err := v.Find(ctx)
+			require.NoError(t, err)
+			if _, err := k.Keep(ctx, items); err != nil {
+				return err
+			}
+			secrets, err := v.Unseal(ctx, items, []age.Identity{pair})
+			require.NoError(t, err)
+			return k.Return(ctx, secrets)
+		}
+		err := bring(faults.Mortal(c, writes))
+		if dead = errors.Is(err, faults.ErrDead); !dead {
+			require.NoError(t, err)
+		}
+		require.NoError(t, bring(c))
+		backups, secrets := &backupsv1alpha1.BackupList{}, &corev1.SecretList{}
+		require.NoError(t, c.List(ctx, backups, client.InNamespace(namespace)))
+		require.NoError(t, c.List(ctx, secrets, client.InNamespace(namespace)))
+		require.Len(t, backups.Items, 2, "killed after write %d", writes)
+		for _, b := range backups.Items {
+			require.Equal(t, backupsv1alpha1.BackupReady, b.Status.Phase, "killed after write %d", writes)
+		}
+		require.Len(t, secrets.Items, 2, "killed after write %d", writes)
+	}
+	require.Greater(t, writes, 4, "two Backups and two Secrets")
+}

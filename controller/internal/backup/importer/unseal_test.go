@@ -1,0 +1,71 @@
+package importer
+
+import (
+	"testing"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+)
+
+// The keys of control planes come back once, and never in the place of others. Who writes to the folder of one tenant gives no other tenant keys.
+func TestKeysOfControlPlanesComeBack(t *testing.T) {
+	ctx, namespace, c := t.Context(), controlPlane.Namespace(t), controlPlane.Env(t).Client
+	other := controlPlane.Namespace(t)
+	pair, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	m := storetest.NewMemory()
+	secret := func(namespace, name, key string) sealing.Secret {
+		return sealing.Secret{
+			Namespace: namespace, Name: name, ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte(key)},
+			Labels: map[string]string{"kamaji.clastix.io/name": "kube", "else": "where"},
+		}
+	}
+	seal := func(key string, to age.Recipient, secrets ...sealing.Secret) {
+		text, err := sealing.Seal(secrets, []age.Recipient{to})
+		require.NoError(t, err)
+		require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(text)))
+	}
+	plane := backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"}
+	const folder = "here/"
+	stored(t, m, folder+namespace+"/etcd/one-1.db", namespace, "one", plane, backupstrategy.ManifestControlPlane{Namespace: other, Name: "kube"})
+	seal(folder+namespace+"/etcd/one-1.db", pair.Recipient(), secret(namespace, "kube-ca", "old"), secret(namespace, "etcd-keys", "x"), secret(other, "kube-ca", "foreign"))
+
+	bring := func(only string, k Keeper) map[string]string {
+		v := &Inventory{Bucket: m, Places: places(), Namespace: only}
+		items, err := v.Find(ctx)
+		require.NoError(t, err)
+		secrets, err := v.Unseal(ctx, items, []age.Identity{pair})
+		require.NoError(t, err)
+		k.Client = c
+		require.NoError(t, k.Return(ctx, secrets))
+		got := map[string]string{}
+		for _, s := range secrets {
+			got[s.Namespace+"/"+s.Name] = string(s.Outcome)
+		}
+		return got
+	}
+	ca, foreign, odd := namespace+"/kube-ca", other+"/kube-ca", namespace+"/"
+	require.Equal(t, map[string]string{ca: "Found", foreign: "Refused", odd: "Refused"}, bring("", Keeper{DryRun: true}))
+	require.Equal(t, map[string]string{ca: "Imported", foreign: "Refused", odd: "Refused"}, bring("", Keeper{}))
+	got := &corev1.Secret{}
+	require.NoError(t, c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "kube-ca"}, got))
+	require.Equal(t, "old", string(got.Data["ca.key"]))
+	require.Equal(t, map[string]string{"kamaji.clastix.io/name": "kube"}, got.Labels)
+
+	require.NoError(t, c.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}, Data: map[string][]byte{"ca.key": []byte("new")}}))
+	require.Equal(t, map[string]string{ca: "Present", foreign: "Refused", odd: "Refused"}, bring(namespace, Keeper{}), "none is overwritten")
+	require.NoError(t, c.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}}))
+	require.Equal(t, "Imported", bring(namespace, Keeper{})[foreign], "where the administrator names the namespace of the etcd")
+
+	stranger, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	seal(folder+namespace+"/etcd/one-1.db", stranger.Recipient(), secret(namespace, "kube-ca", "old"))
+	require.Equal(t, map[string]string{odd: "Refused"}, bring("", Keeper{}), "it is for another key")
+}

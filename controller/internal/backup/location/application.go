@@ -1,0 +1,60 @@
+package location
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+)
+
+// ApplicationKind is what Cozystack's aggregated API serves.
+var ApplicationKind = schema.GroupVersionKind{
+	Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: backupsv1alpha1.EtcdApplicationKind,
+}
+
+// Applications finds etcds as templates see them: the object itself where Cozystack serves it, else one made from the HelmRelease, as a restore sees it. Cozystack serves those
+// that were made through it, and not what was installed by plain Helm or Flux.
+type Applications struct {
+	Cached client.Reader // of whole HelmReleases
+	Reader client.Reader // uncached
+	// Apps and Flux tell which of both kinds are served.
+	Apps, Flux bool
+}
+
+// Of is nil where there is neither.
+func (a Applications) Of(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
+	if a.Apps {
+		u := &unstructured.Unstructured{}
+		u.SetGroupVersionKind(ApplicationKind)
+		err := a.Reader.Get(ctx, key, u)
+		if err == nil {
+			return u.Object, nil
+		}
+		if !apierrors.IsNotFound(err) {
+			return nil, fmt.Errorf("read application %s: %w", key, err)
+		}
+	}
+	if !a.Flux {
+		return nil, nil
+	}
+	release := fluxv2.WholeRelease()
+	if err := a.Cached.Get(ctx, key, release); apierrors.IsNotFound(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read HelmRelease %s: %w", key, err)
+	}
+	given, _, err := unstructured.NestedFieldNoCopy(release.Object, "spec", "values")
+	values, fits := given.(map[string]any)
+	if err != nil || given != nil && !fits {
+		return nil, fmt.Errorf("HelmRelease %s: spec.values is no object", key)
+	}
+	return backupstrategy.Application(ref, key.Namespace, values), nil
+}

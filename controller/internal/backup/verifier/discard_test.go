@@ -1,0 +1,38 @@
+package verifier
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+)
+
+// A prepared copy holds all data of a tenant: a bucket that keeps versions must not keep those.
+func TestDiscardLeavesNoVersionBehind(t *testing.T) {
+	bucket := &s3.Versioned{}
+	front := httptest.NewServer(bucket)
+	defer front.Close()
+	p := &Prover{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
+		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
+	}).Build()}
+	source := location.Source{Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds"}
+	to, err := p.store(t.Context(), "tenant", source)
+	require.NoError(t, err)
+	key := artifact.PreparedKey(source.Key, "u")
+	for range 2 { // as by a controller that died before it recorded the first
+		require.NoError(t, to.Put(t.Context(), key, storetest.Content([]byte("all data"))))
+	}
+	require.NoError(t, p.Discard(t.Context(), "tenant", "u", source, key))
+	_, data := bucket.Versions()
+	require.Zero(t, data)
+}

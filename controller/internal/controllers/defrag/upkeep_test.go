@@ -1,0 +1,162 @@
+package defrag
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+)
+
+func schedule(text string) map[string]string {
+	return map[string]string{gitopsv1alpha1.AnnotationDefragment: text}
+}
+
+func TestMistakesAreNamed(t *testing.T) {
+	for value, want := range map[string]string{
+		"60 * * * *": "annotation cozy-etcd.io/defragment", "0 0 * * * *": "leave the seconds out", "CRON_TZ=Mars 0 * * * *": "is no time zone",
+	} {
+		_, err := ruleOf(schedule(value))
+		require.ErrorContains(t, err, want)
+	}
+	for name, bad := range map[string][]string{gitopsv1alpha1.AnnotationDefragmentFree: {"much", "-1Gi", "0"}, gitopsv1alpha1.AnnotationDefragmentFull: {"0", "101", "half"}} {
+		for _, value := range bad {
+			annotations := schedule("@hourly")
+			annotations[name] = value
+			_, err := ruleOf(annotations)
+			require.ErrorContains(t, err, "annotation "+name+`: "`+value)
+		}
+	}
+	none, err := ruleOf(nil)
+	require.NoError(t, err)
+	require.Nil(t, none)
+}
+
+func TestThresholdsAreReadInAnySpelling(t *testing.T) {
+	annotations := schedule("@hourly")
+	annotations[gitopsv1alpha1.AnnotationDefragmentFree], annotations[gitopsv1alpha1.AnnotationDefragmentFull] = "100 MiB", " 70 % "
+	r, err := ruleOf(annotations)
+	require.NoError(t, err)
+	require.Equal(t, []int64{100 << 20, 70}, []int64{r.free, r.full})
+}
+
+func TestWhatIsWorthIt(t *testing.T) {
+	r, err := ruleOf(schedule("@hourly"))
+	require.NoError(t, err)
+	for _, c := range []struct {
+		size, used int64 // MiB
+		worth      bool
+	}{{1000, 100, true}, {1000, 900, false}, {1000, 800, true}, {1700, 1600, true}, {1700, 1650, false}, {100, 10, false}} {
+		require.Equal(t, c.worth, r.worth(etcd.Status{DBSize: c.size << 20, DBInUse: c.used << 20}, 2<<30), "%+v", c)
+	}
+}
+
+// Each cluster has one turn for each tick, and not all have it at once.
+func TestTurns(t *testing.T) {
+	r, err := ruleOf(schedule("0 * * * *"))
+	require.NoError(t, err)
+	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	turns := map[time.Time]bool{}
+	for _, uid := range []types.UID{"a", "b", "c", "d"} {
+		var ticks []time.Time
+		for now, end := noon.Add(time.Second), noon.Add(5*time.Hour); now.Before(end); {
+			tick, next := r.due(now, uid)
+			if !tick.IsZero() {
+				ticks = append(ticks, tick)
+				turns[now] = true
+			}
+			require.True(t, next.After(now))
+			now = next
+		}
+		require.GreaterOrEqual(t, len(ticks), 4)
+		for i, tick := range ticks[1:] {
+			require.Equal(t, ticks[i].Add(time.Hour), tick)
+		}
+	}
+	require.Greater(t, len(turns), 16, "they have turns of their own")
+}
+
+// double answers in place of members.
+type double struct {
+	etcd.Dialer // nil: methods that the fake does not override must not be called
+	etcd.Reader
+	status etcd.Status
+	err    error
+}
+
+func (d *double) Dial(etcd.Target) (etcd.Reader, error)       { return d, nil }
+func (d *double) Status(context.Context) (etcd.Status, error) { return d.status, d.err }
+func (d *double) Close() error                                { return nil }
+
+func TestOneRequestForATick(t *testing.T) {
+	scheme := runtime.NewScheme()
+	require.NoError(t, errors.Join(corev1.AddToScheme(scheme), etcdv1alpha2.AddToScheme(scheme), opsv1alpha1.AddToScheme(scheme)))
+	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "u", Annotations: schedule("0 * * * *")}}
+	c.Status.ClusterID = "1"
+	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "tenant", Name: "etcd-a", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
+	}}
+	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c, m).WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}).Build()
+	now, etcds := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), &double{}
+	plain := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
+	start := func() *Reconciler {
+		return &Reconciler{Client: api, Reader: api, Ask: &members.Asker{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1), Now: func() time.Time { return now }}
+	}
+	r := start()
+	pass := func() error {
+		result, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: "etcd"}})
+		if err == nil {
+			require.Positive(t, result.RequeueAfter)
+			now = now.Add(result.RequeueAfter)
+		}
+		return err
+	}
+	requests := func() []opsv1alpha1.EtcdOpsRequest {
+		list := &opsv1alpha1.EtcdOpsRequestList{}
+		require.NoError(t, api.List(t.Context(), list))
+		return list.Items
+	}
+	for range 3 {
+		require.NoError(t, pass())
+	}
+	require.Empty(t, requests(), "there is nothing to give back")
+
+	etcds.err = errors.New("away")
+	require.ErrorContains(t, pass(), "away")
+	etcds.err, etcds.status = nil, etcd.Status{DBSize: 1 << 30, DBInUse: 1 << 20}
+	at := now
+	require.NoError(t, pass())
+	first := requests()
+	require.Len(t, first, 1)
+	require.Equal(t, opsv1alpha1.Defragment, first[0].Spec.Type)
+	require.False(t, first[0].AwaitsWord(), "the schedule is the word")
+
+	first[0].Status.Phase = opsv1alpha1.Successful
+	require.NoError(t, api.Status().Update(t.Context(), &first[0]))
+	r, now = start(), at
+	require.NoError(t, pass())
+	require.Equal(t, first[0].Name, requests()[0].Name, "another controller makes none for the same tick")
+	require.NoError(t, pass())
+	next := requests()
+	require.Len(t, next, 1, "the former one goes")
+	require.NotEqual(t, first[0].Name, next[0].Name)
+	require.NoError(t, pass())
+	require.Equal(t, next[0].Name, requests()[0].Name, "it has not ended")
+}

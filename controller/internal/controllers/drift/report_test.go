@@ -1,0 +1,148 @@
+package drift
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// says is the condition of a cluster after a pass.
+func (p *platform) says(name string) *metav1.Condition {
+	p.Helper()
+	p.pass(name)
+	c := &etcdv1alpha2.EtcdCluster{}
+	require.NoError(p, p.Get(p.Context(), keyOf(name), c))
+	require.NotNil(p, meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable), "what the operator says stays")
+	return meta.FindStatusCondition(c.Status.Conditions, ConditionMembersCurrent)
+}
+
+func alone(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Replicas = ptr.To[int32](1) }
+
+func TestTheClusterSaysWhetherItsSpecHasArrived(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) {
+		alone(s)
+		s.Version = "3.6.16"
+	})
+	require.Equal(t, "Pending", p.says("etcd").Reason)
+	one := p.going()[0]
+	p.end(one, opsv1alpha1.Failed)
+	failed := p.says("etcd")
+	require.Equal(t, "Failed", failed.Reason)
+	require.Contains(t, failed.Message, one.Name)
+
+	m := &etcdv1alpha2.EtcdMember{}
+	require.NoError(t, p.Get(t.Context(), types.NamespacedName{Namespace: "etcd", Name: "etcd-a"}, m))
+	m.Spec.Version = "3.6.16"
+	require.NoError(t, p.Update(t.Context(), m))
+	one = p.requests()[0]
+	one.Status.StartedAt = &metav1.Time{Time: p.now}
+	p.end(one, opsv1alpha1.Progressing)
+	require.Equal(t, "Progressing", p.says("etcd").Reason, "it still looks whether the members are well")
+	p.end(p.requests()[0], opsv1alpha1.Successful)
+	require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+	before := p.writes
+	p.pass("etcd")
+	require.Equal(t, before, p.writes)
+
+	p.cluster("more", "", func(*etcdv1alpha2.EtcdClusterSpec) {})
+	require.Equal(t, "WaitingForMember", p.says("more").Reason)
+	p.cluster("off", opsv1alpha1.ChangesOff, alone)
+	require.Nil(t, p.says("off"))
+}
+
+func TestTheClusterNamesItsAutoscaler(t *testing.T) {
+	p := newPlatform(t)
+	more := func(s *etcdv1alpha2.EtcdClusterSpec) {
+		alone(s)
+		s.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+	}
+	for name, mode := range map[string]string{"initial": "Initial", "off": "Off"} {
+		p.cluster(name, "", more)
+		vpa := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{
+			"targetRef": map[string]any{"kind": "EtcdCluster", "name": name}, "updatePolicy": map[string]any{"updateMode": mode},
+		}}}
+		vpa.SetAPIVersion("autoscaling.k8s.io/v1")
+		vpa.SetKind("VerticalPodAutoscaler")
+		vpa.SetNamespace(name)
+		vpa.SetName("vpa-" + name)
+		require.NoError(t, p.Create(t.Context(), vpa))
+	}
+	scaled := p.says("initial")
+	require.Equal(t, ReasonResourcesAutoscaled, scaled.Reason)
+	require.Equal(t, metav1.ConditionTrue, scaled.Status)
+	require.Contains(t, scaled.Message, `VerticalPodAutoscaler "vpa-initial" (mode Initial) owns the resources`)
+	require.Empty(t, p.requests())
+	require.Equal(t, metav1.ConditionFalse, p.says("off").Status)
+	require.Len(t, p.requests(), 1)
+}
+
+func TestTheClusterWarnsOfAVersionThatWouldNotFit(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("far", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.8.0" })
+	require.Contains(t, p.says("far").Message, "Scaling or a lost member would now bring etcd 3.8.0, which does not fit 3.6.11")
+	p.cluster("near", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.7.0" })
+	require.NotContains(t, p.says("near").Message, "does not fit")
+}
+
+func TestMembersCurrentFollowsTheMembers(t *testing.T) {
+	type member = etcdv1alpha2.EtcdMember
+	for want, disturb := range map[string]func(*platform){
+		"Members: 0 ready, 1 present, 1 desired": func(p *platform) {
+			update(p, "etcd", "etcd-a", &member{}, func(m *member) { m.Status.IsVoter = false })
+		},
+		"once they are deleted: etcd-a": func(p *platform) {
+			update(p, "etcd", "etcd-a", &corev1.Pod{}, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+		},
+		"status.observed, with version 3.7.0": func(p *platform) {
+			update(p, "etcd", "etcd", &etcdv1alpha2.EtcdCluster{}, func(c *etcdv1alpha2.EtcdCluster) {
+				c.Status.Observed = &etcdv1alpha2.ObservedSpec{Version: "3.7.0", Replicas: 1, Resources: c.Spec.Resources}
+			})
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			p := newPlatform(t)
+			p.cluster("etcd", "", alone)
+			require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+			disturb(p)
+			require.Equal(t, metav1.ConditionFalse, p.says("etcd").Status)
+			require.Contains(t, p.says("etcd").Message, want)
+		})
+	}
+}
+
+func TestAClusterScaledToZeroIsCurrentAndGetsNoRequests(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) { s.Replicas, s.Version = ptr.To[int32](0), "3.6.16" })
+	require.Equal(t, metav1.ConditionFalse, p.says("etcd").Status, "the member still runs")
+	update(p, "etcd", "etcd-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) { m.Spec.Dormant = true })
+	require.NoError(t, p.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "etcd", Name: "etcd-a"}}))
+	require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+	require.Empty(t, p.requests())
+}
+
+func TestAnIncompleteUpgradeIsReportedAndCanBeReverted(t *testing.T) {
+	p := newPlatform(t)
+	c := p.cluster("etcd", "", func(*etcdv1alpha2.EtcdClusterSpec) {})
+	upgraded := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-b"}}
+	upgraded.Spec.Version, upgraded.Spec.Resources = "3.7.0", c.Spec.Resources
+	p.addMember(c, upgraded)
+	require.NotContains(t, p.says("etcd").Message, "does not fit")
+	require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
+	require.True(t, meta.IsStatusConditionTrue(c.Status.Conditions, "MixedVersions"))
+
+	update(p, "etcd", "etcd-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) { m.Status.Version = "3.7.0" })
+	require.Contains(t, p.says("etcd").Message, "does not fit")
+	require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
+	require.Nil(t, meta.FindStatusCondition(c.Status.Conditions, "MixedVersions"))
+}

@@ -1,0 +1,81 @@
+package misspelling
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// repeatEvery keeps the event visible: by default the API server deletes events after an hour.
+const repeatEvery = 30 * time.Minute
+
+// watchAnnotations watches the kinds that users annotate, each in the form in which it is already cached. Strategies and BackupClasses
+// are not among them, because the strategy's Ready condition reports their mistakes.
+func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
+	backup := &metav1.PartialObjectMetadata{}
+	backup.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool { return len(spelling.Annotations(o.GetAnnotations())) > 0 })
+	misspelled.UpdateFunc = func(e event.UpdateEvent) bool {
+		return !maps.Equal(e.ObjectOld.GetAnnotations(), e.ObjectNew.GetAnnotations())
+	}
+	for _, empty := range []client.Object{
+		backup, &backupsv1alpha1.Plan{}, &backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}, etcdv1alpha2.WholeCluster(),
+		&opsv1alpha1.EtcdOpsRequest{}, &gitopsv1alpha1.Etcd{},
+	} {
+		kind, err := r.GroupVersionKindFor(empty)
+		if err != nil {
+			return fmt.Errorf("watch annotations: %w", err)
+		}
+		// Only our own groups are optional. The controller restarts when one of them is installed.
+		_, err = r.RESTMapper().RESTMapping(kind.GroupKind(), kind.Version)
+		if meta.IsNoMatchError(err) && strings.HasSuffix(kind.Group, ".cozy-etcd.io") {
+			continue
+		}
+		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).For(empty, builder.WithPredicates(misspelled))
+		if err := ratelimit.Complete(b, controller.Options{}, r.checkAnnotations(mgr.GetCache(), empty)); err != nil {
+			return fmt.Errorf("watch the annotations of %s: %w", kind.Kind, err)
+		}
+	}
+	return nil
+}
+
+// checkAnnotations warns about an object for as long as it has a misspelled annotation.
+func (r *Reconciler) checkAnnotations(cache client.Reader, empty client.Object) reconcile.Func {
+	return func(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+		object, _ := empty.DeepCopyObject().(client.Object)
+		if err := cache.Get(ctx, request.NamespacedName, object); err != nil {
+			return ctrl.Result{}, client.IgnoreNotFound(err)
+		}
+		var messages []string
+		for _, mistake := range spelling.Annotations(object.GetAnnotations()) {
+			messages = append(messages, mistake.Message)
+		}
+		if len(messages) == 0 {
+			return ctrl.Result{}, nil
+		}
+		r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUnknownAnnotation, "CheckAnnotations",
+			"%s", statemachine.Note(strings.Join(messages, "; ")))
+		return ctrl.Result{RequeueAfter: repeatEvery}, nil
+	}
+}

@@ -1,0 +1,63 @@
+package misspelling
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
+	e, namespace := controlPlane.Env(t), controlPlane.Namespace(t)
+	mgr, err := ctrl.NewManager(e.Config, ctrl.Options{
+		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+	})
+	require.NoError(t, err)
+	recorder := events.NewFakeRecorder(100)
+	require.NoError(t, (&Reconciler{Client: mgr.GetClient(), Events: recorder, Now: time.Now}).SetupWithManager(mgr))
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- mgr.Start(ctx) }()
+	defer func() { stop(); require.NoError(t, <-ended) }()
+	expect := func(want string) {
+		t.Helper()
+		timeout := time.After(time.Minute)
+		for {
+			select {
+			case event := <-recorder.Events:
+				if strings.Contains(event, want) {
+					return
+				}
+			case <-timeout:
+				t.Fatalf("no event with %s", want)
+			}
+		}
+	}
+
+	application := corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
+	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "nightly"}}
+	plan.Spec.ApplicationRef, plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = application, "daily", "0 2 * * *"
+	plan.Annotations = map[string]string{"cozy-etcd.io/schedule.windows": "1h"}
+	require.NoError(t, e.Client.Create(ctx, plan))
+	expect(`write "cozy-etcd.io/schedule.window"`)
+
+	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "b"}}
+	backup.Spec.ApplicationRef, backup.Spec.StrategyRef, backup.Spec.TakenAt = application, backupstrategy.StrategyRef("s"), metav1.Now()
+	require.NoError(t, e.Client.Create(ctx, backup))
+	backup.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
+	require.NoError(t, e.Client.Update(ctx, backup))
+	expect(`write "cozy-etcd.io/remove"`)
+}

@@ -1,0 +1,113 @@
+// Package misspelling tells who means an etcd, and names it by a kind that nobody backs up, what to write: Cozystack's own driver says only that its class has no row for that
+// kind, and Plans are not looked at before their first run. It also reports misspelled annotations.
+package misspelling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// recent is how old the end of a job may be that is still told of: a controller that starts anew finds all there are.
+const recent = time.Hour
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;plans;backupclasses,verbs=get;list;watch
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status,verbs=patch
+
+// Reconciler looks at BackupJobs and Plans, whoever runs them.
+type Reconciler struct {
+	client.Client
+	Events events.EventRecorder
+	Now    func() time.Time
+}
+
+// SetupWithManager starts the controllers that check application references and annotation names.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	misnamed := predicate.NewPredicateFuncs(func(o client.Object) bool {
+		switch o := o.(type) {
+		case *backupsv1alpha1.BackupJob:
+			return backupstrategy.Misnamed(o.Spec.ApplicationRef)
+		case *backupsv1alpha1.Plan:
+			return backupstrategy.Misnamed(o.Spec.ApplicationRef)
+		}
+		return false
+	})
+	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
+	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
+	return errors.Join(ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)),
+		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.plan)), r.watchAnnotations(mgr))
+}
+
+// backupJob fails a job that nobody has failed yet, and tells of one that has ended, as its message may be of somebody who does not know etcds.
+func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	job := &backupsv1alpha1.BackupJob{}
+	if err := r.Get(ctx, req.NamespacedName, job); err != nil || !job.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	advice, err := r.advice(ctx, job.Spec.BackupClassName, job.Spec.ApplicationRef)
+	if err != nil || advice == "" {
+		return ctrl.Result{}, err
+	}
+	now := metav1.NewTime(r.Now())
+	if job.Status.Phase.Terminal() {
+		if end := job.Status.CompletedAt; end == nil || now.Sub(end.Time) < recent {
+			r.tell(job, advice)
+		}
+		return ctrl.Result{}, nil
+	}
+	after := job.DeepCopy()
+	after.Status.Phase, after.Status.CompletedAt, after.Status.Message = backupsv1alpha1.BackupJobFailed, &now, advice
+	status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s", advice)
+	_, err = status.Patch(ctx, r.Client, job, after)
+	if apierrors.IsConflict(err) { // a newer one is on its way
+		err = nil
+	}
+	return ctrl.Result{}, client.IgnoreNotFound(err)
+}
+
+func (r *Reconciler) plan(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	plan := &backupsv1alpha1.Plan{}
+	if err := r.Get(ctx, req.NamespacedName, plan); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	advice, err := r.advice(ctx, plan.Spec.BackupClassName, plan.Spec.ApplicationRef)
+	if err == nil && advice != "" {
+		r.tell(plan, advice)
+	}
+	return ctrl.Result{}, err
+}
+
+func (r *Reconciler) tell(about client.Object, advice string) {
+	r.Events.Eventf(about, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonApplicationUnsupported, "Backup", "%s", advice)
+}
+
+// advice is empty where the class has a row for that kind: then somebody serves it.
+func (r *Reconciler) advice(ctx context.Context, name string, ref corev1.TypedLocalObjectReference) (string, error) {
+	class := &backupsv1alpha1.BackupClass{}
+	if err := r.Get(ctx, client.ObjectKey{Name: name}, class); client.IgnoreNotFound(err) != nil {
+		return "", fmt.Errorf("read BackupClass %q: %w", name, err)
+	}
+	if _, err := backupstrategy.Resolve(class, ref); err == nil {
+		return "", nil
+	}
+	return fmt.Sprintf("spec.applicationRef: nobody backs up kind %q of group %q; for an etcd, write kind %s and apiGroup %s",
+		ref.Kind, ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.EtcdApplicationKind, backupsv1alpha1.DefaultApplicationGroup), nil
+}

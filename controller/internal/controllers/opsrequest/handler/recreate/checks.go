@@ -1,0 +1,89 @@
+package recreate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// precheck runs the checks of the RestoreJob that the request would create, for a snapshot of the running members.
+func precheck(ctx context.Context, w *handler.Context, d backupstrategy.Destination, options map[string]any) error {
+	if w.Restores == nil {
+		return nil
+	}
+	raw, err := restoreOptions(options)
+	if err != nil {
+		return err
+	}
+	expected := verifier.Verified{Minor: database.MinorOf(w.Cluster.Spec.Version), AuthEnabled: w.Cluster.Spec.Auth != nil && w.Cluster.Spec.Auth.Enabled}
+	if m := source(w); m != nil {
+		expected.Minor, expected.DatabaseBytes, expected.InUseBytes = database.MinorOf(m.Answer.Version), m.Answer.DBSize, m.Answer.DBInUse
+	}
+	object := objectIn(d, backupstrategy.SnapshotName(w.Request), expected.DatabaseBytes)
+	return w.Restores.Precheck(ctx, client.ObjectKeyFromObject(w.Cluster), raw, object, expected)
+}
+
+// readyFirst checks what the snapshot needs before the first control plane is scaled down.
+func readyFirst(ctx context.Context, w *handler.Context) error {
+	if w.Restores == nil || w.Asleep() || !slices.ContainsFunc(w.Planes, func(p *kamaji.Plane) bool { return p.Seen.Wanted }) {
+		return nil
+	}
+	if err := unblocked(ctx, w); err != nil {
+		return err
+	}
+	place, err := Place(ctx, w)
+	if err != nil {
+		return err
+	}
+	return w.Restores.Ready(ctx, w.Request.Namespace, objectIn(place.Destination, backupstrategy.SnapshotName(w.Request)+"-check", largest(w)))
+}
+
+// unblocked waits while Cozystack's built-in driver could take the request's RestoreJob, and delete the cluster a second time.
+func unblocked(ctx context.Context, w *handler.Context) error {
+	if w.Restores == nil {
+		return nil
+	}
+	if why := w.Restores.Blocked(ctx); why != "" {
+		return fault.Waitingf(opsv1alpha1.ReasonWaitingForRestore, "no restore can begin: %s", why)
+	}
+	return nil
+}
+
+// maxScratchWait bounds the snapshot's wait for scratch space while control planes are scaled down.
+const maxScratchWait = 2 * time.Minute
+
+// limitScratchWait returns a context that is cancelled with a terminal fault once a wait for scratch space has lasted too long.
+func limitScratchWait(ctx context.Context, limit time.Duration) (limited context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var timer *time.Timer
+	return artifact.OnWaiting(ctx, func(waiting bool) {
+		if !waiting {
+			timer.Stop()
+			return
+		}
+		timer = time.AfterFunc(limit, func() {
+			cancel(fault.Terminalf(backupsv1alpha1.ReasonWaitingForSlot,
+				"other restores used the controller's scratch space for %s. Nothing was deleted. Try again when they have ended", limit))
+		})
+	}), func() { cancel(nil) }
+}
+
+func objectIn(d backupstrategy.Destination, name string, size int64) location.Source {
+	return location.Source{
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.ObjectKey(name), Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		CredentialsSecretName: d.CredentialsSecretName, SizeBytes: size,
+	}
+}

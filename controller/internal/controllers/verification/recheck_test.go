@@ -1,0 +1,152 @@
+package verification
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+var (
+	verifyOnly = map[string]string{proving.ParameterLevel: "Verified"}
+	verified   = map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"}
+)
+
+func (w *world) stored(name string) *backupsv1alpha1.Backup {
+	w.t.Helper()
+	b := w.backup(name, verifyOnly)
+	_, err := w.look(b)
+	require.NoError(w.t, err)
+	return b
+}
+
+func (w *world) annotate(b *backupsv1alpha1.Backup, name, value string) {
+	w.t.Helper()
+	w.read(b)
+	metav1.SetMetaDataAnnotation(&b.ObjectMeta, name, value)
+	require.NoError(w.t, w.r.Update(w.t.Context(), b))
+}
+
+func TestBackupRecoversWhenItsObjectReappears(t *testing.T) {
+	w := newWorld(t)
+	w.confirm = store.Failed("HEAD", store.ErrNotFound, "")
+	b := w.stored("b")
+	require.Equal(t, backupsv1alpha1.BackupFailed, b.Status.Phase)
+
+	w.confirm, w.now = nil, w.now.Add(15*time.Second)
+	w.turn(b)
+	w.requireState(b, "Verified", "Ready", verified)
+	require.Contains(t, w.beside, backupstrategy.ManifestSuffix, "it was not written while the object was missing")
+	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextProof)
+}
+
+func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		err     error
+		longest time.Duration
+	}{
+		"missing": {store.Failed("GET", store.ErrNotFound, ""), 24 * time.Hour},
+		"corrupt": {fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch, "another hash"), 7 * 24 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			b := w.stored("b")
+			w.prove = c.err
+			var pauses []time.Duration
+			for len(pauses) < 60 {
+				w.turn(b)
+				next, planned := timeOf(b.Annotations[backupsv1alpha1.AnnotationNextProof])
+				require.True(t, planned)
+				pauses = append(pauses, next.Sub(w.now))
+				if w.now = next; pauses[len(pauses)-1] == c.longest {
+					break
+				}
+			}
+			require.Equal(t, c.longest, pauses[len(pauses)-1], "%v", pauses)
+			require.LessOrEqual(t, pauses[0], 5*time.Minute)
+			require.Len(t, w.r.Events.(*events.FakeRecorder).Events, 1, "only the first failure is an event")
+			w.prove = nil
+			w.turn(b)
+			w.requireState(b, "Verified", "Ready", verified)
+		})
+	}
+}
+
+func TestBackupsOfEarlierReleaseAreVerified(t *testing.T) {
+	for name, reads := range map[string]int{"pending": 1, "stored": 1, "verified": 0, "failed": 1} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			text, err := os.ReadFile("testdata/f25a9c6/" + name + ".yaml")
+			require.NoError(t, err)
+			b := &backupsv1alpha1.Backup{}
+			require.NoError(t, yaml.UnmarshalStrict(text, b))
+			b.Namespace, w.now = w.namespace, b.Spec.TakenAt.Add(time.Hour)
+			require.NoError(t, w.r.Create(t.Context(), b))
+			_, err = w.look(b)
+			require.NoError(t, err)
+			w.turn(b)
+			w.requireState(b, "Verified", "Ready", verified)
+			require.Equal(t, reads, w.reads)
+		})
+	}
+}
+
+// killDuringVerification ends the goroutine of a pass while it reads the snapshot, so that nothing after that point runs.
+func (w *world) killDuringVerification() {
+	w.reading = runtime.Goexit
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = w.r.takeTurn(w.t.Context(), reconcile.Request{})
+	}()
+	<-ended
+	w.reading, w.now = nil, w.now.Add(time.Minute)
+}
+
+func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
+	w := newWorld(t)
+	b := w.stored("b")
+	for range 4 {
+		w.killDuringVerification()
+	}
+	require.Equal(t, 2, w.reads)
+	w.read(b)
+	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "Unknown VerificationInterrupted"})
+	require.Contains(t, meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "cozy-etcd.io/next-proof=now")
+
+	w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+	w.killDuringVerification()
+	w.turn(b)
+	w.requireState(b, "Verified", "Ready", verified)
+	require.Empty(t, b.Annotations, "a single kill leaves no trace")
+}
+
+func TestAttemptsThatEndAreNotCountedAsInterrupted(t *testing.T) {
+	w := newWorld(t)
+	b := w.stored("b")
+	for i := range 6 {
+		w.prove, w.reading = context.Canceled, nil // a restore needs the scratch folder, or the controller shuts down
+		if i >= 3 {
+			w.prove, w.reading = nil, func() { w.annotate(b, "example.org/edited", w.now.String()) }
+		}
+		w.turn(b)
+		w.now = w.now.Add(time.Minute)
+	}
+	w.reading = nil
+	w.turn(b)
+	w.requireState(b, "Verified", "Ready", verified)
+}

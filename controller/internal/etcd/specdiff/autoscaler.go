@@ -1,0 +1,37 @@
+package specdiff
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// AutoscalerKind is the kind of VerticalPodAutoscalers.
+var AutoscalerKind = schema.GroupVersionKind{Group: "autoscaling.k8s.io", Version: "v1", Kind: "VerticalPodAutoscaler"}
+
+// Autoscaler names the VerticalPodAutoscaler that owns the resources; empty where none does. What it gives would look like an edit for ever.
+func Autoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(AutoscalerKind.GroupVersion().WithKind(AutoscalerKind.Kind + "List"))
+	err := reader.List(ctx, list, client.InNamespace(cluster.Namespace))
+	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
+		return "", nil
+	}
+	for _, vpa := range list.Items {
+		kind, _, _ := unstructured.NestedString(vpa.Object, "spec", "targetRef", "kind")
+		name, _, _ := unstructured.NestedString(vpa.Object, "spec", "targetRef", "name")
+		mode, _, _ := unstructured.NestedString(vpa.Object, "spec", "updatePolicy", "updateMode")
+		if kind == "EtcdCluster" && name == cluster.Name && mode != "Off" {
+			return fmt.Sprintf("VerticalPodAutoscaler %q (mode %s)", vpa.GetName(), cmp.Or(mode, "Auto")), nil
+		}
+	}
+	return "", err
+}

@@ -1,0 +1,123 @@
+package specdiff
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+func memory(requested, limited string) corev1.ResourceRequirements {
+	r := corev1.ResourceRequirements{}
+	if requested != "" {
+		r.Requests = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(requested)}
+	}
+	if limited != "" {
+		r.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(limited)}
+	}
+	return r
+}
+
+func running(version string, resources corev1.ResourceRequirements, options *etcdv1alpha2.EtcdOptions) []Member {
+	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}}
+	m.Spec.Version, m.Spec.Resources, m.Spec.Options = version, resources, options
+	return []Member{{EtcdMember: m}}
+}
+
+// What is only written differently is no edit.
+func TestSpellingIsNoEdit(t *testing.T) {
+	for name, c := range map[string]struct{ want, has etcdv1alpha2.EtcdOptions }{
+		"hours":                     {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "periodic", AutoCompactionRetention: "1"}, etcdv1alpha2.EtcdOptions{AutoCompactionRetention: "60m"}},
+		"no compaction":             {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "0"}, etcdv1alpha2.EtcdOptions{}},
+		"the quota of etcd's own":   {etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](2 << 30)}, etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](0)}},
+		"leading zeros of a number": {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "0100"}, etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "100"}},
+	} {
+		require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Options: &c.want}, running("", memory("", ""), &c.has)), name)
+	}
+	for _, r := range [][2]corev1.ResourceRequirements{
+		{memory("1Gi", "1Gi"), memory("", "1024Mi")}, {memory("0.5Gi", "1073741824"), memory("512Mi", "1Gi")}, {{Requests: corev1.ResourceList{}}, {}},
+	} {
+		require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Resources: r[0]}, running("", r[1], nil)), "%v", r)
+	}
+}
+
+func TestEditsComeInOrder(t *testing.T) {
+	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi"), Options: &etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](4 << 30)}}
+	want.Storage.Size = resource.MustParse("8Gi")
+	members := running("3.6.11", memory("", "512Mi"), nil)
+	members[0].Claim = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("4Gi")}}}
+	edits := Edits(want, members)
+	var order []opsv1alpha1.Type
+	names := map[string]bool{}
+	for _, e := range edits {
+		order = append(order, e.Type)
+		require.Equal(t, []string{"etcd-a"}, e.Members)
+		for _, uid := range []types.UID{"before", "restored"} {
+			r, err := e.Request(&etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: uid}})
+			require.NoError(t, err)
+			names[r.Name] = true
+		}
+	}
+	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion}, order)
+	require.Len(t, names, 8, "a restored cluster gets requests of its own")
+}
+
+func TestAVolumeThatIsStillToComeIsNoEdit(t *testing.T) {
+	members := running("3.6.11", memory("", ""), nil)
+	members[0].Claim = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}}
+	require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("8Gi")}}, members))
+}
+
+func TestTheSameEditMadeAgainIsNotSwallowed(t *testing.T) {
+	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "u"}}
+	edit := Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}
+	first, err := edit.Request(cluster)
+	require.NoError(t, err)
+	first.UID = "first"
+	for phase, again := range map[opsv1alpha1.Phase]bool{"": false, opsv1alpha1.Progressing: false, opsv1alpha1.Failed: false, opsv1alpha1.Denied: false, opsv1alpha1.Successful: true} {
+		first.Status.Phase = phase
+		second, err := edit.Request(cluster, *first)
+		require.NoError(t, err)
+		require.Equal(t, again, second.Name != first.Name && second.UID == "", "%q", phase)
+		if again {
+			second.Status.Phase = phase
+			third, err := edit.Request(cluster, *first, *second)
+			require.NoError(t, err)
+			require.NotContains(t, []string{first.Name, second.Name}, third.Name)
+		}
+	}
+}
+
+// Somebody has patched the EtcdMember and left its Pod, or an autoscaler that is off by now has made that.
+func TestWhatRunsCounts(t *testing.T) {
+	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi")}
+	for name, c := range map[string]struct {
+		runs string
+		pod  func(*corev1.Container)
+		edit opsv1alpha1.Type
+	}{
+		"former memory":      {"3.6.16", func(c *corev1.Container) { c.Resources = memory("", "512Mi") }, opsv1alpha1.VerticalScaling},
+		"former flags":       {"3.6.16", func(c *corev1.Container) { c.Args = []string{"--snapshot-count=5"} }, opsv1alpha1.Reconfigure},
+		"former version":     {"3.6.11", func(c *corev1.Container) { c.Image = "mirror/etcd:v3.6.11@sha256:00" }, opsv1alpha1.UpdateVersion},
+		"a status that lags": {"3.6.11", func(*corev1.Container) {}, ""},
+		"a digest":           {"3.6.16", func(c *corev1.Container) { c.Image = "mirror/etcd@sha256:00" }, ""},
+		"defaults":           {"3.6.16", func(c *corev1.Container) { c.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("1") }, ""},
+	} {
+		members := running(want.Version, want.Resources, nil)
+		etcd := corev1.Container{Name: "etcd", Image: "etcd:v3.6.16", Resources: memory("1Gi", "1Gi")}
+		c.pod(&etcd)
+		members[0].Status.Version, members[0].Pod = c.runs, &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "sidecar"}, etcd}}}
+		var found opsv1alpha1.Type
+		for _, e := range Edits(want, members) {
+			found += e.Type
+		}
+		require.Equal(t, c.edit, found, name)
+	}
+}

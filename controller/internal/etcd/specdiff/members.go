@@ -1,0 +1,54 @@
+// Package specdiff tells what an EtcdCluster's spec asks for and its running members do not have. The operator hands replicas on, and everything else only to members that
+// it makes later.
+package specdiff
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// Member is an EtcdMember with what it runs in.
+type Member struct {
+	*etcdv1alpha2.EtcdMember
+	Pod   *corev1.Pod                   // nil while there is none
+	Claim *corev1.PersistentVolumeClaim // of its volume; nil where there is none
+}
+
+// Members reads those of a cluster, by name. Whoever changes them by that reads uncached.
+func Members(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) ([]Member, error) {
+	in := []client.ListOption{client.InNamespace(cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}}
+	members, pods, claims := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}
+	for _, list := range []client.ObjectList{members, pods, claims} {
+		if err := reader.List(ctx, list, in...); err != nil {
+			return nil, fmt.Errorf("list %T of EtcdCluster %q: %w", list, cluster.Name, err)
+		}
+	}
+	var found []Member
+	for i := range members.Items {
+		m := Member{EtcdMember: &members.Items[i]}
+		if !metav1.IsControlledBy(m, cluster) {
+			continue
+		}
+		for j := range pods.Items {
+			if metav1.IsControlledBy(&pods.Items[j], m) {
+				m.Pod = &pods.Items[j]
+			}
+		}
+		for j := range claims.Items {
+			if metav1.IsControlledBy(&claims.Items[j], m) {
+				m.Claim = &claims.Items[j]
+			}
+		}
+		found = append(found, m)
+	}
+	slices.SortFunc(found, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	return found, nil
+}

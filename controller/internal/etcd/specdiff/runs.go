@@ -1,0 +1,168 @@
+package specdiff
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// etcdContainer is the name that the operator gives to etcd in a member's Pod.
+const etcdContainer = "etcd"
+
+func (m Member) container() *corev1.Container {
+	if m.Pod == nil {
+		return nil
+	}
+	for i := range m.Pod.Spec.Containers {
+		if m.Pod.Spec.Containers[i].Name == etcdContainer {
+			return &m.Pod.Spec.Containers[i]
+		}
+	}
+	return nil
+}
+
+// Crashed tells that the member's etcd has ended, and waits for its next start.
+func (m Member) Crashed() bool {
+	return m.Pod != nil && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == etcdContainer && (c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil)
+	})
+}
+
+// HasResources tells that the member is made with these resources, and that its container, where there is one, has them. More than that does not matter: a LimitRange may have added it.
+func (m Member) HasResources(want corev1.ResourceRequirements) bool {
+	c := m.container()
+	return SameResources(m.Spec.Resources, want) && (c == nil || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
+}
+
+func has(there, wanted corev1.ResourceList) bool {
+	for name, amount := range wanted {
+		if q, ok := there[name]; !ok || q.Cmp(amount) != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// bound tells that the member has its volume. One that is still to come has the size that was asked for.
+func (m Member) bound() bool { return m.Claim != nil && len(m.Claim.Status.Capacity) > 0 }
+
+// HasVolume tells that the member's volume has this size. A larger one will do.
+func (m Member) HasVolume(size resource.Quantity) bool {
+	if m.Claim == nil {
+		return false
+	}
+	has := m.Claim.Status.Capacity[corev1.ResourceStorage]
+	return has.Cmp(size) >= 0
+}
+
+// HasClass tells that the member's volume is of this StorageClass.
+func (m Member) HasClass(name string) bool {
+	return m.Claim != nil && m.Claim.Spec.StorageClassName != nil && *m.Claim.Spec.StorageClassName == name
+}
+
+// SameResources compares what Kubernetes makes of them: what is limited and not requested is requested like that.
+func SameResources(a, b corev1.ResourceRequirements) bool {
+	return equality.Semantic.DeepEqual(a.Limits, b.Limits) && equality.Semantic.DeepEqual(requests(a), requests(b))
+}
+
+func requests(r corev1.ResourceRequirements) corev1.ResourceList {
+	all := corev1.ResourceList{}
+	maps.Copy(all, r.Limits)
+	maps.Copy(all, r.Requests)
+	return all
+}
+
+// hasVersion tells that the member is made with this version, and runs no other. For that, image and status have to agree: the status lags behind a restart, and a
+// mirror may name images as it likes.
+func (m Member) hasVersion(want string) bool {
+	c, runs := m.container(), m.Status.Version
+	if c == nil || runs == "" || runs == want {
+		return m.Spec.Version == want
+	}
+	image, _, _ := strings.Cut(c.Image, "@")
+	return m.Spec.Version == want && !strings.HasSuffix(image, ":v"+runs)
+}
+
+// HasOptions tells that the member is made with these options, and that its container, where there is one, was started with them.
+func (m Member) HasOptions(want *etcdv1alpha2.EtcdOptions) bool {
+	c := m.container()
+	return SameOptions(m.Spec.Options, want) && (c == nil || SameOptions(optionsOf(c), want))
+}
+
+func optionsOf(c *corev1.Container) *etcdv1alpha2.EtcdOptions {
+	o := &etcdv1alpha2.EtcdOptions{}
+	for _, arg := range append(append([]string{}, c.Command...), c.Args...) {
+		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		number, _ := strconv.ParseInt(value, 10, 64)
+		switch name {
+		case "quota-backend-bytes":
+			o.QuotaBackendBytes = &number
+		case "snapshot-count":
+			o.SnapshotCount = &number
+		case "auto-compaction-mode":
+			o.AutoCompactionMode = value
+		case "auto-compaction-retention":
+			o.AutoCompactionRetention = value
+		}
+	}
+	return o
+}
+
+// SameOptions compares what etcd makes of them, and not how they are written.
+func SameOptions(a, b *etcdv1alpha2.EtcdOptions) bool { return tuningOf(a) == tuningOf(b) }
+
+// tuning is what options come to.
+type tuning struct {
+	Quota      int64  `json:"quota"`
+	Snapshots  int64  `json:"snapshots,omitempty"` // 0: etcd's own number
+	Compaction string `json:"compaction,omitempty"`
+}
+
+func tuningOf(o *etcdv1alpha2.EtcdOptions) tuning {
+	t := tuning{Quota: Quota(o)}
+	if o == nil {
+		return t
+	}
+	if o.SnapshotCount != nil {
+		t.Snapshots = *o.SnapshotCount
+	}
+	t.Compaction = compaction(o.AutoCompactionMode, o.AutoCompactionRetention)
+	return t
+}
+
+// compaction is empty where etcd does none by itself. It reads a plain number as hours, unless revisions are meant.
+func compaction(mode, retention string) string {
+	if mode == "revision" {
+		if n, _ := strconv.ParseInt(retention, 10, 64); n > 0 {
+			return strconv.FormatInt(n, 10) + " revisions"
+		}
+		return ""
+	}
+	kept, err := time.ParseDuration(retention)
+	if hours, plain := strconv.ParseInt(retention, 10, 32); plain == nil {
+		kept, err = time.Duration(hours)*time.Hour, nil
+	}
+	if err != nil || kept == 0 {
+		return ""
+	}
+	return kept.String()
+}
+
+// defaultQuota is what etcd takes without the option.
+const defaultQuota = 2 << 30
+
+// Quota is the size at which etcd refuses writes.
+func Quota(o *etcdv1alpha2.EtcdOptions) int64 {
+	if o != nil && o.QuotaBackendBytes != nil && *o.QuotaBackendBytes > 0 {
+		return *o.QuotaBackendBytes
+	}
+	return defaultQuota
+}

@@ -1,0 +1,38 @@
+package cozystack
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T) {
+	for _, c := range []struct {
+		name, reason string
+		phase        opsv1alpha1.Phase
+		held, waits  bool
+	}{
+		{"scaling down", opsv1alpha1.ReasonWaitingForSleep, opsv1alpha1.Progressing, true, true},
+		{"failed, and not yet scaled back up", opsv1alpha1.ReasonRestoreFailed, opsv1alpha1.Failed, true, true},
+		{"paused before scaling down", opsv1alpha1.ReasonControllerLeaves, opsv1alpha1.Progressing, true, false},
+		{"finished", opsv1alpha1.ReasonRestored, opsv1alpha1.Successful, false, false},
+	} {
+		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move"}}
+		r.Spec.Type, r.Status.Phase, r.Status.StartedAt = opsv1alpha1.StorageMigration, c.phase, new(metav1.Now())
+		r.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: c.reason}}
+		if c.held {
+			r.Finalizers = []string{opsv1alpha1.Finalizer}
+		}
+		waitingFor := HandBack{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(r).Build()}.look(t.Context())
+		if c.waits {
+			require.Contains(t, waitingFor, "EtcdOpsRequest a/move", c.name)
+		} else {
+			require.Empty(t, waitingFor, c.name)
+		}
+	}
+}

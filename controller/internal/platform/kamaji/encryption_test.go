@@ -1,0 +1,62 @@
+package kamaji
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+)
+
+func TestWhichKeysAConfigurationReads(t *testing.T) {
+	var c EncryptionConfiguration
+	require.NoError(t, yaml.Unmarshal([]byte(`
+resources:
+- resources: [secrets]
+  providers:
+  - kms: {apiVersion: v2, name: cloud}
+  - aescbc: {keys: [{name: new, secret: eA==}, {name: "a:b", secret: eA==}, {name: 2026, secret: eA==}]}
+- resources: ["*.*"]
+  providers:
+  - secretbox: {keys: [{name: box, secret: eA==}]}
+  - kms: {name: legacy}
+  - identity: {}
+`), &c))
+	for name, forSecrets := range map[string]bool{
+		"kms:v2:cloud": true, "aescbc:v1:new": true, "aescbc:v1:a": true, "aescbc:v1:2026": true,
+		"secretbox:v1:box": false, "kms:v1:legacy": false, database.Identity: false,
+	} {
+		require.Equal(t, forSecrets, c.Reads(database.EncryptionKey{Name: name, Secrets: true}), name)
+		require.True(t, c.Reads(database.EncryptionKey{Name: name}), name)
+	}
+	require.False(t, c.Reads(database.EncryptionKey{Name: "aesgcm:v1:new"}))
+	require.True(t, EncryptionConfiguration{}.Reads(database.EncryptionKey{Name: database.Identity, Secrets: true}))
+}
+
+func TestTheConfigurationIsFoundInItsVolume(t *testing.T) {
+	secret := func(name string) corev1.Volume {
+		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name}}}
+	}
+	for _, c := range []struct {
+		args  []string
+		mount corev1.VolumeMount
+		file  string
+	}{
+		{[]string{encryptionFlag + "=/etc/enc/config.yaml"}, corev1.VolumeMount{MountPath: "/etc/enc/"}, "config.yaml"},
+		{[]string{encryptionFlag, "/etc/enc/config.yaml"}, corev1.VolumeMount{MountPath: "/etc/enc"}, "config.yaml"},
+		{[]string{encryptionFlag + "=/etc/enc.yaml"}, corev1.VolumeMount{MountPath: "/etc/enc.yaml", SubPath: "key"}, "key"},
+		{[]string{encryptionFlag + "-automatic-reload=true"}, corev1.VolumeMount{MountPath: "/etc/enc"}, ""},
+	} {
+		c.mount.Name = "enc"
+		source, file := mountedConfiguration(corev1.PodSpec{
+			Volumes: []corev1.Volume{secret("etc"), secret("enc")},
+			Containers: []corev1.Container{
+				{Name: "kube-apiserver", Args: c.args, VolumeMounts: []corev1.VolumeMount{c.mount, {Name: "etc", MountPath: "/etc"}}},
+			},
+		})
+		require.Equal(t, c.file, file, c.args)
+		require.Equal(t, c.file != "", source.Secret != nil && source.Secret.SecretName == "enc", c.args)
+	}
+}

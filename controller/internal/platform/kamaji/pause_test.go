@@ -1,0 +1,79 @@
+package kamaji
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+)
+
+// withDeployment returns a keeper of a control plane with 2 replicas, and a function that scales its Deployment as Kamaji would.
+func withDeployment(t *testing.T, annotations map[string]string) (k Keeper, deploy func(int32)) {
+	t.Helper()
+	tcp := plane(int64(2))
+	tcp.SetAnnotations(annotations)
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
+	d.OwnerReferences, d.Spec.Replicas = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}, new(int32(2))
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d).Build()
+	return Keeper{Client: c, Reader: c, Job: "job"}, func(replicas int32) {
+		d.Spec.Replicas = &replicas
+		require.NoError(t, c.Update(t.Context(), d))
+	}
+}
+
+func stop(t *testing.T, k Keeper) *Plane {
+	t.Helper()
+	for range 3 {
+		require.NoError(t, k.Stop(t.Context(), lookAt(t, k)))
+	}
+	return lookAt(t, k)
+}
+
+func setReplicasBack(t *testing.T, k Keeper) {
+	t.Helper()
+	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"controlPlane":{"deployment":{"replicas":2}}}}`))
+	require.NoError(t, k.Client.Patch(t.Context(), lookAt(t, k).object, patch))
+}
+
+func TestKamajiIsPausedOnlyWhileTheDeploymentIsAtZero(t *testing.T) {
+	k, deploy := withDeployment(t, nil)
+	p := stop(t, k)
+	require.False(t, p.Seen.Wanted || p.Seen.Paused || p.Seen.Stopped(), "a paused Kamaji would never scale the Deployment down")
+	deploy(0)
+	require.True(t, stop(t, k).Seen.Stopped())
+
+	setReplicasBack(t, k)
+	require.True(t, stop(t, k).Seen.Stopped(), "replicas do not matter under the pause")
+	deploy(2) // by a reconcile that had begun before the pause
+	p = stop(t, k)
+	require.False(t, p.Seen.Wanted || p.Seen.Paused || p.Seen.Stopped())
+	deploy(0)
+
+	require.NoError(t, k.Wake(t.Context(), stop(t, k)))
+	require.True(t, lookAt(t, k).Seen.Wanted)
+	require.Empty(t, lookAt(t, k).object.GetAnnotations())
+}
+
+func TestAPauseOfAnotherPartyIsReportedAndNeverLifted(t *testing.T) {
+	k, deploy := withDeployment(t, map[string]string{kamajiPaused: "true"})
+	require.Contains(t, stop(t, k).Seen.Blocked, kamajiPaused)
+	deploy(0)
+	require.NoError(t, k.Wake(t.Context(), stop(t, k)))
+	require.Equal(t, map[string]string{kamajiPaused: "true"}, lookAt(t, k).object.GetAnnotations())
+}
+
+func TestAJobDoesNotTakeOverAControlPlaneThatAnotherLeftStopped(t *testing.T) {
+	c := released(t, "replicas-3")
+	k := Keeper{Client: c, Reader: c, Job: "second"}
+	require.True(t, stop(t, k).Seen.Stopped())
+	setReplicasBack(t, k)
+	p := stop(t, k)
+	require.True(t, p.Seen.Stopped())
+	require.False(t, p.Seen.Marked, "it may be half restored, so a failure of this job must not start it")
+}

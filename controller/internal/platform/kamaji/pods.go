@@ -1,0 +1,80 @@
+package kamaji
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+)
+
+// observePods reads the control plane's Deployment and Pods, and what would keep them from stopping.
+func (k Keeper) observePods(ctx context.Context, p *Plane) error {
+	deployment := &appsv1.Deployment{}
+	if err := k.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read Deployment %s: %w", p.Seen.Name, err)
+	}
+	if metav1.IsControlledBy(deployment, p.object) {
+		p.Seen.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
+	}
+	p.Seen.Blocked = ignoredByKamaji(p)
+	finder := Finder{Reader: k.Reader}
+	servers, err := finder.APIServers(ctx, p.object.GetNamespace(), p.object.GetName(), p.object.GetUID())
+	if err != nil {
+		return err
+	}
+	for i := range servers {
+		pod := &servers[i]
+		if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+			continue // its containers have ended for good, and scaling down does not delete it
+		}
+		p.Seen.Servers++
+		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
+			p.Seen.Ready++
+		}
+		why, err := pods.StuckTerminating(ctx, k.Reader, pod, time.Now())
+		if err != nil {
+			return err
+		}
+		if why != "" {
+			p.Seen.Blocked = fmt.Sprintf("API server Pod %s/%s cannot be stopped, because %s. Bring the node back, or make sure that it is off "+
+				"and force-delete the Pod (kubectl -n %[1]s delete pod %[2]s --force)", pod.Namespace, pod.Name, why)
+		}
+	}
+	return nil
+}
+
+// ignoredByKamaji says why Kamaji would not scale a running Deployment down, or returns the empty string.
+func ignoredByKamaji(p *Plane) string {
+	switch {
+	case p.Seen.Deployed == 0:
+	case p.object.GetDeletionTimestamp() != nil:
+		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait until it is gone", p.Seen.Name)
+	case p.Seen.Paused && !p.Seen.OwnPause:
+		return fmt.Sprintf("TenantControlPlane %s has the annotation %s, so Kamaji does not scale it down. Remove the annotation",
+			p.Seen.Name, kamajiPaused)
+	}
+	return ""
+}
+
+// replicasManager returns the field manager that owns the replicas of a TenantControlPlane.
+func replicasManager(tcp *unstructured.Unstructured) string {
+	for _, entry := range tcp.GetManagedFields() {
+		var fields map[string]any
+		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
+			continue
+		}
+		if _, owns, _ := unstructured.NestedFieldNoCopy(fields, "f:spec", "f:controlPlane", "f:deployment", "f:replicas"); owns {
+			return entry.Manager
+		}
+	}
+	return "unknown"
+}

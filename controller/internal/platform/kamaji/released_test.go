@@ -1,0 +1,52 @@
+package kamaji
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+)
+
+// released returns a fake client with the objects of a file that f25a9c6 wrote.
+func released(t *testing.T, name string) client.Client {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join("testdata", "f25a9c6", name+".json"))
+	require.NoError(t, err)
+	var objects []*unstructured.Unstructured
+	require.NoError(t, json.Unmarshal(raw, &objects))
+	return fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects[0], objects[1]).Build()
+}
+
+func lookAt(t *testing.T, k Keeper) *Plane {
+	t.Helper()
+	p, err := k.Look(t.Context(), "a/kube")
+	require.NoError(t, err)
+	return p
+}
+
+func TestAControlPlaneThatAnEarlierReleaseStoppedIsScaledBackUp(t *testing.T) {
+	for file, want := range map[string]any{"replicas-3": int64(3), "replicas-absent": nil} {
+		for name, k := range map[string]Keeper{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", All: true}} {
+			t.Run(file+" by "+name, func(t *testing.T) {
+				k.Client = released(t, file)
+				k.Reader = k.Client
+				p := lookAt(t, k)
+				require.True(t, p.Seen.Asleep() && p.Seen.Marked && p.Seen.OwnerMarked)
+				require.NoError(t, k.ReleaseOwner(t.Context(), p))
+				require.NoError(t, k.Wake(t.Context(), p))
+				p = lookAt(t, k)
+				replicas, _, _ := unstructured.NestedFieldNoCopy(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
+				require.Equal(t, want, replicas)
+				require.Empty(t, p.object.GetAnnotations())
+				require.Empty(t, p.owner.GetAnnotations())
+			})
+		}
+	}
+}

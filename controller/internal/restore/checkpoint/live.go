@@ -1,0 +1,66 @@
+package checkpoint
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Steps of a restore into the running etcd, in their order.
+const (
+	StepSleep Step = "Sleep" // the control plane is about to be put to sleep
+	StepWrite Step = "Write" // the first key is about to be written: the deletion of the RestoreJob changes nothing from here on
+)
+
+// LiveState is the part of a checkpoint about control planes and long steps.
+type LiveState struct {
+	// HalfRestored names the control planes that were half restored when the Backup was taken, as namespace/name.
+	HalfRestored []string `json:"halfRestored,omitempty"`
+	// ScaledBy is a field manager that set the replicas of a control plane back during the restore.
+	ScaledBy string `json:"scaledBy,omitempty"`
+	// Attempt is the long step that was started and has not succeeded yet.
+	Attempt Attempt `json:"attempt,omitzero"`
+}
+
+// Attempt records the start of a long step, so that the next controller knows if the previous one died in it.
+type Attempt struct {
+	Step string `json:"step"`
+	// Process identifies the controller process by the time of its first reconcile, in nanoseconds. It is 0 after a clean shutdown.
+	Process int64 `json:"process"`
+	// Interruptions counts the earlier processes that were killed during the step.
+	Interruptions int `json:"interruptions,omitempty"`
+}
+
+// Scope is what a restore into the running etcd changes, and for whom.
+type Scope struct {
+	Vanish int64 `json:"vanish"`
+	Appear int64 `json:"appear"`
+	Change int64 `json:"change"`
+	// Groups are the most numerous; Rest counts objects of others.
+	Groups []Group `json:"groups,omitempty"`
+	Rest   int64   `json:"rest,omitempty"`
+	// Bytes of keys and values that are to be written.
+	Bytes int64 `json:"bytes"`
+	// Reason and Message tell why it cannot be; empty where it can.
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
+}
+
+// Group is a number of objects of one resource in one namespace.
+type Group struct {
+	// Prefix of the control plane; empty where one prefix is restored alone.
+	Prefix    string `json:"prefix,omitempty"`
+	Resource  string `json:"resource"`
+	Namespace string `json:"namespace,omitempty"`
+	Vanish    int64  `json:"vanish,omitempty"`
+	Appear    int64  `json:"appear,omitempty"`
+	Change    int64  `json:"change,omitempty"`
+}
+
+// Written is what a restore into the running etcd has written.
+type Written struct {
+	Keys int64       `json:"keys"`
+	At   metav1.Time `json:"at"`
+	// Milliseconds from the first look at the sleeping keys to the last write.
+	Milliseconds int64 `json:"milliseconds"`
+	// ChangedSince counts the objects that those who ran meanwhile have changed again.
+	ChangedSince int64 `json:"changedSince,omitempty"`
+}

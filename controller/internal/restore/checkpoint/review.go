@@ -1,0 +1,63 @@
+package checkpoint
+
+import "slices"
+
+// Overrides are the options that accept what the review of a snapshot would refuse.
+type Overrides struct {
+	// AllowUnknownEncryptionKeys accepts values that the API servers may be unable to decrypt.
+	AllowUnknownEncryptionKeys bool `json:"allowUnknownEncryptionKeys,omitempty"`
+	// IncludeControlPlanes names recreated or deleted control planes that are restored too, as namespace/name or name.
+	IncludeControlPlanes []string `json:"includeControlPlanes,omitempty"`
+}
+
+// Origin is what the Backup says about the source of its snapshot. It is copied because the Backup may be deleted during the restore.
+type Origin struct {
+	// ControlPlanes used the etcd at the time of the backup. Nil means that the Backup does not list them.
+	ControlPlanes []OriginControlPlane `json:"controlPlanes,omitzero"`
+	// SameLineage is true if the running cluster continues the history of the Backup. It is false in a disaster recovery.
+	SameLineage bool `json:"sameLineage,omitempty"`
+	// OtherCluster is true if the running cluster was created after the backup, so that their revisions cannot be compared.
+	OtherCluster bool `json:"otherCluster,omitempty"`
+}
+
+// OriginControlPlane is a control plane at the time of the backup. Older Backups have neither UID nor version.
+type OriginControlPlane struct {
+	Name         string `json:"name"` // namespace/name
+	UID          string `json:"uid,omitempty"`
+	Schema       string `json:"schema"`
+	DataStore    string `json:"dataStore,omitempty"`
+	Version      string `json:"version,omitempty"`
+	HalfRestored bool   `json:"halfRestored,omitempty"`
+}
+
+// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in records of earlier releases.
+type Review struct {
+	// Refusal is set if the snapshot must not be restored.
+	Refusal *Refusal `json:"refusal,omitempty"`
+	// Warnings are complete sentences for the report and the RestoreJob's message.
+	Warnings []string `json:"warnings,omitempty"`
+
+	// Skipped are the prefixes, with both slashes, that a live restore of all control planes leaves unchanged.
+	Skipped []string `json:"skipped,omitempty"`
+	// ControlPlaneUID identifies the control plane that the options name.
+	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
+
+	// RemovedNodes joined after the backup, and ReturningNodes were deleted after it. Both are set only for Replace.
+	RemovedNodes   Names `json:"removedNodes,omitzero"`
+	ReturningNodes Names `json:"returningNodes,omitzero"`
+}
+
+// Refusal is the reason and message that a restore fails with.
+type Refusal struct {
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+}
+
+// Names is a truncated list with its full length.
+type Names struct {
+	Count int      `json:"count"`
+	Names []string `json:"names,omitempty"`
+}
+
+// Skips reports whether a live restore leaves the keys below a prefix unchanged. Findings may be nil.
+func (f *Findings) Skips(prefix string) bool { return f != nil && slices.Contains(f.Skipped, prefix) }

@@ -1,0 +1,84 @@
+package clusterspec
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// maxRelease bounds an unpacked Helm record.
+const maxRelease = 32 << 20
+
+// ManifestIn unpacks a Helm record: JSON, compressed, in base64.
+func ManifestIn(data []byte) (string, error) {
+	packed, err := base64.StdEncoding.DecodeString(string(data))
+	if err != nil {
+		return "", errors.New("it is not in base64")
+	}
+	raw := packed
+	if bytes.HasPrefix(packed, []byte{0x1f, 0x8b, 0x08}) {
+		z, err := gzip.NewReader(bytes.NewReader(packed))
+		if err != nil {
+			return "", err
+		}
+		if raw, err = io.ReadAll(io.LimitReader(z, maxRelease)); err != nil {
+			return "", err
+		}
+	}
+	var release struct {
+		Manifest string `json:"manifest"`
+	}
+	if err := json.Unmarshal(raw, &release); err != nil {
+		return "", errors.New("it is no JSON")
+	}
+	return release.Manifest, nil
+}
+
+// ClusterIn finds the EtcdCluster of that name in a Helm manifest; nil where there is none.
+func ClusterIn(manifest, name string) (map[string]any, error) {
+	documents := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader([]byte(manifest)), 4096)
+	for {
+		var object map[string]any
+		err := documents.Decode(&object)
+		if errors.Is(err, io.EOF) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("manifest: %w", err)
+		}
+		metadata, _ := object["metadata"].(map[string]any)
+		if object["kind"] == Kind.Kind && metadata["name"] == name && object["apiVersion"] == etcdv1alpha2.GroupVersion.String() {
+			return jsonTypes(object)
+		}
+	}
+}
+
+// SpecOf reads the spec that a Backup of ours carries; nil where it carries none that can be read.
+func SpecOf(backup *backupsv1alpha1.Backup) map[string]any {
+	var spec map[string]any
+	if err := utiljson.Unmarshal([]byte(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec]), &spec); err != nil {
+		return nil
+	}
+	delete(spec, "bootstrap")
+	return spec
+}
+
+// jsonTypes gives an object the Go types that unstructured objects hold.
+func jsonTypes(object map[string]any) (map[string]any, error) {
+	raw, err := json.Marshal(object)
+	if err != nil {
+		return nil, err
+	}
+	var out map[string]any
+	return out, utiljson.Unmarshal(raw, &out)
+}

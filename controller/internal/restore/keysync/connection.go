@@ -1,0 +1,203 @@
+package keysync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+const (
+	// defaultPatience is how long etcd may be unavailable before a restore that has written nothing fails.
+	defaultPatience = 30 * time.Second
+	// The pause between two attempts doubles within these bounds.
+	minPause, maxPause = 100 * time.Millisecond, 3 * time.Second
+)
+
+// connection is a connection to the running etcd that moves to another member after each failure.
+type connection struct {
+	desk  *Desk
+	order Order
+	// report is called with the cause of each failure.
+	report func(error)
+
+	space  etcd.Space // nil while disconnected
+	host   string     // the member that is, or was last, in use
+	health health
+}
+
+// retry calls do with a connection until it succeeds. It gives up after the desk's patience, but only while mayGiveUp returns true.
+func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.Space) error) error {
+	var failingSince time.Time
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
+		err := c.dial(ctx)
+		if err == nil {
+			err = do(c.space)
+		}
+		if err == nil || ctx.Err() != nil || (fault.ClassOf(err) == fault.Terminal && mayGiveUp()) {
+			return err
+		}
+		c.close()
+		c.report(err)
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if time.Since(failingSince) >= cmp.Or(c.desk.Patience, defaultPatience) && mayGiveUp() {
+			return c.health.explain(err)
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (c *connection) close() {
+	if c.space != nil {
+		_ = c.space.Close()
+		c.space = nil
+	}
+}
+
+// dial connects to the best member, unless there is a connection. Every member reads and writes through the quorum.
+func (c *connection) dial(ctx context.Context) error {
+	if c.space != nil {
+		return nil
+	}
+	asker, cluster := c.order.Members, c.order.Cluster
+	hosts, err := asker.MemberHosts(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	answers := asker.AskRevisions(ctx, cluster, hosts)
+	c.health = healthOf(hosts, answers, members.ClusterID(cluster))
+	best := c.choose(hosts, answers)
+	if best < 0 {
+		return fmt.Errorf("no member responds: %s", c.health.lastError)
+	}
+	c.host = hosts[best]
+	config, err := asker.TLS(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	target, err := asker.AsRoot(ctx, cluster, members.MemberTarget(c.host, config))
+	if err != nil {
+		return err
+	}
+	c.space, err = c.desk.DialSpace(target)
+	return err
+}
+
+// quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.
+func (c *connection) quota(ctx context.Context) (int64, error) {
+	cluster, list := c.order.Cluster, &etcdv1alpha2.EtcdMemberList{}
+	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
+	if err := c.order.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
+		return 0, fmt.Errorf("list EtcdMembers: %w", err)
+	}
+	quota := c.order.QuotaBytes
+	for i := range list.Items {
+		if m := &list.Items[i]; metav1.IsControlledBy(m, cluster) {
+			quota = min(quota, specdiff.Quota(m.Spec.Options))
+		}
+	}
+	return quota, nil
+}
+
+// choose prefers members that see a leader, then those that did not just fail, then the leader. It returns -1 if none is usable.
+func (c *connection) choose(hosts []string, answers []observed.Answer) int {
+	best, bestRank := -1, -1
+	for i, a := range answers {
+		rank := 0
+		for _, good := range []bool{a.HasLeader, hosts[i] != c.host, a.Leads} {
+			if rank *= 2; good {
+				rank++
+			}
+		}
+		if usable(a, members.ClusterID(c.order.Cluster)) && rank > bestRank {
+			best, bestRank = i, rank
+		}
+	}
+	return best
+}
+
+func usable(a observed.Answer, clusterID string) bool {
+	return a.Error == "" && a.ClusterID == clusterID && !a.Learner
+}
+
+// health is what the members reported when a connection was last made.
+type health struct {
+	members, responding int
+	lastError           string
+	revision, size      int64 // the highest of all members
+	full                bool  // alarm NOSPACE
+	corrupt             string
+}
+
+func healthOf(hosts []string, answers []observed.Answer, clusterID string) health {
+	h := health{members: len(hosts), lastError: "the cluster has no voting member"}
+	names := map[uint64]string{}
+	var alarms []string
+	for i, a := range answers {
+		h.lastError = cmp.Or(a.Error, h.lastError)
+		if !usable(a, clusterID) {
+			continue
+		}
+		h.responding++
+		h.revision, h.size = max(h.revision, a.Revision), max(h.size, a.DBSize)
+		names[a.MemberID], _, _ = strings.Cut(hosts[i], ".")
+		alarms = append(alarms, a.Alarms...)
+	}
+	for _, alarm := range alarms {
+		h.full = h.full || strings.Contains(alarm, "NOSPACE")
+		if strings.Contains(alarm, "CORRUPT") {
+			var id uint64
+			_, _ = fmt.Sscanf(alarm, "memberID:%d", &id) // an alarm without an ID is reported for member 0
+			h.corrupt = cmp.Or(names[id], fmt.Sprintf("%x", id))
+		}
+	}
+	return h
+}
+
+// alarm returns why etcd refuses all writes, or empty strings.
+func (h health) alarm() (reason, message string) {
+	switch {
+	case h.corrupt != "":
+		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the running etcd has a CORRUPT alarm for member %s and refuses all writes. "+
+			"Create an EtcdOpsRequest of type ReplaceMember with spec.member: %[1]s, which also clears the alarm. "+
+			"Then create a new RestoreJob", h.corrupt)
+	case h.full:
+		return backupsv1alpha1.ReasonQuotaTooSmall, "the running etcd is full (alarm NOSPACE) and refuses all writes. " +
+			"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes), which also clears the alarm. " +
+			"If much of the database is unused, an EtcdOpsRequest of type Defragment does too. Then create a new RestoreJob"
+	}
+	return "", ""
+}
+
+// explain turns the last of a series of failures into a terminal error with cause and remedy.
+func (h health) explain(err error) error {
+	if reason, message := h.alarm(); reason != "" {
+		return fault.Terminalf(reason, "%s", message)
+	}
+	if h.responding <= h.members/2 {
+		return fault.Terminalf(backupsv1alpha1.ReasonNotRunning, "the running etcd has no quorum, %d of %d members respond (%s). "+
+			"Bring the members back: check their Pods and nodes, and delete member Pods that have ended. Then create a new RestoreJob",
+			h.responding, h.members, h.lastError)
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonNotRunning,
+		"the running etcd cannot be used: %s. Fix that, then create a new RestoreJob", err.Error())
+}

@@ -1,4 +1,0 @@
-package record
-
-// FieldManager is the name under which a restore writes.
-const FieldManager = "cozy-etcd-restore"

@@ -1,0 +1,24 @@
+package report
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// A restore that spans an upgrade reads its report and findings, and writes them back. The samples were written by release f25a9c6.
+func TestReleasedReportsAreReadAndWrittenUnchanged(t *testing.T) {
+	for file, into := range map[string]any{"replace-report.json": &Report{}, "live-report.json": &Report{}, "findings.json": &checkpoint.Findings{}} {
+		stored, err := os.ReadFile(filepath.Join("testdata", "f25a9c6", file))
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(stored, into))
+		written, err := json.Marshal(into)
+		require.NoError(t, err)
+		require.JSONEq(t, string(stored), string(written), file)
+	}
+}

@@ -1,0 +1,231 @@
+package report
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// messageNames is the number of names in one warning or refusal. The report lists more.
+const messageNames = 5
+
+const removedNodesRemedy = "A kubelet registers only at startup, so restart the kubelet of each after the restore. " +
+	"Pause Cluster API until then, because it deletes the machines of missing Nodes. A restore with method Live keeps Nodes"
+
+// objection is a reason not to restore a control plane.
+type objection struct {
+	reason  string
+	applies func(Survey, plane) bool
+	// problem has a verb for the names of the control planes.
+	problem, remedy string
+}
+
+var (
+	moving = objection{
+		reason:  backupsv1alpha1.ReasonControlPlaneMoved,
+		applies: func(_ Survey, p plane) bool { return p.migrating() },
+		problem: "Kamaji is migrating %s to another DataStore",
+		remedy:  "Wait until the migration has finished, or set spec.dataStore back",
+	}
+	movedAway = objection{
+		reason:  backupsv1alpha1.ReasonControlPlaneMoved,
+		applies: func(_ Survey, p plane) bool { return p.state == moved },
+		problem: "%s moved to another DataStore, so no API server would read the restored keys",
+		remedy:  "Restore a Backup of that etcd, or migrate back first",
+	}
+	halfWritten = objection{
+		reason:  backupsv1alpha1.ReasonBackupHalfRestored,
+		applies: func(_ Survey, p plane) bool { return p.halfRestored() },
+		problem: "the Backup holds a half-restored state of %s, on which controllers could delete volumes",
+		remedy:  "Choose a Backup from before or after the unfinished restore",
+	}
+	notSame = objection{
+		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
+		applies: func(s Survey, p plane) bool { return p.state == recreated && !s.includes(p) },
+		problem: "the Backup holds the data and Secrets of a predecessor of %s (recreated since the backup)",
+		remedy:  "To restore them anyway, list each name in spec.options.includeControlPlanes",
+	}
+	gone = objection{
+		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
+		applies: func(s Survey, p plane) bool { return p.state == deleted && !s.includes(p) },
+		problem: "no TenantControlPlane uses the keys of %s",
+		remedy:  "To restore the keys anyway, list each name in spec.options.includeControlPlanes, or use method Replace",
+	}
+	// liveObjections keep a live restore from writing a control plane's keys.
+	liveObjections = []objection{moving, movedAway, halfWritten, notSame, gone}
+)
+
+// includes reports whether the options name a control plane.
+func (s Survey) includes(p plane) bool {
+	return s.named() || slices.ContainsFunc(s.rec.IncludeControlPlanes, func(name string) bool {
+		return name == p.name() || name == path.Base(p.name()) || name == p.root
+	})
+}
+
+// names lists the control planes that match.
+func (s Survey) names(match func(Survey, plane) bool) (n Names) {
+	for _, p := range s.planes {
+		if match(s, p) {
+			n.Add(p.name())
+		}
+	}
+	return n
+}
+
+// raise returns the refusal for the control planes that an objection applies to, or nil.
+func (s Survey) raise(o objection) *checkpoint.Refusal {
+	n := s.names(o.applies)
+	if n.Count == 0 {
+		return nil
+	}
+	return &checkpoint.Refusal{Reason: o.reason, Message: fmt.Sprintf(o.problem, n.Join(messageNames)) + ". " + o.remedy}
+}
+
+// Skipped returns the prefixes that a live restore of all control planes leaves unchanged.
+func (s Survey) Skipped() []string { return s.skipped }
+
+func (s Survey) findSkipped() []string {
+	var prefixes []string
+	for _, p := range s.planes {
+		if s.rec.Whole() && p.state != absent && slices.ContainsFunc(liveObjections, func(o objection) bool { return o.applies(s, p) }) {
+			prefixes = append(prefixes, prefixOf(p.root))
+		}
+	}
+	slices.Sort(prefixes)
+	return slices.Compact(prefixes)
+}
+
+// Writes reports whether the restore writes the snapshot's keys below a root.
+func (s Survey) Writes(root string) bool {
+	return s.covers(root) && !slices.Contains(s.skipped, prefixOf(root))
+}
+
+func (s Survey) restores(p plane) bool { return p.state != absent && s.Writes(p.root) }
+
+// Refusal returns why the restore must not touch its control planes, or nil.
+func (s Survey) Refusal() *checkpoint.Refusal {
+	if !s.rec.Live() {
+		// Replace cannot leave a prefix out. In a disaster recovery all control planes are new, and are meant to get the old data.
+		if s.rec.Origin.SameLineage && !s.rec.Unwritten {
+			return s.raise(notSame)
+		}
+		return nil
+	}
+	if s.rec.Whole() && (s.found.MoreTenants || slices.ContainsFunc(s.found.Tenants, s.Writes)) {
+		return nil
+	}
+	for _, o := range liveObjections {
+		if refusal := s.raise(o); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
+// Review decides what the restore may touch, and what to warn about.
+func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
+	r := checkpoint.Review{Refusal: s.Refusal(), Skipped: s.skipped, ControlPlaneUID: s.NamedUID()}
+	warn := func(n Names, format string) {
+		if n.Count > 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf(format, n.Join(messageNames)))
+		}
+	}
+	if r.Refusal == nil {
+		r.Warnings = s.skipWarnings()
+		warn(s.names(func(s Survey, p plane) bool { return p.state == recreated && s.restores(p) }),
+			"the data and Secrets of a predecessor are restored into %s (recreated since the backup)")
+	}
+	warn(s.versionChanges(), "the Kubernetes minor version differs for %s. The restore does not change the version. "+
+		"Check that it still serves the API versions of the stored objects, and expect add-ons to be those of the Backup")
+	if s.rec.Live() {
+		return r
+	}
+	if s.rec.Origin.SameLineage && !s.rec.Unwritten {
+		warn(s.names(gone.applies), gone.problem+". They are restored, and a control plane that is created with that prefix gets them")
+	}
+	warn(s.names(moving.applies), moving.problem+", and would copy a mix of old and new keys. "+moving.remedy)
+	warn(s.names(halfWritten.applies), halfWritten.problem+". No API server is left running on it. "+
+		"Restore another Backup with spec.options.controlPlane before you start one")
+	if d := facts.Difference; d != nil && s.found.LiveError == "" {
+		removed, returning := s.nodes(d.Vanish.Nodes), s.nodes(d.Appear.Nodes)
+		warn(removed, "the restore removes "+text.Count(removed.Count, "Node")+" that joined after the backup: %s. "+removedNodesRemedy)
+		warn(returning, "the restore brings back "+text.Count(returning.Count, "deleted Node")+": %s. Delete each whose machine is gone")
+		r.RemovedNodes, r.ReturningNodes = checkpoint.Names(removed), checkpoint.Names(returning)
+	}
+	return r
+}
+
+// NamedUID returns the UID of the control plane that the options name, or "".
+func (s Survey) NamedUID() string {
+	if i := slices.IndexFunc(s.planes, plane.uses); s.named() && i >= 0 {
+		return string(s.planes[i].now.UID)
+	}
+	return ""
+}
+
+func (s Survey) skipWarnings() (warnings []string) {
+	for _, o := range liveObjections {
+		skipped := o
+		skipped.applies = func(s Survey, p plane) bool { return !s.Writes(p.root) && o.applies(s, p) }
+		if refusal := s.raise(skipped); refusal != nil {
+			warnings = append(warnings, "not restored, because "+refusal.Message)
+		}
+	}
+	return warnings
+}
+
+// versionChanges lists the restored control planes whose Kubernetes minor version has changed.
+func (s Survey) versionChanges() (n Names) {
+	for _, p := range s.planes {
+		if p.uses() && s.restores(p) && p.then.Version != "" && database.MinorOf(p.then.Version) != database.MinorOf(p.version()) {
+			n.Add(p.versions())
+		}
+	}
+	return n
+}
+
+// nodes turns a list of root/name into names for the report. Nodes of deleted control planes are left out.
+func (s Survey) nodes(keys []string) (n Names) {
+	for _, key := range keys {
+		root, node, _ := strings.Cut(key, "/")
+		if !slices.ContainsFunc(s.planes, func(p plane) bool { return p.root == root && !p.uses() }) {
+			n.Add(node + " (" + s.NameOf(root) + ")")
+		}
+	}
+	return n
+}
+
+// Encryption is the result of checking the snapshot's encryption keys.
+type Encryption struct {
+	// Unknown lists the keys that API servers lack, and Unchecked those for which that could not be determined.
+	Unknown, Unchecked Names
+}
+
+// AddTo adds the refusal or the warnings to a review.
+func (e Encryption) AddTo(r *checkpoint.Review, allowed bool) {
+	if e.Unchecked.Count > 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the snapshot is encrypted with %s. Make sure that the API server's "+
+			"EncryptionConfiguration has each key, because this could not be checked", e.Unchecked.Join(messageNames)))
+	}
+	if e.Unknown.Count == 0 {
+		return
+	}
+	problem := fmt.Sprintf("the snapshot needs %s that the API server does not appear to have: %s. Without %s it cannot read the data, "+
+		"and may not start. Add %[3]s to its EncryptionConfiguration", text.Form(e.Unknown.Count, "an encryption key", "encryption keys"),
+		e.Unknown.Join(messageNames), text.Form(e.Unknown.Count, "that key", "those keys"))
+	if allowed || r.Refusal != nil {
+		r.Warnings = append(r.Warnings, problem)
+		return
+	}
+	r.Refusal = &checkpoint.Refusal{
+		Reason:  backupsv1alpha1.ReasonEncryptionKeyUnknown,
+		Message: problem + ", or choose a newer Backup. To restore anyway, set spec.options.allowUnknownEncryptionKeys to true",
+	}
+}

@@ -1,0 +1,150 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// scene is a Backup of control plane a/kube and of the prefix /app, and what has become of a/kube.
+type scene struct {
+	rec   checkpoint.Checkpoint
+	facts artifact.Facts
+	now   []kamajiv1alpha1.TenantControlPlane
+}
+
+func newScene(prefix string, changes ...func(*scene)) *scene {
+	s := &scene{facts: artifact.Facts{Roots: map[string]int64{"a_kube": 9, "app": 1}, Kubernetes: []string{"a_kube"}}}
+	s.rec.Prefix, s.rec.TakenAt = prefix, metav1.NewTime(taken)
+	s.rec.Origin = checkpoint.Origin{
+		SameLineage:   true,
+		ControlPlanes: []checkpoint.OriginControlPlane{{Name: "a/kube", UID: "1", Schema: "a_kube", DataStore: "ds", Version: "v1.33.1"}},
+	}
+	s.now = append(s.now, tenantPlane("a", "kube", taken.Add(-time.Hour), func(p *kamajiv1alpha1.TenantControlPlane) {
+		p.UID, p.Spec.DataStore, p.Status.Storage.DataStoreName, p.Spec.Kubernetes.Version = "1", "ds", "ds", "v1.33.1"
+	}))
+	for _, change := range changes {
+		change(s)
+	}
+	return s
+}
+
+func (s *scene) survey() Survey {
+	return NewSurvey(&s.rec, Find(s.facts, Live{}), []string{"ds"}, s.now)
+}
+
+func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
+	const (
+		replace, all, named = "", checkpoint.WholePrefix, "/a_kube/"
+		notNamed, moved     = backupsv1alpha1.ReasonControlPlaneNotNamed, backupsv1alpha1.ReasonControlPlaneMoved
+	)
+	type changes = []func(*scene)
+	otherUID := func(s *scene) { s.now[0].UID = "2" }
+	younger := func(s *scene) { s.now[0].CreationTimestamp = metav1.NewTime(taken.Add(time.Second)) }
+	unrecorded := func(s *scene) { s.rec.Origin.ControlPlanes = nil }
+	withoutUID := func(s *scene) { s.rec.Origin.ControlPlanes[0].UID = "" }
+	notListed := func(s *scene) { s.rec.Origin.ControlPlanes = []checkpoint.OriginControlPlane{} }
+	deleted := func(s *scene) { s.now = nil }
+	included := func(s *scene) { s.rec.IncludeControlPlanes = []string{"kube"} }
+	alone := func(s *scene) { delete(s.facts.Roots, "app") }
+	leaving := func(s *scene) { s.now[0].Spec.DataStore = "other" }
+	left := func(s *scene) { s.now[0].Spec.DataStore, s.now[0].Status.Storage.DataStoreName = "other", "other" }
+	arriving := func(s *scene) { s.now[0].Status.Storage.DataStoreName = "other" }
+	copying := func(s *scene) { s.now[0].Status.Kubernetes.Version.Status = kamajiv1alpha1.VersionMigrating }
+	override := func(s *scene) {
+		s.now[0].Spec.DataStoreOverrides = []kamajiv1alpha1.DataStoreOverride{{DataStore: "ds"}}
+	}
+	half := func(s *scene) { s.rec.Origin.ControlPlanes[0].HalfRestored = true }
+	for _, c := range []struct {
+		name, prefix    string
+		changes         changes
+		skipped         bool
+		reason, warning string
+	}{
+		{name: "unchanged", prefix: all},
+		{name: "unchanged, Replace", prefix: replace},
+		{name: "the UID counts, not the clock", prefix: all, changes: changes{younger}},
+		{name: "recreated", prefix: all, changes: changes{otherUID}, skipped: true, warning: "predecessor of a/kube"},
+		{name: "recreated, nothing else to restore", prefix: all, changes: changes{otherUID, alone}, skipped: true, reason: notNamed},
+		{name: "recreated and named", prefix: named, changes: changes{otherUID}, warning: "restored into a/kube"},
+		{name: "recreated and included", prefix: all, changes: changes{otherUID, included}, warning: "restored into a/kube"},
+		{name: "recreated, another prefix is named", prefix: "/app/", changes: changes{otherUID}},
+		{name: "recreated, Replace", prefix: replace, changes: changes{otherUID}, reason: notNamed},
+		{name: "recreated and included, Replace", prefix: replace, changes: changes{otherUID, included}, warning: "restored into a/kube"},
+		{name: "disaster recovery", prefix: replace, warning: "restored into a/kube",
+			changes: changes{otherUID, func(s *scene) { s.rec.Origin.SameLineage = false }}},
+		{name: "older Backup, older control plane", prefix: all, changes: changes{unrecorded}},
+		{name: "older Backup, younger control plane", prefix: all, changes: changes{unrecorded, younger}, skipped: true, warning: "predecessor"},
+		{name: "imported older Backup", prefix: all, changes: changes{withoutUID, younger}, skipped: true, warning: "predecessor"},
+		{name: "not on this etcd at the backup", prefix: all, changes: changes{notListed}, skipped: true, warning: "predecessor"},
+		{name: "deleted", prefix: all, changes: changes{deleted}, skipped: true, warning: "uses the keys of a/kube"},
+		{name: "deleted, Replace", prefix: replace, changes: changes{deleted}, warning: "uses the keys of a/kube"},
+		{name: "deleted, older Backup", prefix: all, changes: changes{deleted, unrecorded}, skipped: true, warning: "of /a_kube/"},
+		{name: "deleted and named", prefix: named, changes: changes{deleted}},
+		{name: "deleted and included", prefix: all, changes: changes{deleted, included}},
+		{name: "moving away", prefix: named, changes: changes{leaving}, reason: moved},
+		{name: "moving here", prefix: all, changes: changes{arriving}, skipped: true, warning: "migrating a/kube"},
+		{name: "still being copied", prefix: named, changes: changes{copying}, reason: moved},
+		{name: "moving, Replace", prefix: replace, changes: changes{leaving}, warning: "migrating a/kube"},
+		{name: "moved", prefix: all, changes: changes{left, included}, skipped: true, warning: "a/kube moved"},
+		{name: "moved, named by its prefix", prefix: named, changes: changes{left, unrecorded}, reason: moved},
+		{name: "moved but for an override", prefix: named, changes: changes{left, override}, reason: moved},
+		{name: "half restored", prefix: all, changes: changes{half, included}, skipped: true, warning: "half-restored state of a/kube"},
+		{name: "half restored and named", prefix: named, changes: changes{half}, reason: backupsv1alpha1.ReasonBackupHalfRestored},
+		{name: "half restored, Replace", prefix: replace, changes: changes{half}, warning: "half-restored state of a/kube"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newScene(c.prefix, c.changes...)
+			r := s.survey().Review(s.facts)
+			if c.skipped {
+				require.Equal(t, []string{named}, r.Skipped)
+			} else {
+				require.Empty(t, r.Skipped)
+			}
+			reason := ""
+			if r.Refusal != nil {
+				reason = r.Refusal.Reason
+				require.Contains(t, r.Refusal.Message, "a/kube")
+			}
+			require.Equal(t, c.reason, reason)
+			require.Equal(t, c.warning == "", len(r.Warnings) == 0, r.Warnings)
+			require.Contains(t, strings.Join(r.Warnings, "\n"), c.warning)
+		})
+	}
+}
+
+func TestAnUpgradeSinceTheBackupIsReported(t *testing.T) {
+	for now, warns := range map[string]bool{"v1.34.0": true, "v1.32.9": true, "v1.33.5": false} {
+		s := newScene("/a_kube/", func(s *scene) { s.now[0].Spec.Kubernetes.Version = now })
+		text := Report{ControlPlanes: s.survey().ControlPlanes()}.Text()
+		require.Contains(t, text, "Kubernetes version changed: 1: a/kube (v1.33.1 in the Backup, "+now+" now)")
+		require.Equal(t, warns, len(s.survey().Review(s.facts).Warnings) == 1, now)
+	}
+	older := newScene("", func(s *scene) { s.rec.Origin.ControlPlanes = nil })
+	require.Equal(t, []string{"a/kube"}, older.survey().ControlPlanes().VersionUnknown.Names)
+}
+
+func TestOtherPrefixesAreNotDeletedControlPlanes(t *testing.T) {
+	s := newScene("", func(s *scene) {
+		s.facts.Roots["registry"], s.facts.Roots["b_gone"] = 1, 1
+		s.facts.Kubernetes = []string{"a_kube", "b_gone", "registry"}
+	})
+	require.Equal(t, []string{"b_gone"}, s.survey().ControlPlanes().Deleted.Names)
+}
+
+func TestCountsOfOneAreSingular(t *testing.T) {
+	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Vanish: &checkpoint.Change{Keys: 1}}
+	text := r.Text()
+	r.Scope = &Scope{Scope: checkpoint.Scope{Vanish: 1, Appear: 1, Change: 1, Rest: 1}}
+	text += r.Text()
+	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
+	require.Contains(t, text, "1 object vanishes, 1 appears, 1 changes")
+}

@@ -1,0 +1,84 @@
+package jobcache
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// Reconciler puts away what comes to its end while the process runs.
+type Reconciler struct {
+	client.Client               // reads from the cache
+	Reader        client.Reader // uncached
+	Now           func() time.Time
+	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+}
+
+// SetupWithManager watches BackupJobs of etcds that are over. The removal of a snapshot that was in the way wakes its job, too.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	over := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
+		job, ok := o.(*backupsv1alpha1.BackupJob)
+		return ok && job.Status.Phase.Terminal() && backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
+	}))
+	// One that was put away leaves the cache just before its job does, and would have it labelled twice.
+	inTheWay := builder.WithPredicates(predicate.Funcs{DeleteFunc: func(e event.DeleteEvent) bool {
+		snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
+		return ok && !ended(snapshot)
+	}})
+	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").For(&backupsv1alpha1.BackupJob{}, over).Owns(&etcdv1alpha2.EtcdSnapshot{}, inTheWay)
+	return errors.Join(ratelimit.Complete(b, controller.Options{}, r.wrap(r)), r.setupCopies(mgr))
+}
+
+// Reconcile puts one job away, after its snapshot. A snapshot that a failed run has left at work is still to be removed, and that needs the job.
+func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+	job := &backupsv1alpha1.BackupJob{}
+	if err := r.Get(ctx, request.NamespacedName, job); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if !job.Status.Phase.Terminal() || !job.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, nil
+	}
+	if wait := left(job, r.Now()); wait > 0 {
+		return ctrl.Result{RequeueAfter: wait}, nil
+	}
+	snapshot := &etcdv1alpha2.EtcdSnapshot{}
+	err := r.Get(ctx, snapshotOf(job), snapshot)
+	if apierrors.IsNotFound(err) { // the cache may have left it out
+		err = r.Reader.Get(ctx, snapshotOf(job), snapshot)
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return ctrl.Result{}, err
+	}
+	ours := err == nil && metav1.IsControlledBy(snapshot, job)
+	if ours && !ended(snapshot) {
+		return ctrl.Result{}, nil
+	}
+	return ctrl.Result{}, put(ctx, r.Client, job, ours)
+}
+
+func ended(s *etcdv1alpha2.EtcdSnapshot) bool {
+	return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
+}
+
+func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
+	if r.Wrap == nil {
+		return inner
+	}
+	return r.Wrap(inner)
+}

@@ -1,0 +1,67 @@
+package observed
+
+import "fmt"
+
+// ControlPlane is a tenant's control plane that is put to sleep, and woken.
+type ControlPlane struct {
+	Name string // namespace/name
+	// Prefix of its keys, with the last slash; empty where it has none yet.
+	Prefix string
+	// Owner names the object that sets its replicas; empty where none does. OwnerHeld tells that it is paused, so that it does not.
+	Owner     string
+	OwnerHeld bool
+	// OwnerMarked tells that the job that asks has paused the owner, and Marked that it has put the control plane to sleep.
+	OwnerMarked, Marked bool
+	// Wanted tells that it is meant to have API servers. Servers are the Pods that have not ended, and Ready those that serve.
+	Wanted         bool
+	Servers, Ready int
+	// Deployed is spec.replicas of its Deployment.
+	Deployed int
+	// Paused reports that Kamaji does not reconcile it, and OwnPause that this controller set the annotation.
+	Paused, OwnPause bool
+	// ScaledBy is the field manager that set the replicas back after this controller had scaled it to zero.
+	ScaledBy string
+	// Blocked says why its API servers cannot be stopped, with the remedy.
+	Blocked string
+	// HalfRestored reports that it has the annotation of a control plane whose keys are only partly restored.
+	HalfRestored bool
+}
+
+// Driven tells that its owner sets the replicas, and would wake it.
+func (p ControlPlane) Driven() bool { return p.Owner != "" && !p.OwnerHeld }
+
+// Asleep reports that it has no API server and is not about to get one.
+func (p ControlPlane) Asleep() bool {
+	return p.Servers == 0 && (p.Paused || (!p.Wanted && !p.Driven()))
+}
+
+// Stopped reports that it has no API server, and that none starts even if its replicas are set back.
+func (p ControlPlane) Stopped() bool {
+	return p.Paused && p.Deployed == 0 && p.Servers == 0 && !p.Driven()
+}
+
+// NeedsScaleDown reports that its replicas must be set to zero, or our pause lifted so that Kamaji scales the Deployment down again.
+func (p ControlPlane) NeedsScaleDown() bool {
+	return (p.Wanted && !p.Paused) || (p.OwnPause && p.Deployed > 0)
+}
+
+// NeedsPause reports that Kamaji has scaled the Deployment to zero and could scale it up again.
+func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.Wanted && p.Deployed == 0 }
+
+// Dozes reports that it was scaled up, and that none of its API servers is ready yet.
+func (p ControlPlane) Dozes() bool { return p.Wanted && !p.Paused && p.Ready == 0 }
+
+// Obstacle says why it is not stopped yet.
+func (p ControlPlane) Obstacle() string {
+	switch {
+	case p.Blocked != "":
+		return p.Blocked
+	case p.ScaledBy != "" && p.NeedsScaleDown():
+		return fmt.Sprintf("field manager %q sets the replicas of TenantControlPlane %s back; suspend it", p.ScaledBy, p.Name)
+	case !p.Paused && p.Deployed == 0 && p.Servers == 0:
+		return fmt.Sprintf("TenantControlPlane %s is not paused yet", p.Name)
+	case p.Deployed > 0:
+		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; it does so only while it runs and the DataStore is ready", p.Name)
+	}
+	return fmt.Sprintf("API server Pods of %s are still running or terminating", p.Name)
+}

@@ -1,0 +1,17 @@
+// Package text formats counts and shortens strings for messages.
+package text
+
+import "fmt"
+
+// Count returns the number and the noun, with an "s" unless the number is 1: "1 member", "3 members".
+func Count[N ~int | ~int32 | ~int64](n N, noun string) string {
+	return fmt.Sprintf("%d %s", n, Form(n, noun, noun+"s"))
+}
+
+// Form returns one if the number is 1, and other otherwise. Use it for verbs and irregular nouns.
+func Form[N ~int | ~int32 | ~int64](n N, one, other string) string {
+	if n == 1 {
+		return one
+	}
+	return other
+}
