@@ -5,11 +5,16 @@ import (
 	"errors"
 	"iter"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 )
 
@@ -132,4 +137,29 @@ func (m *fakeMember) Defragment(context.Context) error {
 	defer m.g.mu.Unlock()
 	m.g.defragmented = append(m.g.defragmented, m.name)
 	return nil
+}
+
+// chartCluster is what the tenant chart renders, with or without its options.
+func chartCluster(ns string, options bool) *unstructured.Unstructured {
+	spec := map[string]any{
+		"version": "3.6.11", "replicas": int64(3), "storage": map[string]any{"size": "1Gi"},
+		"additionalMetadata": map[string]any{"labels": map[string]any{"cozystack.io/service": "etcd"}},
+	}
+	if options {
+		spec["options"] = map[string]any{"snapshotCount": int64(10000), "quotaBackendBytes": int64(1 << 30)}
+	}
+	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	u.SetGroupVersionKind(clusterspec.Kind)
+	u.SetNamespace(ns)
+	u.SetName("etcd")
+	u.SetLabels(map[string]string{"app.kubernetes.io/managed-by": "Helm", fluxv2.LabelName: "etcd", fluxv2.LabelNamespace: ns})
+	u.SetAnnotations(map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": ns})
+	return u
+}
+
+func condition(job *backupsv1alpha1.RestoreJob, kind string) string {
+	if c := meta.FindStatusCondition(job.Status.Conditions, kind); c != nil {
+		return string(c.Status) + "/" + c.Reason
+	}
+	return ""
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -474,29 +473,4 @@ func newJob(name string) *backupsv1alpha1.RestoreJob {
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "good"}, Options: &runtime.RawExtension{Raw: []byte(`{"restoreTimeoutSeconds":900}`)}},
 	}
-}
-
-// chartCluster is what the tenant chart renders, with or without its options.
-func chartCluster(ns string, options bool) *unstructured.Unstructured {
-	spec := map[string]any{
-		"version": "3.6.11", "replicas": int64(3), "storage": map[string]any{"size": "1Gi"},
-		"additionalMetadata": map[string]any{"labels": map[string]any{"cozystack.io/service": "etcd"}},
-	}
-	if options {
-		spec["options"] = map[string]any{"snapshotCount": int64(10000), "quotaBackendBytes": int64(1 << 30)}
-	}
-	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	u.SetGroupVersionKind(clusterspec.Kind)
-	u.SetNamespace(ns)
-	u.SetName("etcd")
-	u.SetLabels(map[string]string{"app.kubernetes.io/managed-by": "Helm", fluxv2.LabelName: "etcd", fluxv2.LabelNamespace: ns})
-	u.SetAnnotations(map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": ns})
-	return u
-}
-
-func condition(job *backupsv1alpha1.RestoreJob, kind string) string {
-	if c := meta.FindStatusCondition(job.Status.Conditions, kind); c != nil {
-		return string(c.Status) + "/" + c.Reason
-	}
-	return ""
 }
