@@ -1,4 +1,4 @@
-// Package api gathers the kinds that the controller speaks.
+// Package api registers all kinds that the controller uses.
 package api
 
 import (
@@ -17,7 +17,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// NewScheme returns a scheme with Kubernetes' own kinds, CustomResourceDefinition, our kinds and the mirrors.
+// NewScheme returns a scheme with the built-in kinds, CustomResourceDefinition, this project's kinds and the mirrored kinds.
 func NewScheme() *runtime.Scheme {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{

@@ -6,17 +6,17 @@ import (
 	"fmt"
 )
 
-// Class says what a reconciler does about an error.
+// Class determines how a reconciler handles an error.
 type Class int
 
 const (
-	// Transient errors are tried again with back-off until the deadline. It is the class of every error that nobody classified.
+	// Transient errors are retried with backoff until the deadline. Unclassified errors are transient.
 	Transient Class = iota
-	// Terminal errors never heal by waiting: the job fails with the reason.
+	// Terminal errors cannot be fixed by waiting. The job fails with the error's reason.
 	Terminal
-	// Waiting means that something outside has not happened yet and a watch will tell when it does.
+	// Waiting errors mean that an external event has not happened yet. A watch triggers the next reconcile.
 	Waiting
-	// Conflict means that the object changed under us: read again and decide anew.
+	// Conflict errors mean that the object was modified concurrently. The reconcile is repeated.
 	Conflict
 )
 
@@ -30,25 +30,25 @@ type Error struct {
 // Error returns the message without class and reason.
 func (e *Error) Error() string { return e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Terminalf makes a terminal error with a reason.
+// Terminalf returns a terminal error with a reason.
 func Terminalf(reason, format string, args ...any) error {
 	return &Error{Class: Terminal, Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// Waitingf makes a waiting error with a reason that names the blocker.
+// Waitingf returns a waiting error with a reason that names the blocker.
 func Waitingf(reason, format string, args ...any) error {
 	return &Error{Class: Waiting, Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// Transientf makes a transient error with a reason.
+// Transientf returns a transient error with a reason.
 func Transientf(reason, format string, args ...any) error {
 	return &Error{Class: Transient, Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// Conflictf makes a conflict error with a reason.
+// Conflictf returns a conflict error with a reason.
 func Conflictf(reason, format string, args ...any) error {
 	return &Error{Class: Conflict, Reason: reason, Err: fmt.Errorf(format, args...)}
 }

@@ -1,5 +1,5 @@
-// Package writes hands what the controller writes to tests outside of its tree, which cannot import internal packages: objects as its reconcilers build them,
-// and its ways of changing objects of the platform. Nothing of the product imports it.
+// Package writes exposes the objects and patches that the controller writes to tests that cannot import its internal packages. Product code
+// does not import it.
 package writes
 
 import (
@@ -20,12 +20,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// PlanJob is the BackupJob of one run of a Plan.
+// PlanJob returns the BackupJob for one run of a Plan.
 func PlanJob(p *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
 	return plan.NewJob(p, name)
 }
 
-// Safety tells what a restore's safety copy is of and where it goes: beside the object Key.
+// Safety describes the safety snapshot of a restore. It is stored next to the object Key in the destination Beside.
 type Safety struct {
 	Application, Strategy string
 	Parameters            map[string]string
@@ -33,7 +33,7 @@ type Safety struct {
 	Key                   string
 }
 
-func (s Safety) record(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
+func (s Safety) checkpoint(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
 	return &checkpoint.Checkpoint{
 		Application: s.Application, Strategy: s.Strategy, Parameters: s.Parameters,
 		Source: location.Source{
@@ -44,21 +44,21 @@ func (s Safety) record(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
 	}
 }
 
-// Snapshot is the EtcdSnapshot of the safety copy.
+// Snapshot returns the EtcdSnapshot of the safety snapshot.
 func (s Safety) Snapshot(job *backupsv1alpha1.RestoreJob, facts backupstrategy.Facts) (*etcdv1alpha2.EtcdSnapshot, error) {
-	return prepare.SafetySnapshot(job, s.record(job), facts)
+	return prepare.SafetySnapshot(job, s.checkpoint(job), facts)
 }
 
-// Backup is the Backup of the safety copy, once its snapshot is complete.
+// Backup returns the Backup of a completed safety snapshot.
 func (s Safety) Backup(job *backupsv1alpha1.RestoreJob, snapshot *etcdv1alpha2.EtcdSnapshot) (*backupsv1alpha1.Backup, error) {
-	request, err := prepare.SafetyBackup(job, s.record(job), snapshot)
+	request, err := prepare.SafetyBackup(job, s.checkpoint(job), snapshot)
 	if err != nil {
 		return nil, err
 	}
 	return backupstrategy.NewBackup(request)
 }
 
-// Suspension is the merge patch that pauses a HelmRelease.
+// Suspension returns the merge patch that suspends a HelmRelease.
 func Suspension(finalizers []string, by types.UID, suspended bool) map[string]any {
 	return flux.Suspension(finalizers, by, suspended)
 }
@@ -69,7 +69,7 @@ func SaveStatus(ctx context.Context, c client.Client, before, after client.Objec
 	return err
 }
 
-// Keep gives a Backup that is there its status.
+// Keep creates the Backup for a request, or sets the status of the existing one.
 func Keep(ctx context.Context, c client.Client, request backupstrategy.BackupRequest) error {
 	return snapshots.Maker{Client: c, Reader: c}.Keep(ctx, request)
 }

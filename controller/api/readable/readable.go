@@ -1,5 +1,5 @@
-// Package readable reads objects that the API server accepted and Go does not: a schema lets more through than its Go type can hold. A list or a watch of
-// typed objects fails as a whole over a single one of those, and with it the work for everybody.
+// Package readable decodes objects that pass the CRD schema but do not fit their Go type. Without it, one such object fails an entire typed
+// list or watch, and so blocks the controller for all tenants.
 package readable
 
 import (
@@ -14,10 +14,11 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 )
 
-// annotation says on an object in memory what of it could not be read. No API server sees it: the controller writes differences alone.
+// annotation holds the decoding problem of an object in memory. It never reaches the API server, because the controller only patches.
 const annotation = "cozy-etcd.io/unreadable"
 
-// Into is the UnmarshalJSON of a kind: into is the object as a type without that method, and o its metadata. What cannot be read stays empty, and Problem tells of it.
+// Into implements UnmarshalJSON for a kind. into is the object, converted to a type without that method, and o is its metadata. Fields that
+// cannot be decoded stay empty, and Problem reports the first of them.
 func Into(data []byte, into any, o *metav1.ObjectMeta) error {
 	err := utiljson.Unmarshal(data, into)
 	if err == nil || !json.Valid(data) {
@@ -29,7 +30,7 @@ func Into(data []byte, into any, o *metav1.ObjectMeta) error {
 	return nil
 }
 
-// Problem names the first field of an object that could not be read, and says what to write there; it is empty where all was read.
+// Problem names the first field that could not be decoded and the expected format. It is empty if all fields were decoded.
 func Problem(o metav1.Object) string { return o.GetAnnotations()[annotation] }
 
 var (
@@ -42,7 +43,8 @@ var (
 	}
 )
 
-// salvage reads what it can and returns the first problem. Each level is tried as a whole first, so an object costs at most its size times its depth.
+// salvage decodes what it can and returns the first problem. It tries each level in one piece first, so the cost is at most the object's
+// size times its depth.
 func salvage(data []byte, into reflect.Value, path string) string {
 	into.SetZero()
 	if utiljson.Unmarshal(data, into.Addr().Interface()) == nil {
@@ -72,7 +74,7 @@ func salvage(data []byte, into reflect.Value, path string) string {
 	return advice(t, path, data)
 }
 
-// value reads a time in lower case, which RFC 3339 allows and Go does not.
+// value accepts a timestamp in lower case, which RFC 3339 allows and Go does not.
 func value(data []byte, into reflect.Value, path string) string {
 	if strings.HasSuffix(into.Type().Name(), "Time") && utiljson.Unmarshal(bytes.ToUpper(data), into.Addr().Interface()) == nil {
 		return ""
@@ -97,12 +99,12 @@ func advice(t reflect.Type, path string, data []byte) string {
 	return fmt.Sprintf("%s%s cannot be read: write %s", strings.TrimPrefix(path, "."), shown(data), example)
 }
 
-// longest is how much of a value a message has.
-const longest = 40
+// maxShownBytes is the length of the longest value that a message quotes.
+const maxShownBytes = 40
 
-// shown is a value as it was written, where it is short. JSON has no line breaks in its texts.
+// shown returns a short scalar value for a message. JSON strings contain no line breaks.
 func shown(data []byte) string {
-	if len(data) > longest || bytes.ContainsAny(data[:1], "{[") {
+	if len(data) > maxShownBytes || bytes.ContainsAny(data[:1], "{[") {
 		return ""
 	}
 	return " " + string(data)
@@ -115,12 +117,12 @@ func fields(data []byte, into reflect.Value, path string) (first string) {
 	}
 	for i := range into.NumField() {
 		name, _, _ := strings.Cut(into.Type().Field(i).Tag.Get("json"), ",")
-		part, there := parts[name]
+		part, found := parts[name]
 		problem := ""
 		switch {
 		case name == "" && into.Type().Field(i).Anonymous:
 			problem = salvage(data, into.Field(i), path)
-		case there:
+		case found:
 			problem = salvage(part, into.Field(i), path+"."+name)
 		}
 		if first == "" {
@@ -130,7 +132,7 @@ func fields(data []byte, into reflect.Value, path string) (first string) {
 	return first
 }
 
-// elements leaves out those that have a problem: half of one may mean something else, and the API server may refuse it.
+// elements drops list items that have a problem: a partial item may mean something else, and the API server may reject it.
 func elements(data []byte, into reflect.Value, path string) (first string) {
 	var parts []json.RawMessage
 	if utiljson.Unmarshal(data, &parts) != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 )
 
-// decode reads as the clients do.
+// decode decodes an object in the same way as the clients.
 func decode(t *testing.T, text string) runtime.Object {
 	t.Helper()
 	o, _, err := serializer.NewCodecFactory(api.NewScheme()).UniversalDeserializer().Decode([]byte(text), nil, nil)
@@ -27,9 +27,12 @@ func decode(t *testing.T, text string) runtime.Object {
 	return o
 }
 
-func TestATimeInLowerCaseIsATime(t *testing.T) {
-	b := decode(t, `{"apiVersion":"backups.cozystack.io/v1alpha1","kind":"Backup","metadata":{"name":"a"},"spec":{"takenAt":"2026-01-01t00:00:00.5z","strategyRef":{"kind":"Etcd","name":"s"}},
-		"status":{"phase":"Ready","conditions":[{"type":"Ready","status":"True","lastTransitionTime":"2026-01-02t00:00:00z","reason":"x","message":"t z"}]}}`).(*backupsv1alpha1.Backup)
+func TestLowerCaseTimestampIsAccepted(t *testing.T) {
+	b := decode(t, `{"apiVersion":"backups.cozystack.io/v1alpha1","kind":"Backup","metadata":{"name":"a"},
+		"spec":{"takenAt":"2026-01-01t00:00:00.5z","strategyRef":{"kind":"Etcd","name":"s"}},
+		"status":{"phase":"Ready",
+		"conditions":[{"type":"Ready","status":"True","lastTransitionTime":"2026-01-02t00:00:00z",
+		"reason":"x","message":"t z"}]}}`).(*backupsv1alpha1.Backup)
 	require.Empty(t, readable.Problem(b))
 	require.Equal(t, time.Date(2026, 1, 1, 0, 0, 0, 5e8, time.UTC), b.Spec.TakenAt.UTC())
 	require.Equal(t, "s", b.Spec.StrategyRef.Name)
@@ -37,16 +40,19 @@ func TestATimeInLowerCaseIsATime(t *testing.T) {
 	require.Equal(t, 2, b.Status.Conditions[0].LastTransitionTime.UTC().Day())
 }
 
-// Each sort of field whose schema may let more through than Go. What can be read of the object is there.
-func TestWhatCannotBeReadIsNamed(t *testing.T) {
-	member := `{"apiVersion":"etcd-operator.cozystack.io/v1alpha2","kind":"EtcdMember","metadata":{"name":"a","labels":{"x":"y"}},"spec":{"clusterName":"c",%s},"status":{"isVoter":true,%s}}`
+// Covers each type of field whose schema accepts more than Go does. The other fields must still be decoded.
+func TestUndecodableFieldIsReported(t *testing.T) {
+	member := `{"apiVersion":"etcd-operator.cozystack.io/v1alpha2","kind":"EtcdMember","metadata":{"name":"a","labels":{"x":"y"}},
+		"spec":{"clusterName":"c",%s},"status":{"isVoter":true,%s}}`
 	ok, fine := `"version":"3.6.11"`, `"memberID":"1"`
 	for _, c := range []struct{ spec, status, problem string }{
 		{`"replicas":3000000000`, fine, "spec.replicas 3000000000 cannot be read: write a whole number that fits into 32 bits"},
 		{`"storage":{"size":"a lot"}`, fine, `spec.storage.size "a lot" cannot be read: write a quantity such as 10Gi`},
-		{`"resources":{"limits":{"cpu":"1","memory":"?"}}`, fine, `spec.resources.limits.memory "?" cannot be read: write a quantity such as 10Gi`},
+		{`"resources":{"limits":{"cpu":"1","memory":"?"}}`, fine,
+			`spec.resources.limits.memory "?" cannot be read: write a quantity such as 10Gi`},
 		{`"version":{"a":1}`, fine, "spec.version cannot be read: write a string"},
-		{ok, `"conditions":[{"type":"A","lastTransitionTime":"2026-01-01T00:00:00Zthen"},{"type":"B"}]`, `status.conditions[0].lastTransitionTime "2026-01-01T00:00:00Zthen" cannot be read: write a time such as 2026-01-31T23:59:59Z`},
+		{ok, `"conditions":[{"type":"A","lastTransitionTime":"2026-01-01T00:00:00Zthen"},{"type":"B"}]`,
+			`status.conditions[0].lastTransitionTime "2026-01-01T00:00:00Zthen" cannot be read: write a time such as 2026-01-31T23:59:59Z`},
 		{ok, `"conditions":{"a":1}`, "status.conditions cannot be read: write a list"},
 	} {
 		m := decode(t, fmt.Sprintf(member, c.spec, c.status)).(*etcdv1alpha2.EtcdMember)
@@ -55,17 +61,17 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		require.True(t, m.Status.IsVoter)
 		require.Equal(t, "y", m.Labels["x"])
 		if len(m.Status.Conditions) > 0 {
-			require.Equal(t, "B", m.Status.Conditions[0].Type, "half a condition is none")
+			require.Equal(t, "B", m.Status.Conditions[0].Type, "a partial condition is dropped")
 		}
 	}
 }
 
-// Of each kind, one object that cannot be read leaves the list of the others whole. EtcdCluster and HelmRelease are read as they are, one by one into their types.
-func TestEveryKindIsReadOneByOne(t *testing.T) {
-	whole := map[string]bool{"EtcdCluster": true, "HelmRelease": true, "WorkloadMonitor": true}
+// EtcdCluster and HelmRelease are exempt, because they are listed as unstructured and converted one by one.
+func TestUndecodableObjectDoesNotFailTheList(t *testing.T) {
+	exempt := map[string]bool{"EtcdCluster": true, "HelmRelease": true, "WorkloadMonitor": true}
 	tried := 0
 	for kind, goType := range api.NewScheme().AllKnownTypes() {
-		if !strings.Contains(goType.PkgPath(), "/controller/api/") || strings.HasSuffix(kind.Kind, "List") || whole[kind.Kind] {
+		if !strings.Contains(goType.PkgPath(), "/controller/api/") || strings.HasSuffix(kind.Kind, "List") || exempt[kind.Kind] {
 			continue
 		}
 		tried++

@@ -6,10 +6,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Backup describes one stored copy of an application's data. Nobody owns it: deleting the job or the plan that made
-// it leaves it alone.
+// Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan does not delete it.
 //
-// The kind has no status subresource: status is written together with the object.
+// The kind has no status subresource: the status is written together with the object.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=bkp,categories=cozy-etcd
 // +kubebuilder:selectablefield:JSONPath=`.spec.applicationRef.apiGroup`
@@ -29,7 +28,9 @@ type Backup struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   BackupSpec   `json:"spec,omitempty"`
+	// Spec describes what was backed up, when, and with which strategy.
+	Spec BackupSpec `json:"spec,omitempty"`
+	// Status describes the stored object and the results of its verification.
 	Status BackupStatus `json:"status,omitempty"`
 }
 
@@ -41,67 +42,68 @@ type BackupList struct {
 	Items           []Backup `json:"items"`
 }
 
-// BackupSpec says what was copied, when, and how.
+// BackupSpec describes what was backed up, when, and with which strategy.
 type BackupSpec struct {
-	// ApplicationRef is the application whose data was copied.
+	// ApplicationRef refers to the application that was backed up.
 	ApplicationRef corev1.TypedLocalObjectReference `json:"applicationRef"`
-	// PlanRef names the Plan behind the run, if there was one.
+	// PlanRef refers to the Plan that scheduled the backup, if any.
 	// +optional
 	PlanRef *corev1.LocalObjectReference `json:"planRef,omitempty"`
-	// StrategyRef is the strategy that made the copy and can read it again.
+	// StrategyRef refers to the strategy that created the Backup and can restore it.
 	StrategyRef corev1.TypedLocalObjectReference `json:"strategyRef"`
-	// TakenAt is the moment whose data the copy holds.
+	// TakenAt is the time at which the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt"`
-	// DriverMetadata is what the strategy needs to find and read the copy. It holds no secrets.
+	// DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd version. It contains no
+	// secrets.
 	// +optional
 	DriverMetadata map[string]string `json:"driverMetadata,omitempty"`
 }
 
-// BackupStatus is the state of the stored copy.
+// BackupStatus is the observed state of a Backup.
 type BackupStatus struct {
-	// Phase is a summary for people.
+	// Phase is Pending, Ready or Failed.
 	// +optional
 	Phase BackupPhase `json:"phase,omitempty"`
-	// Artifact is the stored object.
+	// Artifact describes the stored object.
 	// +optional
 	Artifact *BackupArtifact `json:"artifact,omitempty"`
-	// UnderlyingResources is a document of the strategy's own, told apart by its kind and apiVersion; see
-	// UnderlyingSnapshot for the one of the Etcd strategy.
+	// UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy writes an
+	// EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	UnderlyingResources *runtime.RawExtension `json:"underlyingResources,omitempty"`
-	// Conditions of the copy.
+	// Conditions report the state of the Backup, such as Ready, Stored, Verified and Restorable.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// BackupArtifact locates a stored object and lets a reader prove that it is whole.
+// BackupArtifact locates a stored object and allows its integrity to be verified.
 type BackupArtifact struct {
-	// URI of the object, such as s3://bucket/key.
+	// URI is the location of the object, such as s3://bucket/key.
 	URI string `json:"uri"`
-	// SizeBytes of the object.
+	// SizeBytes is the size of the object in bytes.
 	// +optional
 	SizeBytes int64 `json:"sizeBytes,omitempty"`
-	// Checksum over the whole object: the algorithm, a colon, the digest in hex, such as sha256:….
+	// Checksum is the digest of the entire object in the form ALGORITHM:HEX, such as sha256:9f86d0….
 	// +optional
 	Checksum string `json:"checksum,omitempty"`
 }
 
-// UnderlyingSnapshot is what the Etcd strategy writes into a Backup's status.underlyingResources. It is a document
-// inside another object, not a kind that the API server serves.
+// UnderlyingSnapshot is the document that the Etcd strategy writes to status.underlyingResources of a Backup. The API server does not serve
+// it as a kind.
 // +kubebuilder:object:generate=false
 type UnderlyingSnapshot struct {
-	// Kind is UnderlyingSnapshotKind; a reader refuses any other.
+	// Kind must be UnderlyingSnapshotKind.
 	Kind string `json:"kind"`
-	// APIVersion is UnderlyingSnapshotAPIVersion; a reader refuses any other.
+	// APIVersion must be UnderlyingSnapshotAPIVersion.
 	APIVersion string `json:"apiVersion"`
-	// Destination is the strategy's, rendered.
+	// Destination is the rendered destination of the strategy.
 	Destination UnderlyingDestination `json:"destination"`
-	// Parameters are the BackupClass row's.
+	// Parameters are the parameters of the BackupClass entry.
 	Parameters map[string]string `json:"parameters,omitempty"`
 }
 
-// UnderlyingDestination holds the one kind of store that the strategy knows.
+// UnderlyingDestination is a rendered destination. Only S3 is supported.
 // +kubebuilder:object:generate=false
 type UnderlyingDestination struct {
 	S3 *UnderlyingS3 `json:"s3,omitempty"`

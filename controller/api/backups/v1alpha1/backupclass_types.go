@@ -5,8 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// BackupClass is the administrator's answer to "how is a kind of application backed up here?". Tenants name it in
-// their jobs and plans.
+// BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it in their BackupJobs
+// and Plans.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=bclass
@@ -17,7 +17,9 @@ type BackupClass struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   BackupClassSpec   `json:"spec,omitempty"`
+	// Spec maps kinds of applications to strategies.
+	Spec BackupClassSpec `json:"spec,omitempty"`
+	// Status is the observed state of the class.
 	Status BackupClassStatus `json:"status,omitempty"`
 }
 
@@ -31,35 +33,36 @@ type BackupClassList struct {
 
 // BackupClassSpec maps kinds of applications to strategies.
 type BackupClassSpec struct {
-	// Strategies are tried from the first to the last; the first whose application matches is taken. An application
-	// that matches none cannot be backed up with this class.
+	// Strategies lists the entries of the class. The first entry that matches an application is used. An application that matches no entry
+	// cannot be backed up with this class.
 	Strategies []BackupClassStrategy `json:"strategies"`
 }
 
-// BackupClassStrategy is one row of the class.
+// BackupClassStrategy is one entry of a BackupClass.
 type BackupClassStrategy struct {
-	// StrategyRef names the cluster-scoped strategy object that does the work.
+	// StrategyRef refers to the cluster-scoped strategy that performs the backup.
 	StrategyRef corev1.TypedLocalObjectReference `json:"strategyRef"`
-	// Application tells which kind of application the row is for.
+	// Application selects the kind of application to which the entry applies.
 	Application ApplicationSelector `json:"application"`
-	// Parameters are handed to the strategy's templates as .Parameters. They are copied into the status of each
-	// Backup, which tenants can read, so they must hold no secrets.
+	// Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling, verification and
+	// restores, for example retention.maxCount: "14". They are copied into the status of each Backup, which tenants can read, so they must not
+	// contain secrets.
 	// +optional
 	Parameters map[string]string `json:"parameters,omitempty"`
 }
 
-// ApplicationSelector picks applications by kind.
+// ApplicationSelector selects applications by kind.
 type ApplicationSelector struct {
-	// APIGroup of the application; apps.cozystack.io when it is not given.
+	// APIGroup is the API group of the application. Defaults to apps.cozystack.io.
 	// +optional
 	APIGroup *string `json:"apiGroup,omitempty"`
-	// Kind of the application, such as Etcd.
+	// Kind is the kind of the application, such as Etcd.
 	Kind string `json:"kind"`
 }
 
-// BackupClassStatus is what is known about a class.
+// BackupClassStatus is the observed state of a BackupClass.
 type BackupClassStatus struct {
-	// Conditions of the class.
+	// Conditions report the state of the class.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

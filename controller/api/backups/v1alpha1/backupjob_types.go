@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// BackupJob is one run of a backup. It ends as Succeeded with a Backup, or as Failed with the reason.
+// BackupJob takes one backup of an application. It either succeeds and creates a Backup, or fails with a reason.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=bjob,categories=cozy-etcd
@@ -26,7 +26,9 @@ type BackupJob struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   BackupJobSpec   `json:"spec,omitempty"`
+	// Spec defines what to back up and with which class.
+	Spec BackupJobSpec `json:"spec,omitempty"`
+	// Status reports the progress and the result of the job.
 	Status BackupJobStatus `json:"status,omitempty"`
 }
 
@@ -38,37 +40,38 @@ type BackupJobList struct {
 	Items           []BackupJob `json:"items"`
 }
 
-// BackupJobSpec says what to back up and how.
+// BackupJobSpec defines what to back up and with which class.
 type BackupJobSpec struct {
-	// PlanRef names the Plan that made this job; absent for a job made by hand.
+	// PlanRef refers to the Plan that created this job. It is unset for a job that was created manually.
 	// +optional
 	PlanRef *corev1.LocalObjectReference `json:"planRef,omitempty"`
-	// ApplicationRef is the application in the job's namespace. Its group defaults to apps.cozystack.io.
+	// ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to apps.cozystack.io. For
+	// example: {kind: Etcd, name: etcd}.
 	ApplicationRef corev1.TypedLocalObjectReference `json:"applicationRef"`
-	// BackupClassName is the class that decides the strategy. It cannot be changed.
+	// BackupClassName is the name of the BackupClass that selects the strategy. It is immutable.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="backupClassName cannot be changed: create another BackupJob"
 	BackupClassName string `json:"backupClassName"`
 }
 
-// BackupJobStatus is how far the run has come.
+// BackupJobStatus reports the progress and the result of a BackupJob.
 type BackupJobStatus struct {
-	// Phase is a summary for people; the conditions decide.
+	// Phase summarizes the conditions as Pending, Running, Succeeded or Failed.
 	// +optional
 	Phase BackupJobPhase `json:"phase,omitempty"`
-	// BackupRef names the Backup that the run left, in the same namespace.
+	// BackupRef refers to the Backup that the job created, in the same namespace.
 	// +optional
 	BackupRef *corev1.LocalObjectReference `json:"backupRef,omitempty"`
-	// StartedAt is when the run began; its deadline counts from here.
+	// StartedAt is the time at which the job started. The deadline is measured from it.
 	// +optional
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// CompletedAt is when the run reached its final phase.
+	// CompletedAt is the time at which the job succeeded or failed.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
-	// Message is the Ready condition's message.
+	// Message is the message of the Ready condition.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// Conditions of the run, Ready among them.
+	// Conditions report the state of the job. Ready holds the result.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

@@ -1,7 +1,7 @@
 package v1alpha1
 
-// Condition types that every job has. They follow kstatus: Ready is the outcome, Reconciling says that work goes on,
-// Stalled that it cannot go on without a person.
+// Condition types of every job. They follow kstatus: Ready is the result, Reconciling means that work is in progress, and Stalled means
+// that a user has to intervene.
 const (
 	ConditionReady       = "Ready"
 	ConditionReconciling = "Reconciling"
@@ -10,63 +10,64 @@ const (
 
 // Condition types of a BackupJob.
 const (
-	// ConditionResolved: class, strategy and destination are known and valid.
+	// ConditionResolved means that the class, strategy and destination were found and are valid.
 	ConditionResolved = "Resolved"
-	// ConditionSnapshotStored: the operator stored the snapshot and its record has been checked.
+	// ConditionSnapshotStored means that the operator stored the snapshot and reported a valid artifact.
 	ConditionSnapshotStored = "SnapshotStored"
 )
 
 // Condition types of a RestoreJob.
 const (
-	// ConditionCaptured: the live spec is in the record, whose sha256 the message holds.
+	// ConditionCaptured means that the cluster's spec is saved in the checkpoint. The message holds the checkpoint's sha256.
 	ConditionCaptured = "Captured"
-	// ConditionSuspended: the HelmRelease is paused by this job.
+	// ConditionSuspended means that this job has suspended the HelmRelease.
 	ConditionSuspended = "Suspended"
-	// ConditionFenced: nothing but this restore can create the EtcdCluster.
+	// ConditionFenced means that only this restore can create the EtcdCluster.
 	ConditionFenced = "Fenced"
-	// ConditionSafetyCopied: a Backup holds the state before the restore, and the cluster could start from it.
+	// ConditionSafetyCopied means that a safety snapshot holds the state before the restore, and that the cluster can start from it.
 	ConditionSafetyCopied = "SafetyCopied"
-	// ConditionRolledBack: the restore failed, and the cluster has its state from before. Absent where it did not come to a rollback.
+	// ConditionRolledBack means that the restore failed and the cluster has its previous data. It is absent if no rollback was attempted.
 	ConditionRolledBack = "RolledBack"
-	// ConditionDeleted: nothing of the former cluster is left.
+	// ConditionDeleted means that the previous cluster has been deleted completely.
 	ConditionDeleted = "Deleted"
-	// ConditionReported: what the restore changes stands in a ConfigMap.
+	// ConditionReported means that a ConfigMap lists what the restore changes.
 	ConditionReported = "Reported"
-	// ConditionConsumersRestarted: the tenants' API servers on the restored etcd have been restarted.
+	// ConditionConsumersRestarted means that the tenant API servers that use the restored etcd have been restarted.
 	ConditionConsumersRestarted = "ConsumersRestarted"
-	// ConditionServing: a member of the new cluster answers with the restored revision.
+	// ConditionServing means that a member of the new cluster serves the restored revision.
 	ConditionServing = "Serving"
-	// ConditionWhole: every member of the new cluster is a voter and holds the same data.
+	// ConditionWhole means that all members of the new cluster are healthy voters with the same data.
 	ConditionWhole = "Whole"
 )
 
-// ConditionRetention of a Plan says by which rules its old Backups go, since when, and which go next. Absent where there are no rules.
+// ConditionRetention of a Plan reports its retention rules, since when they apply, and which Backups are deleted next. It is absent if
+// there are no rules.
 const ConditionRetention = "Retention"
 
-// Reasons about the removal of old Backups.
+// Reasons related to retention and the deletion of Backups.
 const (
 	ReasonRetentionInvalid = "RetentionInvalid"
-	ReasonAnnounced        = "Announced"
+	ReasonAnnounced        = "Announced" // new rules are reported before they delete anything
 	ReasonWouldRemove      = "WouldRemove"
 	ReasonRemoving         = "Removing"
 	ReasonNothingToRemove  = "NothingToRemove"
 	ReasonRemoved          = "Removed"
 	ReasonObjectLeft       = "ObjectLeft"
 	ReasonStillNeeded      = "StillNeeded"
-	ReasonMarkTakenBack    = "MarkTakenBack"
+	ReasonMarkTakenBack    = "MarkTakenBack" // the deletion was cancelled
 )
 
 // Condition types of a Backup.
 const (
-	// ConditionStored: the object is in the store, with the recorded size.
+	// ConditionStored means that the object exists and has the recorded size.
 	ConditionStored = "Stored"
-	// ConditionVerified: all of the object was read, and is right.
+	// ConditionVerified means that the entire object was read and is intact.
 	ConditionVerified = "Verified"
-	// ConditionRestorable: an etcd was started from it, and had all keys.
+	// ConditionRestorable means that a test restore started an etcd from the snapshot and found all keys.
 	ConditionRestorable = "Restorable"
 )
 
-// Reasons of outcomes, for every kind of job.
+// General reasons of every kind of job.
 const (
 	ReasonSucceeded        = "Succeeded"
 	ReasonFailed           = "Failed"
@@ -76,7 +77,7 @@ const (
 	ReasonInternalError    = "InternalError"
 )
 
-// Reasons of waiting, for every kind of job.
+// Reasons why a job is waiting.
 const (
 	ReasonWaitingForLock        = "WaitingForLock"
 	ReasonWaitingForSlot        = "WaitingForSlot"
@@ -85,14 +86,14 @@ const (
 	ReasonWaitingForStrategy    = "WaitingForStrategy"
 	ReasonWaitingForQuorum      = "WaitingForQuorum"
 	ReasonWaitingForCredentials = "WaitingForCredentials"
-	// ReasonWaitingForCertificate is a server certificate that gets the name which the operator's snapshot Jobs dial.
+	// ReasonWaitingForCertificate means that the server certificate is being reissued with the name that snapshot Jobs connect to.
 	ReasonWaitingForCertificate = "WaitingForCertificate"
 	ReasonRetrying              = "Retrying"
 	// ReasonQueueLimitExceeded ends a job that waited for the lock too long.
 	ReasonQueueLimitExceeded = "QueueLimitExceeded"
 )
 
-// Reasons about what an administrator wrote.
+// Reasons related to the administrator's configuration.
 const (
 	ReasonValid                    = "Valid"
 	ReasonBackupClassNotFound      = "BackupClassNotFound"
@@ -106,17 +107,17 @@ const (
 	ReasonServerCertificateInvalid = "ServerCertificateInvalid"
 )
 
-// Reasons about the application and its cluster.
+// Reasons related to the application and its cluster.
 const (
 	ReasonApplicationUnsupported = "ApplicationUnsupported"
 	ReasonApplicationNotFound    = "ApplicationNotFound"
 	ReasonClusterNotFound        = "ClusterNotFound"
 	ReasonClusterDeleting        = "ClusterDeleting"
-	ReasonClusterParked          = "ClusterParked"
+	ReasonClusterParked          = "ClusterParked" // the cluster is scaled to zero
 	ReasonQuorumLost             = "QuorumLost"
 )
 
-// Reasons about a snapshot and its artifact.
+// Reasons related to a snapshot and its artifact.
 const (
 	ReasonSnapshotPending = "SnapshotPending"
 	ReasonSnapshotRunning = "SnapshotRunning"
@@ -127,7 +128,7 @@ const (
 	ReasonArtifactInvalid = "ArtifactInvalid"
 	ReasonBackupExists    = "BackupExists"
 	ReasonBackupCreated   = "BackupCreated"
-	// ReasonManifestMissing: the object is there, and not all could be put beside it.
+	// ReasonManifestMissing means that the snapshot is stored, but not all of its accompanying files could be written.
 	ReasonManifestMissing = "ManifestMissing"
 )
 
@@ -138,7 +139,7 @@ const (
 	ReasonBackupNotReady         = "BackupNotReady"
 	ReasonBackupUnreadable       = "BackupUnreadable"
 	ReasonOptionsInvalid         = "OptionsInvalid"
-	ReasonWrittenSince           = "WrittenSince"
+	ReasonWrittenSince           = "WrittenSince" // etcd was modified after the backup
 	ReasonTargetUnsupported      = "TargetUnsupported"
 	ReasonVersionUnsupported     = "VersionUnsupported"
 	ReasonSpecUnavailable        = "SpecUnavailable"
@@ -155,7 +156,7 @@ const (
 	ReasonWaitingForDeletion     = "WaitingForDeletion"
 	ReasonRecreating             = "Recreating"
 	ReasonWaitingForMembers      = "WaitingForMembers"
-	ReasonProving                = "Proving"
+	ReasonProving                = "Proving" // the snapshot is being verified
 	ReasonPreparing              = "Preparing"
 	ReasonVerifying              = "Verifying"
 	ReasonResuming               = "Resuming"
@@ -165,12 +166,12 @@ const (
 	ReasonIncomplete             = "Incomplete"
 	ReasonAborted                = "Aborted"
 	ReasonUninstalling           = "Uninstalling"
-	ReasonUninstallLeft          = "UninstallLeft"
+	ReasonUninstallLeft          = "UninstallLeft" // Flux did not uninstall the release in time
 	ReasonManualActionRequired   = "ManualActionRequired"
 	ReasonRestoredRevisionServed = "RestoredRevisionServed"
 )
 
-// Reasons about an object store.
+// Reasons related to the object store.
 const (
 	ReasonObjectNotFound      = "ObjectNotFound"
 	ReasonObjectForbidden     = "ObjectForbidden"
@@ -183,14 +184,14 @@ const (
 	ReasonStoreRefused        = "StoreRefused"
 )
 
-// Reasons about what is in an artifact, and about making a copy of it ready.
+// Reasons related to verifying and staging a snapshot.
 const (
 	ReasonArtifactSizeMismatch     = "ArtifactSizeMismatch"
 	ReasonArtifactTruncated        = "ArtifactTruncated"
 	ReasonArtifactChecksumMismatch = "ArtifactChecksumMismatch"
 	ReasonArtifactHashMismatch     = "ArtifactHashMismatch"
 	ReasonArtifactBroken           = "ArtifactBroken"
-	ReasonArtifactPacked           = "ArtifactPacked"
+	ReasonArtifactPacked           = "ArtifactPacked" // the object is compressed or an archive
 	ReasonScratchTooSmall          = "ScratchTooSmall"
 	ReasonScratchUnusable          = "ScratchUnusable"
 	ReasonToolMissing              = "ToolMissing"
@@ -198,7 +199,7 @@ const (
 	ReasonPreparedObjectLeft       = "PreparedObjectLeft"
 )
 
-// Reasons why a snapshot does not fit a cluster. A version that does not fit is VersionUnsupported.
+// Reasons why a snapshot cannot be restored into a cluster. See also ReasonVersionUnsupported.
 const (
 	ReasonQuotaTooSmall  = "QuotaTooSmall"
 	ReasonVolumeTooSmall = "VolumeTooSmall"

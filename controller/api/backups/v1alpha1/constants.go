@@ -1,9 +1,9 @@
 package v1alpha1
 
-// BackupJobPhase is the printed summary of a BackupJob.
+// BackupJobPhase summarizes the state of a BackupJob.
 type BackupJobPhase string
 
-// Phases of a BackupJob. The empty phase means that nobody has looked at the job yet.
+// Phases of a BackupJob. The phase is empty until the job is first reconciled.
 const (
 	BackupJobPending   BackupJobPhase = "Pending"
 	BackupJobRunning   BackupJobPhase = "Running"
@@ -11,13 +11,13 @@ const (
 	BackupJobFailed    BackupJobPhase = "Failed"
 )
 
-// Terminal tells whether the phase is final.
+// Terminal reports whether the phase is final.
 func (p BackupJobPhase) Terminal() bool { return p == BackupJobSucceeded || p == BackupJobFailed }
 
-// RestoreJobPhase is the printed summary of a RestoreJob.
+// RestoreJobPhase summarizes the state of a RestoreJob.
 type RestoreJobPhase string
 
-// Phases of a RestoreJob. The empty phase means that nobody has looked at the job yet.
+// Phases of a RestoreJob. The phase is empty until the job is first reconciled.
 const (
 	RestoreJobPending   RestoreJobPhase = "Pending"
 	RestoreJobRunning   RestoreJobPhase = "Running"
@@ -25,10 +25,10 @@ const (
 	RestoreJobFailed    RestoreJobPhase = "Failed"
 )
 
-// Terminal tells whether the phase is final.
+// Terminal reports whether the phase is final.
 func (p RestoreJobPhase) Terminal() bool { return p == RestoreJobSucceeded || p == RestoreJobFailed }
 
-// BackupPhase is the printed summary of a Backup.
+// BackupPhase summarizes the state of a Backup.
 type BackupPhase string
 
 // Phases of a Backup.
@@ -38,19 +38,19 @@ const (
 	BackupFailed  BackupPhase = "Failed"
 )
 
-// PlanScheduleType tells how a Plan's schedule is written.
+// PlanScheduleType is the format of a Plan's schedule.
 type PlanScheduleType string
 
-// PlanScheduleCron is the one type of schedule there is. An empty type means the same.
+// PlanScheduleCron is the default and only schedule type.
 const PlanScheduleCron PlanScheduleType = "cron"
 
 // Applications that Cozystack's own API serves.
 const (
-	// DefaultApplicationGroup is meant where an application reference or selector gives no group.
+	// DefaultApplicationGroup applies to an application reference or selector without a group.
 	DefaultApplicationGroup = "apps.cozystack.io"
 	// DefaultApplicationVersion is the version in which that group serves its kinds.
 	DefaultApplicationVersion = "v1alpha1"
-	// EtcdApplicationKind is the application whose backups this project makes.
+	// EtcdApplicationKind is the kind of application that this project backs up.
 	EtcdApplicationKind = "Etcd"
 )
 
@@ -60,42 +60,43 @@ const (
 	LabelBackupJobNamespace = "backups.cozystack.io/owned-by.BackupJobNamespace"
 )
 
-// LabelFinished is on BackupJobs that are over, and on their EtcdSnapshots: the controller looks at them no more. One that has to run must not have it.
+// LabelFinished is set on completed BackupJobs and their EtcdSnapshots. The controller ignores objects with this label, so a job that still
+// has to run must not have it.
 const LabelFinished = "cozy-etcd.io/finished"
 
-// Labels of Backups, by which they are found without a look into each.
+// Labels for selecting Backups.
 const (
-	// LabelApplication names the application; absent where the name is too long for a label.
+	// LabelApplication is the name of the application. It is absent if the name is too long for a label.
 	LabelApplication = "cozy-etcd.io/application"
-	// LabelProof tells how far the Backup is proven.
+	// LabelProof is the level of verification that the Backup has passed.
 	LabelProof = "cozy-etcd.io/proof"
 )
 
-// Values of LabelProof, each more than the one before.
+// Values of LabelProof. From Pending to Restorable, each level includes the previous one.
 const (
-	// ProofPending: nobody has looked at the object yet.
+	// ProofPending means that the object has not been checked yet.
 	ProofPending = "Pending"
-	// ProofStored: the object is there, with the recorded size.
+	// ProofStored means that the object exists and has the recorded size.
 	ProofStored = "Stored"
-	// ProofVerified: all of the object was read, and every hash and page is right.
+	// ProofVerified means that the entire object was read, and all hashes and pages are intact.
 	ProofVerified = "Verified"
-	// ProofRestorable: an etcd was started from it, and had all keys.
+	// ProofRestorable means that a test restore started an etcd from the snapshot and found all keys.
 	ProofRestorable = "Restorable"
-	// ProofFailed: the object was missing or damaged when it was last checked.
+	// ProofFailed means that the object was missing or damaged when it was last checked.
 	ProofFailed = "Failed"
 )
 
-// AnnotationNextProof on a Backup is when it is to be proven next; what is no time means now.
+// AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time requests one now.
 const AnnotationNextProof = "cozy-etcd.io/next-proof"
 
-// LabelDriver is on the EtcdSnapshots and Backups that this controller makes, and on the RestoreJobs that it has taken up. The admission policies that tell the work of Cozystack's driver by
-// all BackupJobs or Backups of a namespace pass these by.
+// LabelDriver is set on the EtcdSnapshots and Backups that this controller creates, and on the RestoreJobs that it has started. The
+// admission policies that block Cozystack's built-in driver exempt objects with this label.
 const LabelDriver = "cozy-etcd.io/driver"
 
-// LabelDriverUs is the value of that label.
+// LabelDriverUs is the value of LabelDriver.
 const LabelDriverUs = "etcd-controller"
 
-// LabelRestoreJobName is the label of what a RestoreJob leaves behind: its safety snapshot and the Backup of it.
+// LabelRestoreJobName is the name of a RestoreJob, on its safety snapshot and on the Backup of that snapshot.
 const LabelRestoreJobName = "cozy-etcd.io/restorejob"
 
 // Labels of a Secret with S3 credentials that Cozystack copied into a tenant's namespace.
@@ -104,13 +105,13 @@ const (
 	LabelManagedByCozystackBackup = "cozystack-backups"
 )
 
-// Finalizers that Cozystack's own driver puts on Backups and RestoreJobs.
+// Finalizers that Cozystack's built-in driver sets on Backups and RestoreJobs.
 const (
 	CozystackCleanupFinalizer       = "backups.cozystack.io/cleanup"
 	CozystackVeleroCleanupFinalizer = "backups.cozystack.io/cleanup-velero"
 )
 
-// Leases that Cozystack's own controllers hold while they are alive.
+// Leases that Cozystack's backup controllers hold while they are running.
 const (
 	CozystackCoreLease     = "core.backups.cozystack.io"
 	CozystackStrategyLease = "strategy.backups.cozystack.io"
@@ -134,15 +135,15 @@ const (
 	MetadataBackupName = "etcd.aenix.io/backup-name"
 )
 
-// Keys of Backup.spec.driverMetadata that are this project's own.
+// Keys of Backup.spec.driverMetadata that this project adds.
 const (
 	// MetadataEtcdVersion is the version that the members ran, such as 3.6.11.
 	MetadataEtcdVersion = "cozy-etcd.io/etcd-version"
-	// MetadataClusterID is etcd's cluster ID in hex, as EtcdCluster.status.clusterID has it.
+	// MetadataClusterID is the etcd cluster ID in hex, as in status.clusterID of the EtcdCluster.
 	MetadataClusterID = "cozy-etcd.io/cluster-id"
 	// MetadataClusterUID is the EtcdCluster's UID.
 	MetadataClusterUID = "cozy-etcd.io/cluster-uid"
-	// MetadataRevision is a revision that the copy holds at least, in decimal.
+	// MetadataRevision is a lower bound of the snapshot's revision, in decimal.
 	MetadataRevision = "cozy-etcd.io/revision"
 	// MetadataClusterSpec is the EtcdCluster's spec as JSON, without spec.bootstrap.
 	MetadataClusterSpec = "cozy-etcd.io/cluster-spec"

@@ -1,4 +1,4 @@
-// Package v1alpha1 holds Cozystack's backup kinds: which class backs up what, the runs and what they left.
+// Package v1alpha1 contains the backups.cozystack.io API: BackupClass, Plan, BackupJob, Backup and RestoreJob.
 // +kubebuilder:object:generate=true
 // +groupName=backups.cozystack.io
 package v1alpha1

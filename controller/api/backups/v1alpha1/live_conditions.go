@@ -6,23 +6,23 @@ const (
 	ReasonPrefixNotFound       = "PrefixNotFound"
 	ReasonEncryptionKeyUnknown = "EncryptionKeyUnknown"
 	ReasonPauseNeeded          = "PauseNeeded"
-	ReasonSleeping             = "Sleeping"
-	ReasonSleepRefused         = "SleepRefused"
+	ReasonSleeping             = "Sleeping"     // control planes are being scaled to zero
+	ReasonSleepRefused         = "SleepRefused" // a control plane cannot be scaled to zero
 	ReasonWriting              = "Writing"
 	ReasonWriteUnfinished      = "WriteUnfinished"
-	ReasonWaking               = "Waking"
+	ReasonWaking               = "Waking" // control planes are being scaled back up
 )
 
-// ReasonControllerRestarted fails a RestoreJob when the controller has repeatedly ended during the same step of it.
+// ReasonControllerRestarted fails a RestoreJob if the controller has restarted repeatedly during the same step.
 const ReasonControllerRestarted = "ControllerRestarted"
 
-// ReasonReplicasConflict is the reason of the event about a field manager that sets a stopped control plane's replicas back.
+// ReasonReplicasConflict is the reason of the event about a field manager that scales a stopped control plane back up.
 const ReasonReplicasConflict = "ReplicasConflict"
 
-// Marks on a TenantControlPlane that sleeps while its keys are restored, and on the KamajiControlPlane above it.
+// Annotations of a TenantControlPlane that is scaled to zero while its keys are restored, and of its KamajiControlPlane.
 const (
-	// AnnotationAsleepFor is the UID of the RestoreJob or EtcdOpsRequest that it sleeps for.
+	// AnnotationAsleepFor is the UID of the RestoreJob or EtcdOpsRequest that scaled the control plane to zero.
 	AnnotationAsleepFor = "cozy-etcd.io/asleep-for"
-	// AnnotationReplicasBefore is what spec.controlPlane.deployment.replicas was, or "absent".
+	// AnnotationReplicasBefore is the previous value of spec.controlPlane.deployment.replicas, or "absent".
 	AnnotationReplicasBefore = "cozy-etcd.io/replicas-before"
 )

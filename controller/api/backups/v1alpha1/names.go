@@ -2,6 +2,6 @@ package v1alpha1
 
 import "k8s.io/apimachinery/pkg/api/validate/content"
 
-// PossibleName tells whether an object may have the name. References are free text: to ask the API server for one that is empty or holds a slash is an error
-// each time, and not the answer that nothing is there.
+// PossibleName reports whether name is valid as an object name. References are free text, and a Get with an empty name or a slash always
+// returns an error other than NotFound.
 func PossibleName(name string) bool { return name != "" && len(content.IsPathSegmentName(name)) == 0 }

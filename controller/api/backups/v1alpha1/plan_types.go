@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Plan makes a BackupJob at each tick of its schedule.
+// Plan creates BackupJobs on a schedule.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=bplan,categories=cozy-etcd
@@ -24,7 +24,9 @@ type Plan struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   PlanSpec   `json:"spec,omitempty"`
+	// Spec defines what to back up, with which class, and when.
+	Spec PlanSpec `json:"spec,omitempty"`
+	// Status reports the state of the schedule and of retention.
 	Status PlanStatus `json:"status,omitempty"`
 }
 
@@ -36,29 +38,31 @@ type PlanList struct {
 	Items           []Plan `json:"items"`
 }
 
-// PlanSpec says what to back up, how and when.
+// PlanSpec defines what to back up, with which class, and when.
 type PlanSpec struct {
-	// ApplicationRef is the application in the plan's namespace. Its group defaults to apps.cozystack.io.
+	// ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to apps.cozystack.io. For
+	// example: {kind: Etcd, name: etcd}.
 	ApplicationRef corev1.TypedLocalObjectReference `json:"applicationRef"`
-	// BackupClassName is handed to each job.
+	// BackupClassName is the name of the BackupClass that each BackupJob uses.
 	BackupClassName string `json:"backupClassName"`
-	// Schedule is when jobs are made.
+	// Schedule defines when BackupJobs are created.
 	Schedule PlanSchedule `json:"schedule"`
 }
 
-// PlanSchedule is a recurring time.
+// PlanSchedule is a recurring schedule.
 type PlanSchedule struct {
-	// Type of the schedule; cron, also when it is not given.
+	// Type is the format of the schedule. Defaults to cron, the only supported value.
 	// +optional
 	Type PlanScheduleType `json:"type,omitempty"`
-	// Cron is a five-field expression, read in UTC, or in the zone of CRON_TZ=ZONE before it.
+	// Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time zone, as in
+	// "CRON_TZ=Europe/Berlin 0 3 * * *".
 	// +optional
 	Cron string `json:"cron,omitempty"`
 }
 
-// PlanStatus is how the plan fares.
+// PlanStatus is the observed state of a Plan.
 type PlanStatus struct {
-	// Conditions of the plan.
+	// Conditions report the state of the Plan, such as Ready and Retention.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

@@ -1,13 +1,13 @@
 package v1alpha1
 
-// Reasons of a RestoreJob's domain conditions.
+// Reasons of the conditions that are specific to a RestoreJob. "Consumers" are the tenant API servers that use the etcd.
 const (
 	ReasonCaptured          = "Captured"
 	ReasonSuspended         = "Suspended"
 	ReasonSuspendedBefore   = "SuspendedBefore"
 	ReasonResumed           = "Resumed"
 	ReasonNoHelmRelease     = "NoHelmRelease"
-	ReasonFormerClusterGone = "FormerClusterGone"
+	ReasonFormerClusterGone = "FormerClusterGone" // the previous cluster has been deleted
 	ReasonAllMembersAgree   = "AllMembersAgree"
 
 	ReasonDryRun                = "DryRun"
@@ -18,7 +18,7 @@ const (
 	ReasonRestartingConsumers   = "RestartingConsumers"
 	ReasonConsumersRestarted    = "ConsumersRestarted"
 	ReasonConsumersNotRestarted = "ConsumersNotRestarted"
-	ReasonConsumersDeclined     = "ConsumersDeclined"
+	ReasonConsumersDeclined     = "ConsumersDeclined" // the option restartConsumers is false
 	ReasonDisarming             = "Disarming"
 	ReasonDefragmenting         = "Defragmenting"
 	ReasonFencing               = "Fencing"
@@ -27,19 +27,19 @@ const (
 	ReasonFenceMissing          = "FenceMissing"
 )
 
-// ReasonPhaseOverwritten goes with an event: somebody else wrote a final phase while the restore is at work.
+// ReasonPhaseOverwritten is the reason of the event about another client that wrote a final phase during the restore.
 const ReasonPhaseOverwritten = "PhaseOverwritten"
 
-// ReasonRunsOnce tells that somebody cleared the status of a RestoreJob that had ended.
+// ReasonRunsOnce means that the status of a completed RestoreJob was cleared. The job does not run again.
 const ReasonRunsOnce = "RunsOnce"
 
-// ReasonAlreadyRestored refuses a RestoreJob that was made anew after it had succeeded.
+// ReasonAlreadyRestored refuses a RestoreJob that was recreated after it had succeeded.
 const ReasonAlreadyRestored = "AlreadyRestored"
 
-// ReasonLeftBehind is of a condition about something that the restore left as it is, and that others may have changed since.
+// ReasonLeftBehind means that the restore ended without undoing a change, such as a suspension. The current state is unknown.
 const ReasonLeftBehind = "LeftBehind"
 
-// Reasons about the way back from a restore.
+// Reasons related to the safety snapshot and rollback.
 const (
 	ReasonSafetySnapshotOff     = "SafetySnapshotOff"
 	ReasonSafetySnapshotSkipped = "SafetySnapshotSkipped"
@@ -51,39 +51,40 @@ const (
 	ReasonVolumesNotKept        = "VolumesNotKept"
 )
 
-// Marks on a PersistentVolume that outlives the cluster it was of.
+// Label and annotations of a PersistentVolume that is retained after its cluster was deleted.
 const (
-	// LabelKeptBy is the UID of the RestoreJob that keeps the volume.
+	// LabelKeptBy is the UID of the RestoreJob that retains the volume.
 	LabelKeptBy = "cozy-etcd.io/kept-by"
-	// AnnotationKeptUntil is when the volume gets its former reclaim policy back, in RFC 3339.
+	// AnnotationKeptUntil is the time, in RFC 3339, at which the previous reclaim policy is restored.
 	AnnotationKeptUntil = "cozy-etcd.io/kept-until"
-	// AnnotationPriorPolicy is that reclaim policy.
+	// AnnotationPriorPolicy is the previous reclaim policy.
 	AnnotationPriorPolicy = "cozy-etcd.io/prior-reclaim-policy"
-	// AnnotationKeptClaim is the UID of the claim that the volume was of.
+	// AnnotationKeptClaim is the UID of the claim to which the volume was bound.
 	AnnotationKeptClaim = "cozy-etcd.io/kept-claim-uid"
 )
 
-// RestoreFinalizer keeps a RestoreJob, and the HelmRelease that it paused, until the restore has ended.
+// RestoreFinalizer blocks the deletion of a RestoreJob, and of the HelmRelease that it suspended, until the restore has ended.
 const RestoreFinalizer = "cozy-etcd.io/restore"
 
-// UninstallFinalizer keeps a HelmRelease that a failed restore left suspended, when it is deleted later, until Flux has uninstalled it.
+// UninstallFinalizer blocks the deletion of a HelmRelease that a failed restore left suspended, until Flux has uninstalled it.
 const UninstallFinalizer = "cozy-etcd.io/uninstall"
 
 // Annotations of a restore.
 const (
-	// AnnotationRunAs on a RestoreJob is its UID, written before it changes anything. Another UID tells that the object is a copy of one that has run.
+	// AnnotationRunAs on a RestoreJob is its own UID, set before it changes anything. A different UID identifies a copy of a job that has
+	// already run.
 	AnnotationRunAs = "cozy-etcd.io/run-as-uid"
 	// AnnotationRestoredBy on an EtcdCluster is the UID of the RestoreJob that created it.
 	AnnotationRestoredBy = "cozy-etcd.io/restored-by"
-	// AnnotationRestored on an EtcdCluster lists the restores that succeeded, so that a RestoreJob that is made anew does not put old data over newer ones.
+	// AnnotationRestored on an EtcdCluster lists the successful restores, so that a recreated RestoreJob does not overwrite newer data.
 	AnnotationRestored = "cozy-etcd.io/restored"
-	// AnnotationSuspendedBy on a HelmRelease is the UID of the RestoreJob that suspended it. Without it the suspension is somebody else's.
+	// AnnotationSuspendedBy on a HelmRelease is the UID of the RestoreJob that suspended it. A restore lifts no other suspension.
 	AnnotationSuspendedBy = "cozy-etcd.io/suspended-by"
-	// AnnotationUninstallSince on a HelmRelease that is being deleted is when a RestoreJob let it run again, for its uninstall.
+	// AnnotationUninstallSince on a HelmRelease that is being deleted is the time at which a RestoreJob resumed it for the uninstall.
 	AnnotationUninstallSince = "cozy-etcd.io/uninstall-since"
 	// AnnotationLost on a report names control planes that are not in the snapshot.
 	AnnotationLost = "cozy-etcd.io/lost-control-planes"
-	// AnnotationConsumers on a report is how far the restart of the consumers is that it shows.
+	// AnnotationConsumers on a report is the stage of the tenant API server restart that the report shows.
 	AnnotationConsumers = "cozy-etcd.io/consumers"
 )
 
@@ -95,7 +96,7 @@ const AnnotationAllowTLSDowngrade = "cozy-etcd.io/allow-tls-downgrade"
 const (
 	// ReasonTLSDowngrade means that the new spec.tls protects less than the current one, and that this was not confirmed.
 	ReasonTLSDowngrade = "TLSDowngrade"
-	// ReasonAuthorityPolicyMissing means that the API server does not check who may change spec.tls through a restore.
+	// ReasonAuthorityPolicyMissing means that the admission policy that checks who may change spec.tls through a restore is not active.
 	ReasonAuthorityPolicyMissing = "AuthorityPolicyMissing"
 	// ReasonMembersUnschedulable means that the nodes could not run all members of the recreated cluster.
 	ReasonMembersUnschedulable = "MembersUnschedulable"

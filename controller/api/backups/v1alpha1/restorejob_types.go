@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// RestoreJob is one run that puts a Backup's data back in place of an application's present data.
+// RestoreJob replaces the current data of an application with the data of a Backup. It runs once.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=rjob,categories=cozy-etcd
@@ -23,7 +23,9 @@ type RestoreJob struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   RestoreJobSpec   `json:"spec,omitempty"`
+	// Spec defines which Backup to restore, and how.
+	Spec RestoreJobSpec `json:"spec,omitempty"`
+	// Status reports the progress and the result of the restore.
 	Status RestoreJobStatus `json:"status,omitempty"`
 }
 
@@ -35,35 +37,36 @@ type RestoreJobList struct {
 	Items           []RestoreJob `json:"items"`
 }
 
-// RestoreJobSpec says which copy goes where.
+// RestoreJobSpec defines which Backup to restore, and how.
 type RestoreJobSpec struct {
-	// BackupRef names the Backup, in the job's namespace.
+	// BackupRef refers to the Backup to restore, in the namespace of the job.
 	BackupRef corev1.LocalObjectReference `json:"backupRef"`
-	// TargetApplicationRef is the application to restore. Absent means the Backup's own; the Etcd strategy accepts no
-	// other.
+	// TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is the only target that the
+	// Etcd strategy supports.
 	// +optional
 	TargetApplicationRef *corev1.TypedLocalObjectReference `json:"targetApplicationRef,omitempty"`
-	// Options are read by the strategy that made the Backup.
+	// Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true} runs all checks and
+	// changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Options *runtime.RawExtension `json:"options,omitempty"`
 }
 
-// RestoreJobStatus is how far the run has come.
+// RestoreJobStatus reports the progress and the result of a RestoreJob.
 type RestoreJobStatus struct {
-	// Phase is a summary for people; the conditions decide.
+	// Phase summarizes the conditions as Pending, Running, Succeeded or Failed.
 	// +optional
 	Phase RestoreJobPhase `json:"phase,omitempty"`
-	// StartedAt is when the run began; its deadline counts from here.
+	// StartedAt is the time at which the restore started. The deadline is measured from it.
 	// +optional
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// CompletedAt is when the run reached its final phase.
+	// CompletedAt is the time at which the restore succeeded or failed.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
-	// Message is the Ready condition's message.
+	// Message is the message of the Ready condition.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// Conditions of the run, Ready among them.
+	// Conditions report the state of each step of the restore. Ready holds the result.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

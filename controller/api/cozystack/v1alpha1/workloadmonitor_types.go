@@ -4,7 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// WorkloadMonitor counts a workload's Pods and tells whether enough of them run.
+// WorkloadMonitor counts the Pods of a workload and reports whether enough of them are running.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:printcolumn:name="Kind",type=string,JSONPath=`.spec.kind`
@@ -31,7 +31,7 @@ type WorkloadMonitorList struct {
 	Items           []WorkloadMonitor `json:"items"`
 }
 
-// WorkloadMonitorSpec says which Pods to count.
+// WorkloadMonitorSpec selects the Pods to count.
 type WorkloadMonitorSpec struct {
 	// Selector of the Pods by label.
 	Selector map[string]string `json:"selector"`
@@ -44,7 +44,7 @@ type WorkloadMonitorSpec struct {
 	// Version shown for the workload.
 	// +optional
 	Version string `json:"version,omitempty"`
-	// Replicas wanted.
+	// Replicas is the desired number of Pods.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Replicas *int32 `json:"replicas,omitempty"`
@@ -54,15 +54,15 @@ type WorkloadMonitorSpec struct {
 	MinReplicas *int32 `json:"minReplicas,omitempty"`
 }
 
-// WorkloadMonitorStatus is what was counted.
+// WorkloadMonitorStatus holds the counts.
 type WorkloadMonitorStatus struct {
-	// AvailableReplicas are ready.
+	// AvailableReplicas is the number of ready Pods.
 	// +optional
 	AvailableReplicas int32 `json:"availableReplicas,omitempty"`
-	// ObservedReplicas exist.
+	// ObservedReplicas is the number of existing Pods.
 	// +optional
 	ObservedReplicas int32 `json:"observedReplicas,omitempty"`
-	// Operational tells whether enough are ready.
+	// Operational reports whether enough Pods are ready.
 	// +optional
 	Operational *bool `json:"operational,omitempty"`
 }

@@ -1,12 +1,12 @@
 package v1alpha2
 
-// Labels that the operator puts on what it makes.
+// Labels that the operator sets on the objects that it creates.
 const (
 	// LabelCluster is on members, Pods, PVCs, Services and also on the Jobs of snapshots and their Pods.
 	LabelCluster = "etcd-operator.cozystack.io/cluster"
-	// LabelRole is on the Pods of voters only.
+	// LabelRole is set only on the Pods of voters.
 	LabelRole = "etcd-operator.cozystack.io/role"
-	// RoleVoter is LabelRole's one value.
+	// RoleVoter is the only value of LabelRole.
 	RoleVoter = "voter"
 	// LabelName, LabelInstance, LabelComponent and LabelManagedBy are Kubernetes' recommended ones.
 	LabelName      = "app.kubernetes.io/name"
@@ -34,13 +34,13 @@ const (
 // Condition types of EtcdMember and EtcdSnapshot.
 const (
 	ConditionReady = "Ready"
-	// ConditionVersionDrifted: a member runs another version than its spec names.
+	// ConditionVersionDrifted means that a member runs a different version than its spec.
 	ConditionVersionDrifted = "VersionDrifted"
 )
 
 // Reasons of Available.
 const (
-	// ReasonClusterDiscovered comes with True before any member is ready.
+	// ReasonClusterDiscovered is reported with status True before any member is ready.
 	ReasonClusterDiscovered         = "ClusterDiscovered"
 	ReasonQuorumHealthy             = "QuorumHealthy"
 	ReasonQuorumAvailable           = "QuorumAvailable"

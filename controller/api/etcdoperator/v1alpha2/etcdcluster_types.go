@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// EtcdCluster is a live etcd.
+// EtcdCluster is an etcd cluster that the operator manages.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:subresource:scale:specpath=.spec.replicas,statuspath=.status.readyMembers,selectorpath=.status.selector
@@ -29,98 +29,99 @@ type EtcdClusterList struct {
 	Items           []EtcdCluster `json:"items"`
 }
 
-// EtcdClusterSpec is the desired cluster. Of all its fields only Replicas reaches members that run already.
-// +kubebuilder:validation:XValidation:rule="has(self.tls) == has(oldSelf.tls)",message="spec.tls can neither be added to nor taken from a cluster that exists"
+// EtcdClusterSpec is the desired state of a cluster. The operator applies only replicas to running members.
+// +kubebuilder:validation:XValidation:rule="has(self.tls) == has(oldSelf.tls)",message="spec.tls cannot be added to or removed from an existing cluster"
 // +kubebuilder:validation:XValidation:rule="!(has(self.tls) && has(oldSelf.tls)) || self.tls == oldSelf.tls",message="spec.tls cannot be changed: recreate the cluster"
-// +kubebuilder:validation:XValidation:rule="has(self.auth) == has(oldSelf.auth)",message="spec.auth can neither be added to nor taken from a cluster that exists"
+// +kubebuilder:validation:XValidation:rule="has(self.auth) == has(oldSelf.auth)",message="spec.auth cannot be added to or removed from an existing cluster"
 // +kubebuilder:validation:XValidation:rule="!(has(self.auth) && has(oldSelf.auth)) || self.auth == oldSelf.auth",message="spec.auth cannot be changed: recreate the cluster"
-// +kubebuilder:validation:XValidation:rule="has(self.bootstrap) == has(oldSelf.bootstrap)",message="spec.bootstrap can neither be added to nor taken from a cluster that exists"
+// +kubebuilder:validation:XValidation:rule="has(self.bootstrap) == has(oldSelf.bootstrap)",message="spec.bootstrap cannot be added to or removed from an existing cluster"
 // +kubebuilder:validation:XValidation:rule="!(has(self.bootstrap) && has(oldSelf.bootstrap)) || self.bootstrap == oldSelf.bootstrap",message="spec.bootstrap cannot be changed: it is read at the first start only"
-// +kubebuilder:validation:XValidation:rule="has(self.storage.storageClassName) == has(oldSelf.storage.storageClassName)",message="spec.storage.storageClassName can neither be added to nor taken from a cluster that exists"
+// +kubebuilder:validation:XValidation:rule="has(self.storage.storageClassName) == has(oldSelf.storage.storageClassName)",message="spec.storage.storageClassName cannot be added to or removed from an existing cluster"
 // +kubebuilder:validation:XValidation:rule="!(has(self.storage.storageClassName) && has(oldSelf.storage.storageClassName)) || self.storage.storageClassName == oldSelf.storage.storageClassName",message="spec.storage.storageClassName cannot be changed: recreate the cluster"
-// +kubebuilder:validation:XValidation:rule="!(has(self.storage) && has(self.storage.medium) && self.storage.medium == 'Memory' && has(self.replicas) && self.replicas == 0)",message="a cluster with spec.storage.medium Memory cannot be parked with spec.replicas 0"
+// +kubebuilder:validation:XValidation:rule="!(has(self.storage) && has(self.storage.medium) && self.storage.medium == 'Memory' && has(self.replicas) && self.replicas == 0)",message="a cluster with spec.storage.medium Memory cannot be scaled to spec.replicas 0"
 // +kubebuilder:validation:XValidation:rule="!(has(self.storage) && has(self.storage.medium) && self.storage.medium == 'Memory') || quantity(string(self.storage.size)).isGreaterThan(quantity('0'))",message="spec.storage.size must be above 0 with spec.storage.medium Memory"
 // +kubebuilder:validation:XValidation:rule="!(has(self.storage) && has(self.storage.medium) && self.storage.medium == 'Memory' && has(self.bootstrap) && has(self.bootstrap.restore))",message="spec.bootstrap.restore needs persistent storage, not spec.storage.medium Memory"
-// +kubebuilder:validation:XValidation:rule="!(has(self.auth) && self.auth.enabled) || (has(self.tls) && has(self.tls.client))",message="spec.auth.enabled needs spec.tls.client, as passwords must not travel in the clear"
+// +kubebuilder:validation:XValidation:rule="!(has(self.auth) && self.auth.enabled) || (has(self.tls) && has(self.tls.client))",message="spec.auth.enabled needs spec.tls.client, so that passwords are not sent in plain text"
 // +kubebuilder:validation:XValidation:rule="!(has(self.auth) && self.auth.enabled) || has(self.auth.rootCredentialsSecretRef)",message="spec.auth.enabled needs spec.auth.rootCredentialsSecretRef"
 type EtcdClusterSpec struct {
-	// Version of etcd, three numbers.
+	// Version is the etcd version in the form MAJOR.MINOR.PATCH, such as 3.6.11.
 	// +kubebuilder:validation:Pattern=`^\d+\.\d+\.\d+$`
 	Version string `json:"version"`
-	// Replicas is the number of members; 0 parks the cluster.
+	// Replicas is the number of members. Defaults to 3. Set it to 0 to stop the cluster and keep its data.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=0
 	Replicas *int32 `json:"replicas,omitempty"`
-	// Storage of each member.
+	// Storage configures the volume of each member.
 	// +optional
 	// +kubebuilder:default={size: "1Gi", medium: ""}
 	Storage StorageSpec `json:"storage,omitzero"`
-	// Resources of each member's etcd container.
+	// Resources are the compute resources of each member's etcd container.
 	// +optional
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	// Options tune etcd.
+	// Options configure the etcd server.
 	// +optional
 	Options *EtcdOptions `json:"options,omitempty"`
-	// TLS of clients and peers. Immutable.
+	// TLS configures TLS for client and peer connections. Changing it requires recreating the cluster.
 	// +optional
 	TLS *TLSSpec `json:"tls,omitempty"`
-	// Auth is etcd's own authentication. Immutable.
+	// Auth configures etcd authentication. It is immutable.
 	// +optional
 	Auth *AuthSpec `json:"auth,omitempty"`
-	// Bootstrap says where the first member's data come from. Immutable.
+	// Bootstrap defines the initial data of the cluster. It is immutable.
 	// +optional
 	Bootstrap *BootstrapSpec `json:"bootstrap,omitempty"`
-	// Affinity of member Pods.
+	// Affinity is the scheduling affinity of the member Pods.
 	// +optional
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// TopologySpreadConstraints of member Pods.
+	// TopologySpreadConstraints define how the member Pods are spread across nodes or zones.
 	// +optional
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
-	// AdditionalMetadata is put on what the operator makes.
+	// AdditionalMetadata holds labels and annotations for the objects that the operator creates.
 	// +optional
 	AdditionalMetadata *AdditionalMetadata `json:"additionalMetadata,omitempty"`
-	// ImagePullSecrets of member Pods.
+	// ImagePullSecrets refer to the Secrets for pulling the images of the member Pods.
 	// +optional
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
-	// ProgressDeadlineSeconds is how long a change may take, the first start included. A seed that is not discovered in
-	// time is given up for good.
+	// ProgressDeadlineSeconds is how long a change, including the first start, may take. If the first member is not discovered in time, the
+	// operator gives up permanently. Defaults to 600.
 	// +optional
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=1
 	ProgressDeadlineSeconds *int32 `json:"progressDeadlineSeconds,omitempty"`
 }
 
-// TLSSpec holds the certificates of both planes.
+// TLSSpec configures the certificates for client and peer connections.
 type TLSSpec struct {
-	// Client plane: members as servers, and the operator as a client.
+	// Client configures TLS between clients, including the operator, and members.
 	// +optional
 	Client *ClientTLS `json:"client,omitempty"`
-	// Peer plane: members among themselves.
+	// Peer configures TLS between members.
 	// +optional
 	Peer *PeerTLS `json:"peer,omitempty"`
 }
 
 // ClientTLS takes the server certificate from a Secret or from cert-manager.
 // +kubebuilder:validation:XValidation:rule="has(self.serverSecretRef) != has(self.certManager)",message="tls.client takes either serverSecretRef or certManager"
-// +kubebuilder:validation:XValidation:rule="!(has(self.certManager) && has(self.operatorClientSecretRef))",message="tls.client.operatorClientSecretRef does not go with certManager"
+// +kubebuilder:validation:XValidation:rule="!(has(self.certManager) && has(self.operatorClientSecretRef))",message="tls.client.operatorClientSecretRef cannot be combined with certManager"
 type ClientTLS struct {
-	// ServerSecretRef names the members' certificate; its ca.crt is the clients' trust too.
+	// ServerSecretRef refers to the Secret with the members' server certificate. Its ca.crt is also used to verify clients.
 	// +optional
 	ServerSecretRef *corev1.LocalObjectReference `json:"serverSecretRef,omitempty"`
-	// OperatorClientSecretRef names the operator's own certificate. Its presence makes members demand one from clients.
+	// OperatorClientSecretRef refers to the Secret with the operator's client certificate. If it is set, members require a certificate from
+	// every client.
 	// +optional
 	OperatorClientSecretRef *corev1.LocalObjectReference `json:"operatorClientSecretRef,omitempty"`
-	// CertManager lets the operator ask cert-manager.
+	// CertManager makes the operator request the certificates from cert-manager.
 	// +optional
 	CertManager *ClientCertManager `json:"certManager,omitempty"`
 }
 
-// ClientCertManager names the issuers of the client plane.
+// ClientCertManager names the issuers of the server and client certificates.
 type ClientCertManager struct {
-	// ServerIssuerRef signs the members' certificates.
+	// ServerIssuerRef refers to the issuer of the members' server certificates.
 	ServerIssuerRef IssuerRef `json:"serverIssuerRef"`
-	// OperatorClientIssuerRef signs the operator's certificate.
+	// OperatorClientIssuerRef refers to the issuer of the operator's client certificate.
 	// +optional
 	OperatorClientIssuerRef *IssuerRef `json:"operatorClientIssuerRef,omitempty"`
 }
@@ -128,104 +129,104 @@ type ClientCertManager struct {
 // PeerTLS takes the peer certificate from a Secret or from cert-manager.
 // +kubebuilder:validation:XValidation:rule="has(self.secretRef) != has(self.certManager)",message="tls.peer takes either secretRef or certManager"
 type PeerTLS struct {
-	// SecretRef names the members' peer certificate.
+	// SecretRef refers to the Secret with the members' peer certificate.
 	// +optional
 	SecretRef *corev1.LocalObjectReference `json:"secretRef,omitempty"`
-	// CertManager lets the operator ask cert-manager.
+	// CertManager makes the operator request the certificate from cert-manager.
 	// +optional
 	CertManager *PeerCertManager `json:"certManager,omitempty"`
 }
 
-// PeerCertManager names the issuer of the peer plane.
+// PeerCertManager names the issuer of the peer certificates.
 type PeerCertManager struct {
-	// IssuerRef signs the members' peer certificates.
+	// IssuerRef refers to the issuer of the members' peer certificates.
 	IssuerRef IssuerRef `json:"issuerRef"`
 }
 
 // IssuerRef names a cert-manager issuer.
 type IssuerRef struct {
-	// Name of the issuer.
+	// Name is the name of the issuer.
 	// +kubebuilder:validation:MinLength=1
 	Name string `json:"name"`
-	// Kind of the issuer.
+	// Kind is Issuer or ClusterIssuer. Defaults to Issuer.
 	// +optional
 	// +kubebuilder:default=Issuer
 	// +kubebuilder:validation:Enum=Issuer;ClusterIssuer
 	Kind string `json:"kind,omitempty"`
 }
 
-// AuthSpec turns etcd's authentication on.
+// AuthSpec configures etcd authentication.
 type AuthSpec struct {
-	// Enabled tells whether it is on.
+	// Enabled turns authentication on. It requires tls.client and rootCredentialsSecretRef. Defaults to false.
 	// +optional
 	Enabled bool `json:"enabled,omitempty"`
-	// RootCredentialsSecretRef names root's user name and password.
+	// RootCredentialsSecretRef refers to the Secret with the user name and password of the root user.
 	// +optional
 	RootCredentialsSecretRef *corev1.LocalObjectReference `json:"rootCredentialsSecretRef,omitempty"`
 }
 
-// BootstrapSpec is read at the first start only.
+// BootstrapSpec defines the initial data. It is read only at the first start.
 type BootstrapSpec struct {
-	// Restore starts from a snapshot instead of empty.
+	// Restore starts the cluster from a snapshot instead of an empty database.
 	// +optional
 	Restore *RestoreSpec `json:"restore,omitempty"`
 }
 
 // EtcdClusterStatus is what the operator reports. It has no observedGeneration; each condition has its own.
 type EtcdClusterStatus struct {
-	// ReadyMembers is not refreshed while a member is being added.
+	// ReadyMembers is the number of ready members. It is not updated while a member is being added.
 	// +optional
 	ReadyMembers int32 `json:"readyMembers,omitempty"`
-	// BrokenMembers is how many members the operator gave up.
+	// BrokenMembers is the number of members that the operator considers broken.
 	// +optional
 	BrokenMembers int32 `json:"brokenMembers,omitempty"`
-	// ClusterID is etcd's, in hex, set once the seed is discovered.
+	// ClusterID is the etcd cluster ID in hex. It is set once the first member is discovered.
 	// +optional
 	ClusterID string `json:"clusterID,omitempty"`
-	// ClusterToken keeps the members of different clusters apart.
+	// ClusterToken is the initial cluster token, which prevents members from joining another cluster.
 	// +optional
 	ClusterToken string `json:"clusterToken,omitempty"`
-	// Observed is the latched target.
+	// Observed is the part of the spec that the operator is currently applying.
 	// +optional
 	Observed *ObservedSpec `json:"observed,omitempty"`
-	// ProgressDeadline is when the operator gives up.
+	// ProgressDeadline is the time at which the operator gives up on the current change.
 	// +optional
 	ProgressDeadline *metav1.Time `json:"progressDeadline,omitempty"`
-	// Selector of the members' Pods, for the scale subresource.
+	// Selector is the label selector of the member Pods, for the scale subresource.
 	// +optional
 	Selector string `json:"selector,omitempty"`
-	// AuthEnabled tells that authentication was turned on.
+	// AuthEnabled is true once authentication has been turned on.
 	// +optional
 	AuthEnabled bool `json:"authEnabled,omitempty"`
-	// Conditions Available, Progressing and Degraded.
+	// Conditions report the state of the cluster, such as Available, Progressing and Degraded.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ObservedSpec is the part of the spec that the operator works towards.
+// ObservedSpec is the part of the spec that the operator is currently applying.
 type ObservedSpec struct {
-	// Version of etcd.
+	// Version is the etcd version.
 	Version string `json:"version"`
-	// Replicas wanted.
+	// Replicas is the desired number of members.
 	Replicas int32 `json:"replicas"`
-	// Storage of new members.
+	// Storage is the volume configuration of new members.
 	Storage StorageSpec `json:"storage"`
-	// Resources of new members.
+	// Resources are the compute resources of new members.
 	// +optional
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	// Options of new members.
+	// Options are the etcd options of new members.
 	// +optional
 	Options *EtcdOptions `json:"options,omitempty"`
-	// Affinity of new members.
+	// Affinity is the scheduling affinity of new members.
 	// +optional
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// TopologySpreadConstraints of new members.
+	// TopologySpreadConstraints are the spread constraints of new members.
 	// +optional
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
-	// AdditionalMetadata of new members.
+	// AdditionalMetadata holds the extra labels and annotations of new members.
 	// +optional
 	AdditionalMetadata *AdditionalMetadata `json:"additionalMetadata,omitempty"`
-	// ImagePullSecrets of new members.
+	// ImagePullSecrets are the image pull Secrets of new members.
 	// +optional
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }

@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// EtcdMember is one member. The operator makes it; it rebuilds the Pod from this spec, not from the cluster's.
+// EtcdMember is one member of a cluster. The operator creates it, and recreates the Pod from this spec, not from the cluster's.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:subresource:scale:specpath=.spec.replicas,statuspath=.status.replicas,selectorpath=.status.selector
@@ -37,12 +37,12 @@ type EtcdMemberSpec struct {
 	ClusterName string `json:"clusterName"`
 	// ClusterToken of the owning EtcdCluster.
 	ClusterToken string `json:"clusterToken"`
-	// InitialCluster is etcd's flag of that name; empty on the seed of a parked cluster.
+	// InitialCluster is the value of --initial-cluster. It is empty on the seed of a cluster that is scaled to zero.
 	InitialCluster string `json:"initialCluster"`
-	// Bootstrap marks the seed.
+	// Bootstrap is true for the seed, the first member of a cluster.
 	// +optional
 	Bootstrap bool `json:"bootstrap,omitempty"`
-	// Dormant marks the last member of a parked cluster.
+	// Dormant is true for the last member of a cluster that is scaled to zero.
 	// +optional
 	Dormant bool `json:"dormant,omitempty"`
 	// Replicas is always 1; it is here for the scale subresource.
@@ -65,7 +65,7 @@ type EtcdMemberSpec struct {
 	// TLS as the member's Pod mounts it.
 	// +optional
 	TLS *MemberTLS `json:"tls,omitempty"`
-	// Restore is the seed's source. The operator never clears it, and each Pod that is made meanwhile reads the credentials again.
+	// Restore is the snapshot from which the seed starts. The operator never clears it, so every new Pod reads the credentials again.
 	// +optional
 	Restore *RestoreSpec `json:"restore,omitempty"`
 	// Affinity of the Pod.
@@ -87,29 +87,29 @@ type MemberTLS struct {
 	// ClientServerSecretRef names the server certificate.
 	// +optional
 	ClientServerSecretRef *corev1.LocalObjectReference `json:"clientServerSecretRef,omitempty"`
-	// ClientMTLS tells that clients must present a certificate.
+	// ClientMTLS requires clients to present a certificate.
 	// +optional
 	ClientMTLS bool `json:"clientMTLS,omitempty"`
 	// PeerSecretRef names the peer certificate.
 	// +optional
 	PeerSecretRef *corev1.LocalObjectReference `json:"peerSecretRef,omitempty"`
-	// PeerAutoTLS lets etcd make peer certificates itself.
+	// PeerAutoTLS makes etcd generate its own peer certificates.
 	// +optional
 	PeerAutoTLS bool `json:"peerAutoTLS,omitempty"`
 }
 
 // EtcdMemberStatus is what the operator reports.
 type EtcdMemberStatus struct {
-	// MemberID is etcd's, in hex.
+	// MemberID is the etcd member ID in hex.
 	// +optional
 	MemberID string `json:"memberID,omitempty"`
-	// IsVoter tells that the member is no learner.
+	// IsVoter is false for a learner.
 	// +optional
 	IsVoter bool `json:"isVoter,omitempty"`
-	// PodName of the present Pod.
+	// PodName of the current Pod.
 	// +optional
 	PodName string `json:"podName,omitempty"`
-	// PodUID of the present Pod.
+	// PodUID of the current Pod.
 	// +optional
 	PodUID string `json:"podUID,omitempty"`
 	// PVCName of the data volume.
@@ -124,7 +124,7 @@ type EtcdMemberStatus struct {
 	// Selector of the Pod.
 	// +optional
 	Selector string `json:"selector,omitempty"`
-	// Conditions, Ready among them.
+	// Conditions include Ready.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

@@ -27,7 +27,7 @@ type EtcdSnapshotList struct {
 	Items           []EtcdSnapshot `json:"items"`
 }
 
-// EtcdSnapshotSpec says what to store where.
+// EtcdSnapshotSpec defines the cluster and the destination of a snapshot.
 type EtcdSnapshotSpec struct {
 	// ClusterRef names the EtcdCluster in the snapshot's namespace.
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`
@@ -38,7 +38,7 @@ type EtcdSnapshotSpec struct {
 // EtcdSnapshotPhase is the state of a snapshot.
 type EtcdSnapshotPhase string
 
-// Phases of a snapshot. The empty phase means that the operator has not looked yet.
+// Phases of a snapshot. The phase is empty until the operator first reconciles it.
 const (
 	SnapshotPending  EtcdSnapshotPhase = "Pending"
 	SnapshotStarted  EtcdSnapshotPhase = "Started"
@@ -46,7 +46,7 @@ const (
 	SnapshotFailed   EtcdSnapshotPhase = "Failed"
 )
 
-// EtcdSnapshotStatus is how far it has come.
+// EtcdSnapshotStatus reports the progress of a snapshot.
 type EtcdSnapshotStatus struct {
 	// Phase of the snapshot.
 	// +optional
@@ -54,7 +54,7 @@ type EtcdSnapshotStatus struct {
 	// Artifact is the stored object, once there is one.
 	// +optional
 	Artifact *SnapshotArtifact `json:"artifact,omitempty"`
-	// Conditions: one, Ready.
+	// Conditions contain only Ready.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
@@ -66,7 +66,7 @@ type SnapshotArtifact struct {
 	// SizeBytes of the object.
 	// +optional
 	SizeBytes int64 `json:"sizeBytes,omitempty"`
-	// Checksum, sha256: and hex, over the whole object.
+	// Checksum of the entire object, as sha256:HEX.
 	// +optional
 	Checksum string `json:"checksum,omitempty"`
 }

@@ -1,7 +1,7 @@
 // Package v1alpha2 mirrors the kinds of the cozystack etcd-operator that the controller reads and the charts install.
 //
-// The mirror is partial in behaviour only: every spec field is here. Whole objects that must survive a
-// round trip are still handled as unstructured, because a newer operator may know more fields.
+// Every spec field is mirrored. Objects that must survive a round trip are still handled as unstructured, because a newer operator may have
+// more fields.
 // +kubebuilder:object:generate=true
 // +groupName=etcd-operator.cozystack.io
 package v1alpha2

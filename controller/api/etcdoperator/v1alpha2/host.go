@@ -2,14 +2,14 @@ package v1alpha2
 
 import "k8s.io/apimachinery/pkg/util/validation"
 
-// AnnotationHeadlessService is on members that the operator's etcd-migrate took over from its former generation: the headless Service below which their Pods have their names. A member
-// that replaces one of them has none.
+// AnnotationHeadlessService names the headless Service of a member that etcd-migrate adopted from the previous generation of the operator.
+// A member that replaces such a member does not have it.
 const AnnotationHeadlessService = "etcd-operator.cozystack.io/headless-service-name"
 
-// Host is the name under which a member answers.
+// Host returns the DNS name of the member.
 func (e *EtcdMember) Host() string {
 	service := e.Annotations[AnnotationHeadlessService]
-	if len(validation.IsDNS1123Label(service)) > 0 { // absent, or no Service of this namespace
+	if len(validation.IsDNS1123Label(service)) > 0 { // absent, or not a valid Service name
 		service = e.Spec.ClusterName
 	}
 	return e.Name + "." + service + "." + e.Namespace + ".svc"

@@ -3,7 +3,7 @@ package v2
 // Finalizer that helm-controller keeps on a HelmRelease until the release is uninstalled.
 const Finalizer = "finalizers.fluxcd.io"
 
-// Annotations that ask helm-controller for something; their values are tokens of the caller's choice.
+// Annotations that trigger helm-controller. Their values are arbitrary tokens.
 const (
 	// AnnotationReconcile asks for a reconciliation now.
 	AnnotationReconcile = "reconcile.fluxcd.io/requestedAt"

@@ -1,4 +1,4 @@
-// Package v2 mirrors the part of Flux's HelmRelease that a restore pauses and judges.
+// Package v2 mirrors the fields of Flux's HelmRelease that a restore needs to check and suspend a release.
 // +kubebuilder:object:generate=true
 // +groupName=helm.toolkit.fluxcd.io
 package v2

@@ -8,7 +8,7 @@ type HelmReleaseStatus struct {
 	// ObservedGeneration is the last one that was reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// LastAttemptedGeneration is the last one that an action was tried for.
+	// LastAttemptedGeneration is the last generation for which an action was attempted.
 	// +optional
 	LastAttemptedGeneration int64 `json:"lastAttemptedGeneration,omitempty"`
 	// LastAttemptedReleaseAction is install or upgrade.
@@ -27,7 +27,7 @@ type HelmReleaseStatus struct {
 	// LastHandledReconcileAt is the last value of the annotation that asks for a reconciliation.
 	// +optional
 	LastHandledReconcileAt string `json:"lastHandledReconcileAt,omitempty"`
-	// StorageNamespace of Helm's records.
+	// StorageNamespace holds Helm's release history.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -44,7 +44,7 @@ type HelmReleaseStatus struct {
 	// UpgradeFailures since the last success.
 	// +optional
 	UpgradeFailures int64 `json:"upgradeFailures,omitempty"`
-	// Conditions, Ready and Reconciling among them.
+	// Conditions include Ready and Reconciling.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
@@ -71,9 +71,9 @@ type Snapshot struct {
 	AppVersion string `json:"appVersion,omitempty"`
 	// ConfigDigest of the values.
 	ConfigDigest string `json:"configDigest"`
-	// FirstDeployed is the release's first time.
+	// FirstDeployed is when the release was first deployed.
 	FirstDeployed metav1.Time `json:"firstDeployed"`
-	// LastDeployed is the revision's time.
+	// LastDeployed is when this revision was deployed.
 	LastDeployed metav1.Time `json:"lastDeployed"`
 	// Deleted is set once the release is uninstalled.
 	// +optional

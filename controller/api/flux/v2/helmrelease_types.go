@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// HelmRelease is a Helm release that Flux keeps as its spec says.
+// HelmRelease is a Helm release that Flux manages.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=hr,categories=all;fluxcd;fluxcd-appliers
@@ -29,7 +29,7 @@ type HelmReleaseList struct {
 	Items           []HelmRelease `json:"items"`
 }
 
-// HelmReleaseSpec is the desired release. Fields that nobody here reads are kept as they are.
+// HelmReleaseSpec is the desired release. Fields that are not mirrored are preserved.
 // +kubebuilder:pruning:PreserveUnknownFields
 // +kubebuilder:validation:XValidation:rule="has(self.chart) != has(self.chartRef)",message="either chart or chartRef must be set, and not both"
 type HelmReleaseSpec struct {
@@ -46,7 +46,7 @@ type HelmReleaseSpec struct {
 	// Suspend stops reconciliation.
 	// +optional
 	Suspend bool `json:"suspend,omitempty"`
-	// ReleaseName is by default the target namespace and the name, or the name alone where no target is given.
+	// ReleaseName defaults to TARGETNAMESPACE-NAME, or to the name alone without a target namespace.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=53
@@ -56,7 +56,7 @@ type HelmReleaseSpec struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	TargetNamespace string `json:"targetNamespace,omitempty"`
-	// StorageNamespace of Helm's records; the object's own when absent.
+	// StorageNamespace holds Helm's release history. Defaults to the object's namespace.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -66,25 +66,25 @@ type HelmReleaseSpec struct {
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
-	// MaxHistory of Helm's records.
+	// MaxHistory is the number of revisions that Helm keeps.
 	// +optional
 	MaxHistory *int `json:"maxHistory,omitempty"`
-	// Install configures the first action.
+	// Install configures the Helm install.
 	// +optional
 	Install *Install `json:"install,omitempty"`
-	// Upgrade configures later actions.
+	// Upgrade configures Helm upgrades.
 	// +optional
 	Upgrade *Upgrade `json:"upgrade,omitempty"`
 	// Rollback configures the remediation of a failed upgrade.
 	// +optional
 	Rollback *Rollback `json:"rollback,omitempty"`
-	// Uninstall configures the last action.
+	// Uninstall configures the Helm uninstall.
 	// +optional
 	Uninstall *Uninstall `json:"uninstall,omitempty"`
 	// DriftDetection compares the live objects with the release.
 	// +optional
 	DriftDetection *DriftDetection `json:"driftDetection,omitempty"`
-	// HealthCheckExprs tell when objects of a kind are ready.
+	// HealthCheckExprs define when objects of a kind are ready.
 	// +optional
 	HealthCheckExprs []HealthCheck `json:"healthCheckExprs,omitempty"`
 	// ValuesFrom are merged in their order, before Values.
@@ -103,7 +103,7 @@ type ChartTemplate struct {
 	Spec ChartTemplateSpec `json:"spec"`
 }
 
-// ChartTemplateSpec says which chart of which source.
+// ChartTemplateSpec identifies a chart and its source.
 // +kubebuilder:pruning:PreserveUnknownFields
 type ChartTemplateSpec struct {
 	// Chart is a name or a path in the source.
@@ -116,7 +116,7 @@ type ChartTemplateSpec struct {
 	Version string `json:"version,omitempty"`
 	// SourceRef names the source.
 	SourceRef SourceRef `json:"sourceRef"`
-	// ReconcileStrategy tells what counts as a new chart.
+	// ReconcileStrategy defines what counts as a new chart.
 	// +optional
 	// +kubebuilder:default=ChartVersion
 	// +kubebuilder:validation:Enum=ChartVersion;Revision
@@ -167,24 +167,24 @@ const (
 	StrategyRetryOnFailure     = "RetryOnFailure"
 )
 
-// HealthCheck has expressions in CEL about the objects of a kind.
+// HealthCheck holds CEL expressions for the objects of a kind.
 type HealthCheck struct {
 	// APIVersion of the kind.
 	APIVersion string `json:"apiVersion"`
-	// Kind they are for.
+	// Kind of the objects.
 	// +optional
 	Kind string `json:"kind,omitempty"`
-	// InProgress is asked first.
+	// InProgress is evaluated first.
 	// +optional
 	InProgress string `json:"inProgress,omitempty"`
-	// Failed is asked next, and ends the wait.
+	// Failed is evaluated next, and ends the wait.
 	// +optional
 	Failed string `json:"failed,omitempty"`
-	// Current is asked last.
+	// Current is evaluated last.
 	Current string `json:"current"`
 }
 
-// Install configures the first action.
+// Install configures the Helm install.
 // +kubebuilder:pruning:PreserveUnknownFields
 type Install struct {
 	// Strategy for a failed install; RemediateOnFailure when absent.
@@ -201,7 +201,7 @@ type Install struct {
 	ServerSideApply *bool `json:"serverSideApply,omitempty"`
 }
 
-// Upgrade configures later actions.
+// Upgrade configures Helm upgrades.
 // +kubebuilder:pruning:PreserveUnknownFields
 type Upgrade struct {
 	// Strategy for a failed upgrade; RemediateOnFailure when absent.
@@ -222,8 +222,8 @@ type Upgrade struct {
 	DisableWait bool `json:"disableWait,omitempty"`
 }
 
-// ActionStrategy tells what follows a failure.
-// +kubebuilder:validation:XValidation:rule="!has(self.retryInterval) || self.name == 'RetryOnFailure'",message="retryInterval goes with the strategy RetryOnFailure only"
+// ActionStrategy defines what happens after a failure.
+// +kubebuilder:validation:XValidation:rule="!has(self.retryInterval) || self.name == 'RetryOnFailure'",message="retryInterval is only allowed for strategy RetryOnFailure"
 type ActionStrategy struct {
 	// Name of the strategy.
 	// +kubebuilder:validation:Enum=RemediateOnFailure;RetryOnFailure
@@ -238,10 +238,10 @@ type ActionStrategy struct {
 // Remediation uninstalls after a failed install.
 // +kubebuilder:pruning:PreserveUnknownFields
 type Remediation struct {
-	// Retries before giving up; negative means without end, 0 none.
+	// Retries before giving up. A negative value means unlimited.
 	// +optional
 	Retries int `json:"retries,omitempty"`
-	// RemediateLastFailure also remediates when no retry is left; by default only where Retries is not 0.
+	// RemediateLastFailure also remediates when no retry is left. Defaults to true if Retries is not 0.
 	// +optional
 	RemediateLastFailure *bool `json:"remediateLastFailure,omitempty"`
 }
@@ -249,10 +249,10 @@ type Remediation struct {
 // UpgradeRemediation rolls back or uninstalls after a failed upgrade.
 // +kubebuilder:pruning:PreserveUnknownFields
 type UpgradeRemediation struct {
-	// Retries before giving up; negative means without end, 0 none.
+	// Retries before giving up. A negative value means unlimited.
 	// +optional
 	Retries int `json:"retries,omitempty"`
-	// RemediateLastFailure also remediates when no retry is left; by default only where Retries is not 0.
+	// RemediateLastFailure also remediates when no retry is left. Defaults to true if Retries is not 0.
 	// +optional
 	RemediateLastFailure *bool `json:"remediateLastFailure,omitempty"`
 	// Strategy is rollback or uninstall.
@@ -264,7 +264,7 @@ type UpgradeRemediation struct {
 // RemediationUninstall is the strategy of a remediation that does not roll back.
 const RemediationUninstall = "uninstall"
 
-// Rollback configures the return to the release before a failed upgrade.
+// Rollback configures the rollback of a failed upgrade.
 // +kubebuilder:pruning:PreserveUnknownFields
 type Rollback struct {
 	// Force replaces what cannot be patched; with server-side apply it has no effect.
@@ -276,7 +276,7 @@ type Rollback struct {
 	ServerSideApply string `json:"serverSideApply,omitempty"`
 }
 
-// Uninstall configures the last action.
+// Uninstall configures the Helm uninstall.
 // +kubebuilder:pruning:PreserveUnknownFields
 type Uninstall struct {
 	// DeletionPropagation of the objects.
@@ -287,7 +287,7 @@ type Uninstall struct {
 	// DisableWait returns before the objects are gone.
 	// +optional
 	DisableWait bool `json:"disableWait,omitempty"`
-	// KeepHistory keeps Helm's records.
+	// KeepHistory keeps Helm's release history.
 	// +optional
 	KeepHistory bool `json:"keepHistory,omitempty"`
 }
@@ -316,7 +316,7 @@ type ValuesReference struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[\-._a-zA-Z0-9]+$`
 	ValuesKey string `json:"valuesKey,omitempty"`
-	// TargetPath puts the value at one place in the values.
+	// TargetPath is the path in the values at which the value is set.
 	// +optional
 	// +kubebuilder:validation:MaxLength=250
 	// +kubebuilder:validation:Pattern=`^([a-zA-Z0-9_\-.\\\/]|\[[0-9]{1,5}\])+$`

@@ -8,78 +8,79 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// ChangeRequestStatus sums up how far the spec has come.
+// ChangeRequestStatus summarizes the rollout of a spec.
 // +kubebuilder:validation:Enum=Pending;InProgress;Current;Failed
 type ChangeRequestStatus string
 
-// Sums of a spec.
+// Values of ChangeRequestStatus.
 const (
-	// Pending: nothing is under way yet.
+	// Pending means that the rollout has not started.
 	Pending ChangeRequestStatus = "Pending"
-	// InProgress: the cluster is being made, or changed.
+	// InProgress means that the cluster is being created or changed.
 	InProgress ChangeRequestStatus = "InProgress"
-	// Current: every member runs with what the spec says.
+	// Current means that every member runs with the current spec.
 	Current ChangeRequestStatus = "Current"
-	// Failed: the spec was refused, or a change has failed. Nothing more happens before another commit.
+	// Failed means that the spec was refused or a change failed. Nothing is retried until the next commit.
 	Failed ChangeRequestStatus = "Failed"
 )
 
-// ChangeRequest is an EtcdOpsRequest that a change of the spec has led to.
+// ChangeRequest describes an EtcdOpsRequest that was created for a change of the spec.
 type ChangeRequest struct {
-	// Name of the EtcdOpsRequest.
+	// Name is the name of the EtcdOpsRequest.
 	Name string `json:"name"`
-	// Type is what it brings to the members.
+	// Type is the type of the request, such as UpdateVersion.
 	Type opsv1alpha1.Type `json:"type"`
-	// Phase is how far it is.
+	// Phase is the phase of the request.
 	// +optional
 	Phase opsv1alpha1.Phase `json:"phase,omitempty"`
 	// Reason is the reason of the request's Ready condition, if it failed or was denied.
 	// +optional
 	Reason string `json:"reason,omitempty"`
-	// Message says why the request failed, or was denied.
+	// Message explains why the request failed or was denied.
 	// +optional
 	Message string `json:"message,omitempty"`
 }
 
-// Generation is what became of one generation of the spec.
+// Generation lists the requests that were created for one generation of the spec.
 type Generation struct {
 	// Generation is metadata.generation of the spec.
 	Generation int64 `json:"generation"`
-	// Requests that it led to, in the order in which they were made.
+	// Requests lists the requests in the order of their creation.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	Requests []ChangeRequest `json:"requests,omitempty"`
 }
 
-// GitOpsStatus is how far the spec has come.
+// GitOpsStatus reports the rollout of the spec.
 type GitOpsStatus struct {
-	// ChangeRequestStatus sums it up for the generation that was observed last.
+	// ChangeRequestStatus summarizes the rollout of the last observed generation.
 	// +optional
 	ChangeRequestStatus ChangeRequestStatus `json:"changeRequestStatus,omitempty"`
-	// ClusterUID is the EtcdCluster that was seen last.
+	// ClusterUID is the UID of the last observed EtcdCluster.
 	// +optional
 	ClusterUID types.UID `json:"clusterUID,omitempty"`
-	// Generations that led to requests, the latest first, ten at most.
+	// Generations lists the last ten generations for which requests were created, newest first.
 	// +optional
 	// +listType=map
 	// +listMapKey=generation
 	Generations []Generation `json:"generations,omitempty"`
 }
 
-// EtcdStatus is the status of the EtcdCluster, and how far the spec has come. Its conditions are those of the EtcdCluster, and Ready, Reconciling and Stalled of the spec.
+// EtcdStatus is the status of the EtcdCluster plus the rollout of the spec. The conditions are those of the EtcdCluster, plus Ready,
+// Reconciling and Stalled for the rollout.
 type EtcdStatus struct {
 	etcdv1alpha2.EtcdClusterStatus `json:",inline"`
-	// ObservedGeneration is the generation of the spec that the rest is about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// GitOps tells how far the spec has come.
+	// GitOps reports the rollout of the spec.
 	// +optional
 	GitOps GitOpsStatus `json:"gitops,omitzero"`
 }
 
-// Etcd is the wish for an EtcdCluster of the same name, as it is kept in Git. Its spec is that of the EtcdCluster, to the letter. What reaches running members is brought
-// to them by EtcdOpsRequests, one by one.
+// Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes to the running
+// members with EtcdOpsRequests, one member at a time.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=etcdgit
@@ -93,7 +94,9 @@ type Etcd struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec is the desired spec of the EtcdCluster. It has exactly the same fields.
 	Spec etcdv1alpha2.EtcdClusterSpec `json:"spec"`
+	// Status is the status of the EtcdCluster plus the rollout of the spec.
 	// +optional
 	Status EtcdStatus `json:"status,omitzero"`
 }

@@ -1,4 +1,4 @@
-// Package v1alpha1 holds the etcd that is committed to Git.
+// Package v1alpha1 contains the gitops.cozy-etcd.io API: Etcd, the GitOps wrapper of an EtcdCluster.
 // +kubebuilder:object:generate=true
 // +groupName=gitops.cozy-etcd.io
 package v1alpha1

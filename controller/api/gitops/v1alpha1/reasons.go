@@ -1,23 +1,23 @@
 package v1alpha1
 
-// Finalizer is on an Etcd whose EtcdCluster goes with it.
+// Finalizer is set on an Etcd whose EtcdCluster is deleted with it.
 const Finalizer = "cozy-etcd.io/delete-cluster"
 
-// AnnotationWrapper is on an EtcdCluster that follows the Etcd of its name. Its value is what annotation cozy-etcd.io/changes goes back to once that is gone. There is no owner
-// reference: the garbage collector would delete a tenant's data with a file in Git.
+// AnnotationWrapper is set on an EtcdCluster that is managed by the Etcd of the same name. It holds the value to which cozy-etcd.io/changes
+// is reset when the Etcd is deleted. An owner reference is not used, because removing a file from Git would then delete a tenant's data.
 const AnnotationWrapper = "cozy-etcd.io/wrapper"
 
-// Annotations of an EtcdCluster, or of the Etcd that it follows, by which its members are defragmented by themselves.
+// Annotations of an EtcdCluster, or of its Etcd, that configure automatic defragmentation.
 const (
-	// AnnotationDefragment is when it is looked whether that is worth it, as five fields of cron.
+	// AnnotationDefragment is the five-field cron schedule on which the controller checks whether to defragment.
 	AnnotationDefragment = "cozy-etcd.io/defragment"
-	// AnnotationDefragmentFree is how much a member's database file must have free.
+	// AnnotationDefragmentFree is the free space in a member's database file that triggers a defragmentation.
 	AnnotationDefragmentFree = "cozy-etcd.io/defragment-free"
-	// AnnotationDefragmentFull is the percentage of the quota at which less will do.
+	// AnnotationDefragmentFull is the percentage of the quota from which less free space triggers one.
 	AnnotationDefragmentFull = "cozy-etcd.io/defragment-full"
 )
 
-// AnnotationDeletionPolicy is on an Etcd and says what becomes of the EtcdCluster when the Etcd is deleted. Without it that is DeletionKeep.
+// AnnotationDeletionPolicy on an Etcd defines what happens to the EtcdCluster when the Etcd is deleted. The default is DeletionKeep.
 const (
 	AnnotationDeletionPolicy = "cozy-etcd.io/deletion-policy"
 	DeletionKeep             = "Keep"
@@ -27,7 +27,8 @@ const (
 // AnnotationAllowDeletion set to "true" on an Etcd or its EtcdCluster lets DeletionDelete delete a cluster that control planes still use.
 const AnnotationAllowDeletion = "cozy-etcd.io/allow-deletion"
 
-// AnnotationBackupClass is on an Etcd and names the BackupClass that keeps the data while a commit makes the etcd anew. Without it that is the only one for etcds.
+// AnnotationBackupClass on an Etcd names the BackupClass that stores the data while a commit recreates the cluster. It can be omitted if
+// only one class applies to etcd.
 const AnnotationBackupClass = "cozy-etcd.io/backup-class"
 
 // Reasons of the Ready condition.

@@ -34,7 +34,7 @@ type Driver string
 // DriverEtcd is the driver of an etcd.
 const DriverEtcd Driver = "etcd"
 
-// DataStoreSpec is how to reach the database.
+// DataStoreSpec defines how to connect to the database.
 // +kubebuilder:validation:XValidation:rule="self.driver != 'etcd' || (has(self.tlsConfig) && has(self.tlsConfig.certificateAuthority.privateKey) && (has(self.tlsConfig.certificateAuthority.privateKey.secretReference) || has(self.tlsConfig.certificateAuthority.privateKey.content)))",message="driver etcd needs tlsConfig.certificateAuthority.privateKey with a secretReference or content: tenants' certificates are signed with it"
 // +kubebuilder:validation:XValidation:rule="self.driver != 'etcd' || (has(self.tlsConfig) && has(self.tlsConfig.clientCertificate) && (has(self.tlsConfig.clientCertificate.certificate.secretReference) || has(self.tlsConfig.clientCertificate.certificate.content)))",message="driver etcd needs tlsConfig.clientCertificate.certificate with a secretReference or content"
 // +kubebuilder:validation:XValidation:rule="self.driver != 'etcd' || (has(self.tlsConfig) && has(self.tlsConfig.clientCertificate) && (has(self.tlsConfig.clientCertificate.privateKey.secretReference) || has(self.tlsConfig.clientCertificate.privateKey.content)))",message="driver etcd needs tlsConfig.clientCertificate.privateKey with a secretReference or content"
@@ -52,7 +52,7 @@ type DataStoreSpec struct {
 	// BasicAuth is a user name and a password.
 	// +optional
 	BasicAuth *BasicAuth `json:"basicAuth,omitempty"`
-	// TLSConfig is a trust, and a certificate to present.
+	// TLSConfig holds the CA and the client certificate.
 	// +optional
 	TLSConfig *TLSConfig `json:"tlsConfig,omitempty"`
 }
@@ -65,16 +65,16 @@ type BasicAuth struct {
 	Password ContentRef `json:"password"`
 }
 
-// TLSConfig is a trust, and a certificate to present.
+// TLSConfig holds the CA and the client certificate.
 type TLSConfig struct {
-	// CertificateAuthority is the trust, and for etcd the key that signs tenants' certificates.
+	// CertificateAuthority is the trusted CA. For etcd it includes the key that signs tenants' certificates.
 	CertificateAuthority CertificateAuthority `json:"certificateAuthority"`
 	// ClientCertificate is presented by Kamaji itself.
 	// +optional
 	ClientCertificate *ClientCertificate `json:"clientCertificate,omitempty"`
 }
 
-// CertificateAuthority is a certificate and perhaps its key.
+// CertificateAuthority is a CA certificate with an optional key.
 type CertificateAuthority struct {
 	// Certificate in PEM.
 	Certificate ContentRef `json:"certificate"`
@@ -91,9 +91,9 @@ type ClientCertificate struct {
 	PrivateKey ContentRef `json:"privateKey"`
 }
 
-// ContentRef is bytes, here or in a Secret.
+// ContentRef holds data inline or refers to a Secret.
 type ContentRef struct {
-	// Content itself.
+	// Content is the inline data.
 	// +optional
 	Content []byte `json:"content,omitempty"`
 	// SecretReference to the content.
@@ -117,10 +117,10 @@ type SecretReference struct {
 
 // DataStoreStatus is what Kamaji reports.
 type DataStoreStatus struct {
-	// ObservedGeneration is the last one looked at.
+	// ObservedGeneration is the last reconciled generation.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Ready tells that everything the spec names exists.
+	// Ready is true if everything that the spec refers to exists.
 	Ready bool `json:"ready"`
 	// UsedBy lists the control planes on it as namespace/name.
 	// +optional
@@ -135,8 +135,8 @@ const DataStoreFinalizer = "kamaji.clastix.io/TenantControlPlane"
 
 // Condition types of a DataStore.
 const (
-	// ConditionDataStoreValidation tells whether the Secrets that the spec names exist.
+	// ConditionDataStoreValidation reports whether the Secrets that the spec refers to exist.
 	ConditionDataStoreValidation = "kamaji.clastix.io/DataStoreValidation"
-	// ConditionDataStoreAllowedDeletion tells whether a deletion has to wait for control planes.
+	// ConditionDataStoreAllowedDeletion reports whether a deletion has to wait for control planes.
 	ConditionDataStoreAllowedDeletion = "kamaji.clastix.io/DataStoreAllowedDeletion"
 )

@@ -1,4 +1,4 @@
-// Package v1alpha1 mirrors the Kamaji kinds that consume a tenant's etcd.
+// Package v1alpha1 mirrors the Kamaji kinds that use a tenant's etcd.
 // +kubebuilder:object:generate=true
 // +groupName=kamaji.clastix.io
 package v1alpha1

@@ -27,18 +27,18 @@ type TenantControlPlaneList struct {
 	Items           []TenantControlPlane `json:"items"`
 }
 
-// TenantControlPlaneSpec is the desired control plane. Fields that nobody here reads are kept as they are.
+// TenantControlPlaneSpec is the desired control plane. Fields that are not mirrored are preserved.
 // +kubebuilder:pruning:PreserveUnknownFields
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStore) || has(self.dataStore)",message="dataStore cannot be taken away"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStoreSchema) || has(self.dataStoreSchema)",message="dataStoreSchema cannot be taken away"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStoreUsername) || has(self.dataStoreUsername)",message="dataStoreUsername cannot be taken away"
-// +kubebuilder:validation:XValidation:rule="has(self.networkProfile)",message="networkProfile must be set: Kamaji's own rules look into it"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStore) || has(self.dataStore)",message="dataStore cannot be removed"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStoreSchema) || has(self.dataStoreSchema)",message="dataStoreSchema cannot be removed"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.dataStoreUsername) || has(self.dataStoreUsername)",message="dataStoreUsername cannot be removed"
+// +kubebuilder:validation:XValidation:rule="has(self.networkProfile)",message="networkProfile must be set: Kamaji's validation rules read it"
 type TenantControlPlaneSpec struct {
-	// ControlPlane is how the API server runs.
+	// ControlPlane configures the Deployment and Service of the API server.
 	ControlPlane ControlPlane `json:"controlPlane"`
-	// Kubernetes is what runs.
+	// Kubernetes holds the version and the kubelet configuration.
 	Kubernetes KubernetesSpec `json:"kubernetes"`
-	// NetworkProfile is where the API server listens. Kamaji's schema calls it optional and refuses its absence.
+	// NetworkProfile is where the API server listens. Kamaji's schema declares it optional, but rejects a spec without it.
 	// +optional
 	NetworkProfile *NetworkProfile `json:"networkProfile,omitempty"`
 	// DataStore names the DataStore.
@@ -57,7 +57,7 @@ type TenantControlPlaneSpec struct {
 	DataStoreUsername string `json:"dataStoreUsername,omitempty"`
 }
 
-// ControlPlane is how the API server runs.
+// ControlPlane configures the Deployment and Service of the API server.
 // +kubebuilder:pruning:PreserveUnknownFields
 type ControlPlane struct {
 	// Deployment of the API server.
@@ -96,7 +96,7 @@ type NetworkProfile struct {
 	Port int32 `json:"port,omitempty"`
 }
 
-// KubernetesSpec is what runs.
+// KubernetesSpec holds the version and the kubelet configuration.
 // +kubebuilder:pruning:PreserveUnknownFields
 type KubernetesSpec struct {
 	// Version of Kubernetes.
@@ -127,13 +127,13 @@ type DataStoreOverride struct {
 // TenantControlPlaneStatus is what Kamaji reports.
 // +kubebuilder:pruning:PreserveUnknownFields
 type TenantControlPlaneStatus struct {
-	// ObservedGeneration is the last one looked at.
+	// ObservedGeneration is the last reconciled generation.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Storage is where the state really lies.
+	// Storage describes the DataStore that is currently in use.
 	// +optional
 	Storage StorageStatus `json:"storage,omitzero"`
-	// Certificates are the keys that the control plane is known by.
+	// Certificates refer to the CA and service-account keys.
 	// +optional
 	Certificates CertificatesStatus `json:"certificates,omitzero"`
 	// Kubernetes describes the running control plane.
@@ -162,7 +162,7 @@ type KubernetesVersion struct {
 	Status string `json:"status,omitempty"`
 }
 
-// CertificatesStatus are the keys that the control plane is known by.
+// CertificatesStatus refers to the CA and service-account keys.
 // +kubebuilder:pruning:PreserveUnknownFields
 type CertificatesStatus struct {
 	// CA signs the certificates of servers, nodes and users.
@@ -181,7 +181,7 @@ type KeyPairStatus struct {
 	SecretName string `json:"secretName,omitempty"`
 }
 
-// StorageStatus is where the state really lies.
+// StorageStatus describes the DataStore that is currently in use.
 type StorageStatus struct {
 	// Driver of the DataStore.
 	// +optional
@@ -192,7 +192,7 @@ type StorageStatus struct {
 	// Config is the connection that the API server uses.
 	// +optional
 	Config StorageConfigStatus `json:"config,omitzero"`
-	// Setup is what was made in the database.
+	// Setup describes the schema and user that Kamaji created.
 	// +optional
 	Setup StorageSetupStatus `json:"setup,omitzero"`
 	// Certificate is what the API server presents.
@@ -210,7 +210,7 @@ type StorageConfigStatus struct {
 	Checksum string `json:"checksum,omitempty"`
 }
 
-// StorageSetupStatus is what was made in the database.
+// StorageSetupStatus describes the schema and user that Kamaji created.
 type StorageSetupStatus struct {
 	// Schema is the prefix in an etcd.
 	// +optional

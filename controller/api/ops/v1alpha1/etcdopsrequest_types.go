@@ -8,157 +8,170 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// Type is what a request brings to the members.
+// Type is the operation that a request performs.
 // +kubebuilder:validation:Enum=Restart;VerticalScaling;Reconfigure;UpdateVersion;HorizontalScaling;VolumeExpansion;ReplaceMember;MoveLeader;Defragment;Compact;RecoverFromQuorumLoss;RotateAuth;StorageMigration;ReconfigureTLS
 type Type string
 
-// Types. VerticalScaling, Reconfigure, UpdateVersion and VolumeExpansion bring what the EtcdCluster's spec says by now to the members that were made before.
+// Request types. VerticalScaling, Reconfigure, UpdateVersion and VolumeExpansion roll out the current spec of the EtcdCluster to the
+// existing members.
 const (
 	// Restart restarts each member once.
 	Restart Type = "Restart"
-	// VerticalScaling brings spec.resources.
+	// VerticalScaling rolls out spec.resources.
 	VerticalScaling Type = "VerticalScaling"
-	// Reconfigure brings spec.options.
+	// Reconfigure rolls out spec.options.
 	Reconfigure Type = "Reconfigure"
-	// UpdateVersion brings spec.version.
+	// UpdateVersion rolls out spec.version.
 	UpdateVersion Type = "UpdateVersion"
 	// HorizontalScaling changes the number of members.
 	HorizontalScaling Type = "HorizontalScaling"
-	// VolumeExpansion brings spec.storage.size to the volumes, and restarts nobody.
+	// VolumeExpansion expands the volumes to spec.storage.size without a restart.
 	VolumeExpansion Type = "VolumeExpansion"
-	// ReplaceMember has one member made anew, with an empty volume that it fills from the others.
+	// ReplaceMember recreates one member with an empty volume. The new member gets its data from the others.
 	ReplaceMember Type = "ReplaceMember"
-	// MoveLeader has another member lead.
+	// MoveLeader transfers leadership to another member.
 	MoveLeader Type = "MoveLeader"
-	// RecoverFromQuorumLoss makes the cluster anew from what the member has that has the most, where too few are left for a quorum.
+	// RecoverFromQuorumLoss recreates a cluster that has lost quorum from the member with the most recent data.
 	RecoverFromQuorumLoss Type = "RecoverFromQuorumLoss"
-	// Compact has etcd forget old revisions.
+	// Compact discards old revisions.
 	Compact Type = "Compact"
-	// Defragment gives the free pages of each member's database file back to its volume, and lifts an alarm of a full database that has room again.
+	// Defragment releases the free pages of each member's database file, and clears a NOSPACE alarm if that frees enough space.
 	Defragment Type = "Defragment"
-	// RotateAuth gives etcd's root another password, in etcd and then in the Secret that spec.auth names.
+	// RotateAuth changes the password of etcd's root user, first in etcd and then in the Secret that spec.auth refers to.
 	RotateAuth Type = "RotateAuth"
-	// StorageMigration makes the cluster anew on volumes of another StorageClass, with all its data.
+	// StorageMigration recreates the cluster, with all its data, on volumes of another StorageClass.
 	StorageMigration Type = "StorageMigration"
-	// ReconfigureTLS makes the cluster anew with another spec.tls, with all its data.
+	// ReconfigureTLS recreates the cluster, with all its data, with a different spec.tls.
 	ReconfigureTLS Type = "ReconfigureTLS"
 )
 
-// Phase sums a request up. The last four are final.
+// Phase summarizes the state of a request. Successful, Failed, Denied and Skipped are final.
 type Phase string
 
-// Phases.
+// Phases of a request.
 const (
-	// Proposed tells that an edit of the EtcdCluster asks for this, and somebody has to say go.
+	// Proposed means that the request is waiting for approval.
 	Proposed    Phase = "Proposed"
 	Pending     Phase = "Pending"
 	Progressing Phase = "Progressing"
 	Successful  Phase = "Successful"
 	Failed      Phase = "Failed"
-	// Denied tells that the request was refused, and nothing was changed.
+	// Denied means that the request was refused and nothing was changed.
 	Denied Phase = "Denied"
-	// Skipped tells that a newer request of the same type took its place before it began.
+	// Skipped means that a newer request of the same type superseded this one before it started.
 	Skipped Phase = "Skipped"
 )
 
-// Terminal tells whether a phase is final.
+// Terminal reports whether the phase is final.
 func (p Phase) Terminal() bool {
 	return p == Successful || p == Failed || p == Denied || p == Skipped
 }
 
-// EtcdOpsRequestSpec says what is to be done, once.
-// +kubebuilder:validation:XValidation:rule="self == oldSelf || (oldSelf.type == 'RecoverFromQuorumLoss' && !has(oldSelf.member) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef) || (has(self.confirm) && !has(oldSelf.confirm) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef)",message="a request is made once: delete this one and create another"
-// +kubebuilder:validation:XValidation:rule="self.type == 'RecoverFromQuorumLoss' || (self.type in ['ReplaceMember', 'MoveLeader']) == has(self.member)",message="member goes with the types ReplaceMember and MoveLeader, which need it, with RecoverFromQuorumLoss, and with no other"
-// +kubebuilder:validation:XValidation:rule="(self.type in ['RecoverFromQuorumLoss', 'StorageMigration', 'ReconfigureTLS']) == has(self.backupClassName)",message="backupClassName goes with the types RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS, which need it, and with no other"
-// +kubebuilder:validation:XValidation:rule="(self.type == 'StorageMigration') == has(self.storageMigration)",message="storageMigration.storageClassName goes with type StorageMigration, which needs it, and with no other"
-// +kubebuilder:validation:XValidation:rule="(self.type == 'ReconfigureTLS') == has(self.reconfigureTLS)",message="reconfigureTLS.tls goes with type ReconfigureTLS, which needs it, and with no other"
-// +kubebuilder:validation:XValidation:rule="!has(self.confirm) || self.type in ['StorageMigration', 'ReconfigureTLS']",message="confirm goes with the types StorageMigration and ReconfigureTLS only"
-// +kubebuilder:validation:XValidation:rule="(self.type == 'HorizontalScaling') == has(self.horizontalScaling)",message="horizontalScaling.replicas goes with type HorizontalScaling, which needs it, and with no other"
-// +kubebuilder:validation:XValidation:rule="!has(self.revision) || self.type == 'Compact'",message="revision goes with type Compact only"
+// EtcdOpsRequestSpec defines a one-time operation. It is immutable, except that member and confirm can be added to confirm a request.
+// +kubebuilder:validation:XValidation:rule="self == oldSelf || (oldSelf.type == 'RecoverFromQuorumLoss' && !has(oldSelf.member) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef) || (has(self.confirm) && !has(oldSelf.confirm) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef)",message="spec is immutable: delete this request and create another"
+// +kubebuilder:validation:XValidation:rule="self.type == 'RecoverFromQuorumLoss' || (self.type in ['ReplaceMember', 'MoveLeader']) == has(self.member)",message="member is required for types ReplaceMember and MoveLeader, optional for RecoverFromQuorumLoss, and not allowed for other types"
+// +kubebuilder:validation:XValidation:rule="(self.type in ['RecoverFromQuorumLoss', 'StorageMigration', 'ReconfigureTLS']) == has(self.backupClassName)",message="backupClassName is required for types RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS, and not allowed for other types"
+// +kubebuilder:validation:XValidation:rule="(self.type == 'StorageMigration') == has(self.storageMigration)",message="storageMigration.storageClassName is required for type StorageMigration, and not allowed for other types"
+// +kubebuilder:validation:XValidation:rule="(self.type == 'ReconfigureTLS') == has(self.reconfigureTLS)",message="reconfigureTLS.tls is required for type ReconfigureTLS, and not allowed for other types"
+// +kubebuilder:validation:XValidation:rule="!has(self.confirm) || self.type in ['StorageMigration', 'ReconfigureTLS']",message="confirm is only allowed for types StorageMigration and ReconfigureTLS"
+// +kubebuilder:validation:XValidation:rule="(self.type == 'HorizontalScaling') == has(self.horizontalScaling)",message="horizontalScaling.replicas is required for type HorizontalScaling, and not allowed for other types"
+// +kubebuilder:validation:XValidation:rule="!has(self.revision) || self.type == 'Compact'",message="revision is only allowed for type Compact"
 type EtcdOpsRequestSpec struct {
-	// ClusterRef names the EtcdCluster, in the namespace of the request.
+	// ClusterRef refers to the EtcdCluster, in the namespace of the request.
 	// +kubebuilder:validation:XValidation:rule="has(self.name) && size(self.name) <= 253 && self.name.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",message="name must be the name of an EtcdCluster in the namespace of the request, such as etcd, without a namespace or kind"
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`
-	// Type is what is done to each member. VerticalScaling brings what spec.resources of the EtcdCluster says by now, Reconfigure spec.options, UpdateVersion
-	// spec.version, VolumeExpansion spec.storage.size. Restart brings spec.affinity, topologySpreadConstraints and imagePullSecrets.
-	// Defragment restarts nobody: it gives the free pages of the database file back.
+	// Type is the operation to perform.
+	//
+	// These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure (spec.options), UpdateVersion
+	// (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity, spec.topologySpreadConstraints and
+	// spec.imagePullSecrets).
+	//
+	// HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume. MoveLeader transfers
+	// leadership. Compact discards old revisions. Defragment releases free pages of the database files without a restart. RotateAuth changes
+	// the root password.
+	//
+	// RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
 	Type Type `json:"type"`
-	// Member is the EtcdMember that ReplaceMember replaces, or that leads after MoveLeader. RecoverFromQuorumLoss names one in its message, and does nothing before that name is
-	// written here.
+	// Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader. RecoverFromQuorumLoss
+	// proposes a member in status.message, and changes nothing until that name is set here.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	Member string `json:"member,omitempty"`
-	// BackupClassName says where RecoverFromQuorumLoss keeps a copy of what is left, as for a BackupJob; and StorageMigration and ReconfigureTLS one of all data.
+	// BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for RecoverFromQuorumLoss,
+	// StorageMigration and ReconfigureTLS, and not allowed for other types.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	BackupClassName string `json:"backupClassName,omitempty"`
-	// HorizontalScaling says how many members there are to be.
+	// HorizontalScaling sets the number of members. Required for type HorizontalScaling.
 	// +optional
 	HorizontalScaling *HorizontalScalingSpec `json:"horizontalScaling,omitempty"`
-	// StorageMigration says which volumes the members have then.
+	// StorageMigration defines the new volumes. Required for type StorageMigration.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="a request is made once: delete this one and create another"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable: delete this request and create another"
 	StorageMigration *StorageMigrationSpec `json:"storageMigration,omitempty"`
-	// ReconfigureTLS says what spec.tls of the EtcdCluster is then.
+	// ReconfigureTLS defines the new spec.tls of the EtcdCluster. Required for type ReconfigureTLS.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="a request is made once: delete this one and create another"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable: delete this request and create another"
 	ReconfigureTLS *ReconfigureTLSSpec `json:"reconfigureTLS,omitempty"`
-	// Confirm is namespace/name of the EtcdCluster. StorageMigration and ReconfigureTLS tell in their message for how long etcd is away, and do nothing before this is written.
+	// Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as tenant-a/etcd. Until then,
+	// the request reports the estimated downtime in status.message and changes nothing.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	Confirm string `json:"confirm,omitempty"`
-	// Revision is the one that Compact compacts to; by default that at its start.
+	// Revision is the revision up to which Compact discards history. Defaults to the current revision when the request starts.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	Revision int64 `json:"revision,omitempty"`
-	// Timeout is how long one member may take to be back. It then gets its former values again, and the others are left alone.
+	// Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is rolled back, and the
+	// remaining members are not changed. Defaults to 10m.
 	// +optional
 	// +kubebuilder:default="10m"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self) > duration('0s')",messageExpression=`'"' + self + '" is no time to wait: write one such as 90s, 10m or 1h30m'`
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self) > duration('0s')",messageExpression=`'"' + self + '" is not a valid timeout: use a positive duration such as 90s, 10m or 1h30m'`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
-	// AllowDowntime lets an etcd of a single member be away while that restarts.
-	// The annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
+	// AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
+	// cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
 	// +optional
 	AllowDowntime bool `json:"allowDowntime,omitempty"`
-	// Apply tells whether the request begins while a member is not healthy. IfReady waits until all are, or crash: those come first then. Always begins where the
-	// quorum can do without the next member. The quorum is kept in both cases.
+	// Apply defines whether the request starts while a member is unhealthy. IfReady, the default, waits until every member is either healthy
+	// or crashing, and changes the crashing members first. Always starts as soon as the cluster keeps quorum without the next member. Quorum
+	// is preserved in both cases.
 	// +optional
 	// +kubebuilder:default=IfReady
 	Apply Apply `json:"apply,omitempty"`
-	// MaxRetries is how often it is tried again with members that did not come back.
+	// MaxRetries is the number of retries for members that do not become healthy again. Defaults to 0.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
 	MaxRetries int32 `json:"maxRetries,omitempty"`
 }
 
-// HorizontalScalingSpec is what HorizontalScaling brings. It is the one type with a value of its own, which it writes to spec.replicas of the EtcdCluster.
+// HorizontalScalingSpec configures a HorizontalScaling request, which writes the value to spec.replicas of the EtcdCluster.
 type HorizontalScalingSpec struct {
-	// Replicas is the number of members in the end: 1, 3, 5 or 7.
+	// Replicas is the desired number of members: 1, 3, 5 or 7.
 	Replicas int32 `json:"replicas"`
 }
 
-// StorageMigrationSpec is what StorageMigration brings: the API server lets nobody change it on an EtcdCluster.
+// StorageMigrationSpec configures a StorageMigration request. The StorageClass of an existing EtcdCluster is immutable.
 type StorageMigrationSpec struct {
-	// StorageClassName of the new volumes.
+	// StorageClassName is the StorageClass of the new volumes.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName string `json:"storageClassName"`
-	// Size of the new volumes, which may be smaller than the present ones; by default the same.
+	// Size is the size of the new volumes, such as 8Gi. It may be smaller than the current size, which is the default.
 	// +optional
 	Size *resource.Quantity `json:"size,omitempty"`
 }
 
-// ReconfigureTLSSpec is what ReconfigureTLS brings: the API server lets nobody change it on an EtcdCluster.
+// ReconfigureTLSSpec configures a ReconfigureTLS request. The spec.tls of an existing EtcdCluster is immutable.
 type ReconfigureTLSSpec struct {
-	// TLS takes the place of spec.tls of the EtcdCluster as a whole.
+	// TLS replaces the entire spec.tls of the EtcdCluster.
 	TLS etcdv1alpha2.TLSSpec `json:"tls"`
 }
 
-// Apply tells when a request begins.
+// Apply defines when a request starts.
 // +kubebuilder:validation:Enum=IfReady;Always
 type Apply string
 
@@ -168,58 +181,61 @@ const (
 	ApplyAlways  Apply = "Always"
 )
 
-// MemberStatus is how far one member is.
+// MemberStatus is the progress of a request on one member.
 type MemberStatus struct {
-	// Name of the EtcdMember.
+	// Name is the name of the EtcdMember.
 	Name string `json:"name"`
-	// Current tells that the member has what the request brings.
+	// Current is true if the change has been applied to the member.
 	Current bool `json:"current"`
-	// Since is when Current changed last.
+	// Since is the time at which Current last changed.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 	// DBSizeBefore is the size of the member's database file, in bytes, when a Defragment started on it.
 	// +optional
 	DBSizeBefore int64 `json:"dbSizeBefore,omitempty"`
-	// Message says what is not well with the member; empty otherwise.
+	// Message describes a problem with the member, if there is one.
 	// +optional
 	Message string `json:"message,omitempty"`
 }
 
-// EtcdOpsRequestStatus is how far a request is.
+// EtcdOpsRequestStatus reports the progress and the result of a request.
 type EtcdOpsRequestStatus struct {
-	// Phase sums the request up.
+	// Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
+	// (superseded by a newer request). The last four are final.
 	// +optional
 	Phase Phase `json:"phase,omitempty"`
-	// StartedAt is when the first change was made ready.
+	// StartedAt is the time at which the request started, just before its first change.
 	// +optional
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// CompletedAt is when the request ended.
+	// CompletedAt is the time at which the request reached a final phase.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
-	// Message says what is going on, or how it ended.
+	// Message describes the current step or the result.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// Done says how many members are current, such as 2/3.
+	// Done is the number of updated members and the total, such as 2/3.
 	// +optional
 	Done string `json:"done,omitempty"`
-	// Members are those of the cluster.
+	// Members reports the progress of each member of the cluster.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	Members []MemberStatus `json:"members,omitempty"`
-	// Retries is how often a member that did not come back was tried again.
+	// Retries counts the retries of members that did not become healthy again.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
-	// Revision is the one that a Compact compacts to.
+	// Revision is the target revision of a Compact.
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
-	// Replicas is what spec.replicas of the EtcdCluster was when a HorizontalScaling looked last. If somebody else changes it, the request ends.
+	// Replicas is the spec.replicas of the EtcdCluster that a HorizontalScaling last observed. If another client changes that field, the
+	// request ends.
 	// +optional
 	Replicas int32 `json:"replicas,omitempty"`
-	// RestoreJob is the one that a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS has left the rest to. It restores the Backup of the same name.
+	// RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS. It
+	// restores the Backup of the same name.
 	// +optional
 	RestoreJob string `json:"restoreJob,omitempty"`
-	// WaitingSince is since when the request gets no further.
+	// WaitingSince is the time since which the request has made no progress.
 	// +optional
 	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`
 	// Conditions are Ready, Reconciling and Stalled.
@@ -229,7 +245,8 @@ type EtcdOpsRequestStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// EtcdOpsRequest is one change that reaches the running members of an etcd, one by one, with quorum kept.
+// EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a time and preserves
+// quorum, except for the types that recreate the cluster.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=etcdops
@@ -243,12 +260,14 @@ type EtcdOpsRequest struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec defines the operation.
 	Spec EtcdOpsRequestSpec `json:"spec"`
+	// Status reports the progress and the result of the operation.
 	// +optional
 	Status EtcdOpsRequestStatus `json:"status,omitzero"`
 }
 
-// EtcdOpsRequestList is a list of requests.
+// EtcdOpsRequestList is a list of EtcdOpsRequest.
 // +kubebuilder:object:root=true
 type EtcdOpsRequestList struct {
 	metav1.TypeMeta `json:",inline"`

@@ -1,4 +1,4 @@
-// Package v1alpha1 holds the requests for changes that reach the running members of an etcd.
+// Package v1alpha1 contains the ops.cozy-etcd.io API: EtcdOpsRequest, an operation on a running etcd cluster.
 // +kubebuilder:object:generate=true
 // +groupName=ops.cozy-etcd.io
 package v1alpha1

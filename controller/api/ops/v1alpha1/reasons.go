@@ -5,30 +5,31 @@ import (
 	"strings"
 )
 
-// Finalizer keeps a request until the member that is under way is back.
+// Finalizer blocks the deletion of a request until the member that it is changing is healthy again.
 const Finalizer = "cozy-etcd.io/ops-request"
 
-// AnnotationUnderWay is on the EtcdMember that is being restarted: whose request it is, and what the member ran with before.
+// AnnotationUnderWay is set on an EtcdMember whose restart is in progress. It holds the request and the member's previous settings.
 const AnnotationUnderWay = "cozy-etcd.io/under-way"
 
-// AnnotationChanges is on an EtcdCluster, and says how edits of its spec reach the running members.
+// AnnotationChanges on an EtcdCluster defines how edits of its spec are rolled out to the running members.
 const (
 	AnnotationChanges = "cozy-etcd.io/changes"
-	ChangesAutomatic  = "Automatic" // by themselves
-	ChangesManual     = "Manual"    // once somebody says go
-	ChangesOff        = "Off"       // not at all
+	ChangesAutomatic  = "Automatic" // without approval
+	ChangesManual     = "Manual"    // after approval
+	ChangesOff        = "Off"       // never
 )
 
-// LabelEdited is on requests that follow from an edit or a commit, with the name of the EtcdCluster.
+// LabelEdited is the name of the EtcdCluster, on the requests that the controller creates for an edit or a commit.
 const LabelEdited = "cozy-etcd.io/edited-cluster"
 
-// AnnotationApproved lets such a request go, unless its value is "false", "no", "off" or "0".
+// AnnotationApproved approves a request that has LabelEdited, unless its value is "false", "no", "off" or "0".
 const AnnotationApproved = "cozy-etcd.io/approved"
 
-// AnnotationRotatedBy is on the Secret of spec.auth, with the UID of the request that gave it its password.
+// AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.
 const AnnotationRotatedBy = "cozy-etcd.io/rotated-by"
 
-// AwaitsWord tells that a request follows from an edit, or would make a cluster anew, and nobody has said go.
+// AwaitsWord reports whether the request is waiting for approval. Requests that were created for an edit need approval, and so do requests
+// that recreate the cluster.
 func (r *EtcdOpsRequest) AwaitsWord() bool {
 	switch r.Spec.Type {
 	case RecoverFromQuorumLoss:
@@ -36,11 +37,11 @@ func (r *EtcdOpsRequest) AwaitsWord() bool {
 	case StorageMigration, ReconfigureTLS:
 		return r.Spec.Confirm == "" && r.Status.StartedAt == nil
 	}
-	word := strings.ToLower(strings.TrimSpace(r.Annotations[AnnotationApproved]))
-	return r.Labels[LabelEdited] != "" && slices.Contains([]string{"", "false", "no", "off", "0"}, word) && r.Status.StartedAt == nil
+	value := strings.ToLower(strings.TrimSpace(r.Annotations[AnnotationApproved]))
+	return r.Labels[LabelEdited] != "" && slices.Contains([]string{"", "false", "no", "off", "0"}, value) && r.Status.StartedAt == nil
 }
 
-// Reasons of the Ready condition. An end has its own; they are kept.
+// Reasons of the Ready condition. A completed request keeps its final reason.
 const (
 	ReasonProposed          = "WaitingForApproval"
 	ReasonWaitingForLock    = "WaitingForLock"
@@ -52,38 +53,38 @@ const (
 	ReasonOthersNotHealthy  = "OthersNotHealthy"
 	ReasonNotInTime         = "NotInTime"
 	ReasonVolumeNotExpanded = "VolumeNotExpanded"
-	ReasonOverruled         = "Overruled"
+	ReasonOverruled         = "Overruled" // a later edit conflicts with the request
 	ReasonWaitingForRestore = "WaitingForRestore"
 	ReasonRestored          = "Restored"
 	ReasonRestoreFailed     = "RestoreFailed"
 	ReasonStopped           = "Stopped"
-	ReasonControllerLeaves  = "ControllerLeaves"
+	ReasonControllerLeaves  = "ControllerLeaves" // paused until a controller runs again
 	ReasonSuperseded        = "Superseded"
 
-	ReasonSpecUnclear        = "SpecUnclear"
+	ReasonSpecUnclear        = "SpecUnclear" // the spec is invalid
 	ReasonClusterNotFound    = "ClusterNotFound"
-	ReasonClusterParked      = "ClusterParked"
+	ReasonClusterParked      = "ClusterParked" // the cluster is scaled to zero
 	ReasonDowntimeNotAllowed = "DowntimeNotAllowed"
 	ReasonReplicas           = "ReplicasUnsupported"
-	ReasonFollowsGit         = "FollowsGit"
+	ReasonFollowsGit         = "FollowsGit" // a GitOps Etcd manages the cluster
 	ReasonVersionPath        = "VersionPathUnsupported"
 	ReasonQuotaTooSmall      = "QuotaTooSmall"
 	ReasonMembersNotAdmitted = "MembersNotAdmitted"
 	ReasonStorageInMemory    = "StorageInMemory"
-	ReasonAuthorityUnknown   = "AuthorityUnknown"
+	ReasonAuthorityUnknown   = "AuthorityUnknown" // a certificate's CA is not trusted
 	ReasonMemberNotFound     = "MemberNotFound"
-	ReasonQuorumThere        = "QuorumThere"
-	ReasonNobodyAnswers      = "NobodyAnswers"
+	ReasonQuorumThere        = "QuorumThere"   // quorum is not lost
+	ReasonNobodyAnswers      = "NobodyAnswers" // no member responds
 	ReasonOnlyMember         = "OnlyMember"
 	ReasonRevisionAhead      = "RevisionAhead"
-	ReasonVolumeFixed        = "VolumeFixed"
+	ReasonVolumeFixed        = "VolumeFixed" // the volume cannot be expanded
 	ReasonVolumeLarger       = "VolumeLarger"
 	ReasonQuotaTooLarge      = "QuotaTooLarge"
 	ReasonNotConfirmed       = "NotConfirmed"
 	ReasonNothingToChange    = "NothingToChange"
-	ReasonWaitingForSleep    = "WaitingForSleep"
+	ReasonWaitingForSleep    = "WaitingForSleep" // control planes are being scaled to zero
 	ReasonAuthOff            = "AuthOff"
-	ReasonSecretFixed        = "SecretFixed"
+	ReasonSecretFixed        = "SecretFixed" // the Secret cannot be updated
 	ReasonPasswordUnknown    = "PasswordUnknown"
 
 	ReasonClearingAlarm   = "ClearingAlarm"

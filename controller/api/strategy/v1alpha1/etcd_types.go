@@ -4,10 +4,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// EtcdKind is the strategy's kind, as a BackupClass names it.
+// EtcdKind is the kind of the strategy in the strategyRef of a BackupClass.
 const EtcdKind = "Etcd"
 
-// Etcd is the strategy that stores etcd snapshots in S3 and restores from them.
+// Etcd is the backup strategy that stores etcd snapshots in S3 and restores them.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,path=etcds,shortName=etcdstrategy
@@ -21,7 +21,9 @@ type Etcd struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   EtcdSpec   `json:"spec,omitempty"`
+	// Spec defines where snapshots are stored.
+	Spec EtcdSpec `json:"spec,omitempty"`
+	// Status reports whether the strategy is valid.
 	Status EtcdStatus `json:"status,omitempty"`
 }
 
@@ -33,59 +35,58 @@ type EtcdList struct {
 	Items           []Etcd `json:"items"`
 }
 
-// EtcdSpec is what the administrator decides.
+// EtcdSpec defines where snapshots are stored.
 type EtcdSpec struct {
-	// Template is rendered for each job.
+	// Template is rendered for each job. Every string in it is a Go template with the variables .Application (the application object) and
+	// .Parameters (the parameters of the BackupClass entry). A missing key is an error.
 	Template EtcdTemplate `json:"template"`
 }
 
-// EtcdTemplate holds Go templates. Every string in it is rendered over .Application, the application object as a map,
-// and .Parameters, the map of the BackupClass row. A key that is missing there is an error.
+// EtcdTemplate holds the Go templates of a strategy.
 type EtcdTemplate struct {
 	// Destination is where snapshots are stored.
 	Destination EtcdDestination `json:"destination"`
 }
 
-// EtcdDestination is a store. S3 is the only one that a restore can read back.
-// +kubebuilder:validation:XValidation:rule="has(self.s3)",message="destination.s3 must be set: it is the only store that the Etcd strategy knows"
+// EtcdDestination is an object store. Only S3 is supported.
+// +kubebuilder:validation:XValidation:rule="has(self.s3)",message="destination.s3 must be set: the Etcd strategy supports only S3"
 type EtcdDestination struct {
-	// S3 is a bucket and a place in it.
+	// S3 is a location in an S3-compatible object store.
 	S3 *EtcdS3 `json:"s3"`
 }
 
-// EtcdS3 is a place in a bucket.
+// EtcdS3 is a location in an S3 bucket.
 type EtcdS3 struct {
-	// Endpoint is the URL of the store, with http or https.
+	// Endpoint is the http or https URL of the object store, such as https://s3.example.com.
 	// +kubebuilder:validation:MinLength=1
 	Endpoint string `json:"endpoint"`
-	// Bucket that holds the snapshots.
+	// Bucket is the name of the bucket.
 	// +kubebuilder:validation:MinLength=1
 	Bucket string `json:"bucket"`
-	// Key is the prefix of the objects' keys. Each snapshot adds a slash, if the prefix ends in none, and a name of its
-	// own.
+	// Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/". The name of
+	// each snapshot is appended to it, after a slash if the prefix does not end with one.
 	// +optional
 	Key string `json:"key,omitempty"`
-	// Region of the bucket, where the store cares.
+	// Region is the region of the bucket, if the object store requires one.
 	// +optional
 	Region string `json:"region,omitempty"`
-	// ForcePathStyle puts the bucket into the path instead of the host name.
+	// ForcePathStyle puts the bucket name in the URL path instead of the host name. Defaults to false.
 	// +optional
 	ForcePathStyle bool `json:"forcePathStyle,omitempty"`
-	// CredentialsSecretRef names a Secret in the application's namespace with AWS_ACCESS_KEY_ID and
-	// AWS_SECRET_ACCESS_KEY.
+	// CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 	CredentialsSecretRef SecretRef `json:"credentialsSecretRef"`
 }
 
-// SecretRef names a Secret; the name is a template too.
+// SecretRef refers to a Secret.
 type SecretRef struct {
-	// Name of the Secret.
+	// Name is the name of the Secret. It can be a template.
 	// +kubebuilder:validation:MinLength=1
 	Name string `json:"name"`
 }
 
-// EtcdStatus is what is known about the strategy.
+// EtcdStatus is the observed state of the strategy.
 type EtcdStatus struct {
-	// Conditions of the strategy.
+	// Conditions report the state of the strategy: Ready and KeysSealed.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

@@ -1,4 +1,4 @@
-// Package v1alpha1 holds the strategies that a backup class can point at; Etcd is the one that this project runs.
+// Package v1alpha1 contains the strategy.backups.cozystack.io API: Etcd, the strategy that a BackupClass refers to.
 // +kubebuilder:object:generate=true
 // +groupName=strategy.backups.cozystack.io
 package v1alpha1

@@ -7,21 +7,21 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// WholeCluster is an EtcdCluster that keeps the fields that this package does not know. Everybody who watches or caches EtcdClusters uses it, so that there
-// is one cache of them.
+// WholeCluster returns an empty unstructured EtcdCluster, which preserves fields that this package does not know. All watches and cached
+// reads of EtcdClusters use it, so that they share one cache.
 func WholeCluster() *unstructured.Unstructured {
 	u := &unstructured.Unstructured{}
 	u.SetGroupVersionKind(GroupVersion.WithKind("EtcdCluster"))
 	return u
 }
 
-// Parked tells that a whole EtcdCluster shall have no members for now.
+// Parked reports whether an unstructured EtcdCluster is scaled to zero.
 func Parked(u *unstructured.Unstructured) bool {
 	replicas, found, err := unstructured.NestedInt64(u.Object, "spec", "replicas")
 	return found && err == nil && replicas == 0
 }
 
-// ClusterOf reads what this package knows of a whole EtcdCluster.
+// ClusterOf converts an unstructured EtcdCluster to the typed form.
 func ClusterOf(u *unstructured.Unstructured) (*EtcdCluster, error) {
 	c := &EtcdCluster{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, c); err != nil {

@@ -1,0 +1,38 @@
+package v1alpha1
+
+import (
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// AnnotationRemove set to "true" marks a Backup for deletion, together with its object in S3. "false" protects it from retention. Retention
+// sets it before it deletes anything, and a user can set it too.
+const AnnotationRemove = "cozy-etcd.io/remove"
+
+// Annotations that retention sets together with AnnotationRemove.
+const (
+	// AnnotationRemoveBy names the Plan whose rules marked the Backup for deletion. It is absent if a user marked it.
+	AnnotationRemoveBy = "cozy-etcd.io/remove-by"
+	// AnnotationSuccessor names the newer Backup that replaces this one. If that is missing or corrupt, the deletion is cancelled.
+	AnnotationSuccessor = "cozy-etcd.io/successor"
+)
+
+// ToRemove reports whether a Backup is marked for deletion. No new restore or verification uses such a Backup.
+func ToRemove(backup metav1.Object) bool {
+	return isOneOf(backup.GetAnnotations()[AnnotationRemove], "true", "yes", "1")
+}
+
+// ToKeep reports whether a Backup is protected from retention. To be safe, an unrecognized value of AnnotationRemove protects it too.
+func ToKeep(backup metav1.Object) bool {
+	return backup.GetAnnotations()[AnnotationRemove] != "" && !ToRemove(backup)
+}
+
+func isOneOf(text string, words ...string) bool {
+	for _, word := range words {
+		if strings.EqualFold(strings.TrimSpace(text), word) {
+			return true
+		}
+	}
+	return false
+}
