@@ -124,10 +124,5 @@ func record(s Observed, reason, format string, args ...any) Decision {
 }
 
 func ready(next time.Time, recheck time.Duration) Decision {
-	return Decision{Verb: statemachine.Succeed, Reason: backupsv1alpha1.ReasonScheduled, Message: nextRun(next), RequeueAfter: recheck}
+	return Decision{Verb: statemachine.Succeed, Reason: backupsv1alpha1.ReasonScheduled, Message: formatNextRun(next), RequeueAfter: recheck}
 }
-
-// nextRunFormat is what Ready says while all is well.
-const nextRunFormat = "next run at " + time.RFC3339
-
-func nextRun(t time.Time) string { return t.UTC().Format(nextRunFormat) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -22,9 +21,6 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;backupjobs;restorejobs,verbs=get;list;watch
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get;list;watch
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
-
-// ConditionLastRun holds the last tick that was dealt with and how: its message begins with the tick in RFC 3339. It is the plan's memory.
-const ConditionLastRun = "LastRun"
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
 	s := Observed{
@@ -93,8 +89,7 @@ func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	if c == nil {
 		return created
 	}
-	stamp, _, _ := strings.Cut(c.Message, " ")
-	last, err := time.Parse(time.RFC3339, stamp)
+	last, err := parseLastRun(c.Message)
 	last = believable(last, now)
 	if err != nil || last.Before(created) {
 		return created
@@ -119,7 +114,7 @@ func promisedSince(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time
 		return handled
 	}
 	from := handled
-	next, err := time.Parse(nextRunFormat, ready.Message)
+	next, err := parseNextRun(ready.Message)
 	switch {
 	case ready.Reason == backupsv1alpha1.ReasonScheduleInvalid:
 		from = now // the correction is what wakes us: what the new schedule names from before it was never due
@@ -144,7 +139,7 @@ func overruled(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.T
 	if ready == nil || ready.ObservedGeneration == plan.Generation {
 		return time.Time{}
 	}
-	next, err := time.Parse(nextRunFormat, ready.Message)
+	next, err := parseNextRun(ready.Message)
 	if err != nil || now.Sub(next) < maxJitter || ticks.after(next.Add(-time.Nanosecond)).Equal(next) {
 		return time.Time{}
 	}

@@ -41,7 +41,7 @@ func lastRun(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d Decisio
 	if run.Reason != backupsv1alpha1.ReasonScheduled {
 		outcome = metav1.ConditionFalse
 	}
-	conditions.Set(ConditionLastRun, outcome, run.Reason, "%s %s", run.Tick.UTC().Format(time.RFC3339), run.Message)
+	conditions.Set(ConditionLastRun, outcome, run.Reason, "%s", formatLastRun(run.Tick, run.Message))
 }
 
 // tell makes the events and counts of a pass that changed something.

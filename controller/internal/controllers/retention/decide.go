@@ -1,8 +1,6 @@
 package retention
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -66,7 +64,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, applicationGone),
 		statemachine.On("DryRun", func(s Observed) bool { return s.DryRun }, dryRun),
 		statemachine.On("Announce", func(s Observed) bool { return s.Now.Before(s.From) }, announce),
-		statemachine.On("Show", func(s Observed) bool { return s.Unmarked > 0 && s.Told != s.text("go") }, show),
+		statemachine.On("Show", func(s Observed) bool { return s.Unmarked > 0 && s.Told != s.message() }, show),
 		statemachine.On("Mark", func(s Observed) bool { return s.Unmarked > 0 }, mark),
 		statemachine.On("ClearSnapshots", func(s Observed) bool { return s.Stored > 0 }, clearSnapshots),
 		statemachine.On("Removing", func(s Observed) bool { return len(s.Going) > 0 }, removing),
@@ -87,22 +85,22 @@ func takeBack(Observed) Decision {
 func off(Observed) Decision { return Decision{Verb: statemachine.Succeed, Detail: Drop} }
 
 func applicationGone(s Observed) Decision {
-	return s.waits(backupsv1alpha1.ReasonApplicationNotFound, s.head()+"nothing is removed while there is no such etcd: its Backups may be all that is left")
+	return s.waits(backupsv1alpha1.ReasonApplicationNotFound, formatPolicy(s.Rules, s.From)+"nothing is removed while there is no such etcd: its Backups may be all that is left")
 }
 
 func dryRun(s Observed) Decision {
-	return s.waits(backupsv1alpha1.ReasonWouldRemove, s.text("would go"))
+	return s.waits(backupsv1alpha1.ReasonWouldRemove, s.message())
 }
 
 func announce(s Observed) Decision {
-	d := s.waits(backupsv1alpha1.ReasonAnnounced, s.text("go"))
+	d := s.waits(backupsv1alpha1.ReasonAnnounced, s.message())
 	d.RequeueAfter = min(d.RequeueAfter, s.From.Sub(s.Now))
 	return d
 }
 
 // show says what goes before it is marked.
 func show(s Observed) Decision {
-	return Decision{Verb: statemachine.Persist, Detail: InForce, Reason: backupsv1alpha1.ReasonRemoving, Message: s.text("go"), RequeueAfter: statemachine.Immediately}
+	return Decision{Verb: statemachine.Persist, Detail: InForce, Reason: backupsv1alpha1.ReasonRemoving, Message: s.message(), RequeueAfter: statemachine.Immediately}
 }
 
 func mark(s Observed) Decision {
@@ -123,7 +121,7 @@ func removing(s Observed) Decision {
 }
 
 func idle(s Observed) Decision {
-	return Decision{Verb: statemachine.Succeed, Detail: InForce, Reason: backupsv1alpha1.ReasonNothingToRemove, Message: s.text("go"), RequeueAfter: s.next()}
+	return Decision{Verb: statemachine.Succeed, Detail: InForce, Reason: backupsv1alpha1.ReasonNothingToRemove, Message: s.message(), RequeueAfter: s.next()}
 }
 
 func (s Observed) waits(reason, message string) Decision {
@@ -135,41 +133,4 @@ func (s Observed) next() time.Duration {
 		return lookAgain
 	}
 	return max(time.Second, min(lookAgain, s.Next.Sub(s.Now)))
-}
-
-// head begins each message with the rules and the time from which they count: it is the Plan's memory of both.
-func (s Observed) head() string {
-	return fmt.Sprintf("%s from %s: ", s.Rules, s.From.UTC().Format(time.RFC3339))
-}
-
-// memory reads them back. What it cannot read was never shown.
-func memory(message string) (rules string, from time.Time) {
-	rules, rest, _ := strings.Cut(message, " from ")
-	stamp, _, _ := strings.Cut(rest, ": ")
-	from, err := time.Parse(time.RFC3339, stamp)
-	if err != nil {
-		return "", time.Time{}
-	}
-	return rules, from
-}
-
-// A message names so many Backups at the most, in so many bytes: one that was cut would never be the one that was meant.
-const (
-	named     = 20
-	namedSize = 2000
-)
-
-func (s Observed) text(verb string) string {
-	if len(s.Going) == 0 {
-		return s.head() + "no Backup is to go now"
-	}
-	count, size := 0, 0
-	for ; count < min(named, len(s.Going)) && size < namedSize; count++ {
-		size += len(s.Going[count])
-	}
-	more := ""
-	if len(s.Going) > count {
-		more = fmt.Sprintf(" and %d more", len(s.Going)-count)
-	}
-	return fmt.Sprintf("%s%d %s: %s%s", s.head(), len(s.Going), verb, strings.Join(s.Going[:count], ", "), more)
 }

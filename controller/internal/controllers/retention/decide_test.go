@@ -16,7 +16,7 @@ import (
 // inForce has rules that count, and two Backups that go by them.
 func inForce(edits ...func(*Observed)) Observed {
 	s := Observed{Now: now, Ours: true, Rules: "maxCount=1", From: now.Add(-time.Hour), Going: []string{"a", "b"}, Unmarked: 2}
-	s.Told = s.text("go")
+	s.Told = s.message()
 	for _, edit := range edits {
 		edit(&s)
 	}
@@ -55,20 +55,20 @@ func TestDecide(t *testing.T) {
 
 func TestTheMessageRemembersTheRules(t *testing.T) {
 	s := inForce()
-	rules, from := memory(s.Told)
+	rules, from := parsePolicy(s.Told)
 	require.Equal(t, s.Rules, rules)
 	require.True(t, from.Equal(s.From))
 	for _, unknown := range []string{"", "x", "nothing is removed: it is from x: y"} {
-		_, from := memory(unknown)
+		_, from := parsePolicy(unknown)
 		require.True(t, from.IsZero(), unknown)
 	}
 	for i := range 100 {
 		s.Going = append(s.Going, fmt.Sprint("backup-", i))
 	}
-	require.Contains(t, s.text("go"), "102 go: a, b, backup-0, ")
-	require.Contains(t, s.text("go"), " and 82 more")
+	require.Contains(t, s.message(), "102 go: a, b, backup-0, ")
+	require.Contains(t, s.message(), " and 82 more")
 	for i := range s.Going {
 		s.Going[i] = strings.Repeat("x", 253)
 	}
-	require.Less(t, len(s.text("go")), status.MaxMessage, "a condition must hold all of it")
+	require.Less(t, len(s.message()), status.MaxMessage, "a condition must hold all of it")
 }

@@ -65,7 +65,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, p, err
 	}
 	s.Rules, s.DryRun = rules.String(), rules.DryRun
-	known, from := memory(s.Told)
+	known, from := parsePolicy(s.Told)
 	if s.From = s.Now.Add(notice); known == s.Rules && from.Before(s.From) {
 		s.From = from
 	}
