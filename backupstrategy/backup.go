@@ -17,10 +17,10 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// maxNamedPlanes keeps the message of a condition within the limit of the API server.
-const maxNamedPlanes = 10
+// maxListedControlPlanes keeps a condition's message within the API server's limit.
+const maxListedControlPlanes = 10
 
-// BackupRequest is what a Backup is built from.
+// BackupRequest is the input of NewBackup.
 type BackupRequest struct {
 	Name           string
 	Namespace      string
@@ -30,28 +30,28 @@ type BackupRequest struct {
 	Strategy       string
 	Parameters     map[string]string
 	Destination    Destination
-	Snapshot       string // name of the EtcdSnapshot, the object's file name without extension
+	Snapshot       string // name of the EtcdSnapshot, which is the object's file name without extension
 	Artifact       backupsv1alpha1.BackupArtifact
 	TakenAt        metav1.Time
-	StoredAt       metav1.Time // when the operator reported the object; TakenAt where it is zero
+	StoredAt       metav1.Time // when the operator reported the object; defaults to TakenAt
 	Facts          Facts
 }
 
-// BackupOf gathers the request for the Backup of a BackupJob from its complete snapshot.
+// BackupOf builds the request for a BackupJob's Backup from its completed snapshot.
 func BackupOf(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupRequest, error) {
 	return FromSnapshot(BackupRequest{
 		Name: job.Name, Namespace: job.Namespace, Labels: OwnerLabels(job), ApplicationRef: job.Spec.ApplicationRef, PlanRef: job.Spec.PlanRef,
 	}, snapshot)
 }
 
-// FromSnapshot completes a request that says for whom the Backup is with what a complete snapshot says: place and facts are those that it was created with,
-// whatever the class says by now.
+// FromSnapshot fills in a request from a completed snapshot. The destination and the facts are those that the snapshot was created with,
+// even if the BackupClass has changed since.
 func FromSnapshot(r BackupRequest, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupRequest, error) {
 	artifact, err := Artifact(snapshot)
 	if err != nil {
 		return BackupRequest{}, err
 	}
-	// A job's reference may be edited while its run is under way. What was stored is of the cluster that the snapshot was asked of.
+	// A job's applicationRef can be edited while it runs. The snapshot's clusterRef names the cluster that was really backed up.
 	if r.ApplicationRef.Name = snapshot.Spec.ClusterRef.Name; !IsEtcdApplication(r.ApplicationRef) {
 		group := backupsv1alpha1.DefaultApplicationGroup
 		r.ApplicationRef.APIGroup, r.ApplicationRef.Kind = &group, backupsv1alpha1.EtcdApplicationKind
@@ -63,8 +63,8 @@ func FromSnapshot(r BackupRequest, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupR
 		}
 	}
 	r.Destination, _ = DestinationOf(snapshot.Spec)
-	r.Strategy, r.Snapshot, r.Artifact, r.Facts = snapshot.Annotations[AnnotationStrategy], snapshot.Name, artifact, FactsOf(snapshot.Annotations)
-	r.TakenAt, r.StoredAt = snapshot.CreationTimestamp, storedAt(snapshot)
+	r.Strategy, r.Facts = snapshot.Annotations[AnnotationStrategy], FactsOf(snapshot.Annotations)
+	r.Snapshot, r.Artifact, r.TakenAt, r.StoredAt = snapshot.Name, artifact, snapshot.CreationTimestamp, storedAt(snapshot)
 	return r, nil
 }
 
@@ -75,7 +75,7 @@ func storedAt(snapshot *etcdv1alpha2.EtcdSnapshot) metav1.Time {
 	return metav1.Time{}
 }
 
-// NewBackup builds the Backup in Cozystack's shape, with its status: the kind has no status subresource, so one create writes both. Nobody owns it.
+// NewBackup builds a Backup in Cozystack's format, without an owner. The kind has no status subresource, so the status is set too.
 func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	underlying, err := underlyingResources(r.Destination, r.Parameters)
 	if err != nil {
@@ -108,24 +108,24 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 			}},
 		},
 	}
-	planes, _ := ControlPlanesOf(backup)
-	if half := HalfRestored(planes); len(half) > 0 {
+	controlPlanes, _ := ControlPlanesOf(backup)
+	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {
 		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
 			Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue, Reason: backupsv1alpha1.ReasonWriteUnfinished,
-			Message: "This Backup displaces no older one, because it contains half-restored control planes: " +
-				strings.Join(half[:min(len(half), maxNamedPlanes)], ", "),
+			Message: "This Backup does not replace older ones in retention, because it contains half-restored control planes: " +
+				strings.Join(halfRestored[:min(len(halfRestored), maxListedControlPlanes)], ", "),
 			LastTransitionTime: stored,
 		})
 	}
 	return backup, nil
 }
 
-// StoredAs is what the Ready condition of a good Backup says.
+// StoredAs returns the message of a healthy Backup's Ready condition.
 func StoredAs(a backupsv1alpha1.BackupArtifact) string {
 	return fmt.Sprintf("%s, %d bytes, %s", a.URI, a.SizeBytes, a.Checksum)
 }
 
-// labelsOf adds those by which a new Backup is found: for its application, and for its first proof.
+// labelsOf adds the labels that select a new Backup by application and for its first verification.
 func labelsOf(r BackupRequest) map[string]string {
 	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
 	maps.Copy(labels, r.Labels)

@@ -1,13 +1,13 @@
 package backupstrategy
 
-// What may lie beside a snapshot in S3, under the snapshot's own key and one of these.
+// Suffixes that are appended to a snapshot's key to name its companion objects.
 const (
-	// ManifestSuffix ends the key of the document that says what the snapshot is of.
+	// ManifestSuffix names the manifest, which describes the snapshot.
 	ManifestSuffix = ".json"
-	// SecretsSuffix ends the key of the encrypted Secrets that belong to the snapshot's control planes.
+	// SecretsSuffix names the encrypted Secrets of the snapshot's control planes.
 	SecretsSuffix = ".secrets"
 )
 
-// Beside lists the keys of what belongs to a snapshot, in the order in which it is removed after it: the manifest goes last, as it tells what is left of a removal that was
-// cut off.
+// Beside returns the keys of a snapshot's companion objects, in the order in which they are deleted after the snapshot. The manifest is
+// last, because it identifies what an interrupted deletion left behind.
 func Beside(key string) []string { return []string{key + SecretsSuffix, key + ManifestSuffix} }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
@@ -13,11 +16,11 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// Check says what is wrong with a strategy before any job meets it: templates that do not parse, parameters that a class row does not give, and
-// destinations that could not be written to, or that would move with the application. Each problem names the row and the field.
+// Check validates a strategy before any job uses it. It reports templates that do not parse, parameters that a BackupClass entry lacks, and
+// destinations that are invalid or depend on mutable fields of the application. Each problem names the entry and the field.
 func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
 	var problems []string
-	if _, err := (Trust{Strategy: strategy}).formerTemplates(); err != nil {
+	if _, err := (Trust{Strategy: strategy}).previousTemplates(); err != nil {
 		problems = append(problems, err.Error())
 	}
 	if _, err := sealing.Recipients(strategy.Annotations); err != nil {
@@ -26,50 +29,53 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 	problems = append(problems, checkNames(strategy, classes)...)
 	s3 := strategy.Spec.Template.Destination.S3
 	if s3 == nil {
-		return append(problems, fieldPath+" is not set: it is the only store that the strategy knows")
+		return append(problems, fieldPath+" is not set: S3 is the only supported destination")
 	}
 	if broken := checkSyntax(s3); len(broken) > 0 {
 		return append(problems, broken...)
 	}
-	problems = append(problems, eachRow(strategy, classes, checkRow)...)
-	problems = append(problems, eachRow(strategy, classes, checkHost)...)
-	return append(problems, eachRow(strategy, classes, func(_ strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-		parameters := maps.Clone(row.Parameters)
-		for _, mistake := range parameterMistakes(strategy, row) {
+	problems = append(problems, checkEntries(strategy, classes, checkIsolation)...)
+	problems = append(problems, checkEntries(strategy, classes, checkHost)...)
+	checkParameters := func(_ strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+		parameters := maps.Clone(entry.Parameters)
+		for _, mistake := range parameterMistakes(strategy, entry) {
 			delete(parameters, mistake.Name) // checkNames has reported it
 		}
-		_, retention := ParseRetention(parameters, nil)
-		_, schedule := ParseSchedule(parameters, nil)
-		_, proofs := proving.PolicyOf(parameters)
-		return errors.Join(retention, schedule, proofs, restoring.Check(parameters))
-	})...)
+		_, retentionErr := ParseRetention(parameters, nil)
+		_, scheduleErr := ParseSchedule(parameters, nil)
+		_, verificationErr := proving.PolicyOf(parameters)
+		return errors.Join(retentionErr, scheduleErr, verificationErr, restoring.Check(parameters))
+	}
+	return append(problems, checkEntries(strategy, classes, checkParameters)...)
 }
 
-// Warn says what may go wrong with a strategy that is valid.
+// Warn returns warnings about a valid strategy.
 func Warn(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
-	return eachRow(strategy, classes, func(template strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-		place, err := placeOf(template, row, neighbours[0][0])
-		if err == nil && google(hostOf(place.Endpoint)) {
+	return checkEntries(strategy, classes, func(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+		d, err := sampleDestination(template, entry, collisionSamples[0][0])
+		if err == nil && isGoogleStorage(hostOf(d.Endpoint)) {
 			return errGoogle
 		}
 		return nil
 	})
 }
 
-// eachRow looks at the rows that lead to a strategy, and names those with something to say.
-func eachRow(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, look func(strategyv1alpha1.EtcdTemplate, backupsv1alpha1.BackupClassStrategy) error) []string {
-	var said []string
+type entryCheck func(strategyv1alpha1.EtcdTemplate, backupsv1alpha1.BackupClassStrategy) error
+
+// checkEntries runs check on each BackupClass entry that uses the strategy, and prefixes each error with the entry's position.
+func checkEntries(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, check entryCheck) []string {
+	var problems []string
 	for i := range classes {
-		for n, row := range classes[i].Spec.Strategies {
-			if !IsEtcdStrategy(row.StrategyRef) || row.StrategyRef.Name != strategy.Name {
+		for n, entry := range classes[i].Spec.Strategies {
+			if !usesStrategy(entry, strategy) {
 				continue
 			}
-			if err := look(strategy.Spec.Template, row); err != nil {
-				said = append(said, fmt.Sprintf("BackupClass %q, spec.strategies[%d]: %s", classes[i].Name, n, err))
+			if err := check(strategy.Spec.Template, entry); err != nil {
+				problems = append(problems, fmt.Sprintf("BackupClass %q, spec.strategies[%d]: %s", classes[i].Name, n, err))
 			}
 		}
 	}
-	return said
+	return problems
 }
 
 func checkSyntax(s3 *strategyv1alpha1.EtcdS3) []string {
@@ -82,57 +88,88 @@ func checkSyntax(s3 *strategyv1alpha1.EtcdS3) []string {
 	return problems
 }
 
-// neighbours are applications that must not share a place, each as namespace and name: whoever may write a Backup in the one namespace could then name a snapshot
-// of the other as its own. The later ones do where a template joins the two with a dash, or with nothing.
-var neighbours = [][2][2]string{
+// collisionSamples are pairs of applications (namespace, name) that must not share a destination: a user who can create a Backup in one
+// namespace could then claim the other's snapshots. The last two collide if a template joins namespace and name with a dash or without a
+// separator.
+var collisionSamples = [][2][2]string{
 	{{"one", "etcd"}, {"other", "etcd"}},
 	{{"one", "two-etcd"}, {"one-two", "etcd"}},
 	{{"one", "twoetcd"}, {"onetwo", "etcd"}},
 }
 
-// onlyNames is the spec of an application that has nothing but its name and namespace. It is not empty, or a template could pass it over.
-var onlyNames = map[string]any{"": ""}
+// minimalSpec is the spec of a sample application. It is not empty, because a template's "with" or "if" would skip an empty one.
+var minimalSpec = map[string]any{"": ""}
 
-// placeOf is where a row leads for an application of that namespace and name.
-func placeOf(template strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy, application [2]string) (Destination, error) {
-	ref := StrategyRef(application[1])
-	ref.APIGroup, ref.Kind = row.Application.APIGroup, row.Application.Kind
-	return Render(template, Application(ref, application[0], onlyNames), row.Parameters)
+// sampleDestination renders an entry for a sample application, given as namespace and name.
+func sampleDestination(tmpl strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy, app [2]string) (Destination, error) {
+	ref := StrategyRef(app[1])
+	ref.APIGroup, ref.Kind = entry.Application.APIGroup, entry.Application.Kind
+	return Render(tmpl, Application(ref, app[0], minimalSpec), entry.Parameters)
 }
 
-// checkHost refuses what works only on the machine of whoever tried it. Jobs do not ask: the places of tests are there.
-func checkHost(template strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-	place, err := placeOf(template, row, neighbours[0][0])
-	if err != nil || !thePodItself(hostOf(place.Endpoint)) {
-		return nil //nolint:nilerr // checkRow has told it
+// checkHost rejects loopback endpoints. Jobs do not run this check, because tests use such endpoints.
+func checkHost(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+	d, err := sampleDestination(template, entry, collisionSamples[0][0])
+	if err != nil || !isLoopback(hostOf(d.Endpoint)) {
+		return nil //nolint:nilerr // checkIsolation reports the error
 	}
-	return fmt.Errorf("%sendpoint: the Pods that store and read snapshots would look for %s in themselves: write the store's Service with its namespace, as http://name.namespace.svc:9000", fieldPath, place.Endpoint)
+	return fmt.Errorf("%sendpoint: %s is a loopback address, so snapshot and restore Pods would connect to themselves: "+
+		"write the store's Service with its namespace, as in http://name.namespace.svc:9000", fieldPath, d.Endpoint)
 }
 
-// checkRow renders the strategy for applications that have nothing but their names and namespaces: whatever else they have may change or be missing, and a Backup is
-// looked for where the application leads to on the day of the restore.
-func checkRow(template strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-	for i, pair := range neighbours {
-		one, err := placeOf(template, row, pair[0])
+// checkIsolation checks that an entry gives each tenant its own, stable destination. The sample applications have only a name and a
+// namespace: any other field can change or be missing, and a restore renders the destination again from the current application.
+func checkIsolation(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+	for i, pair := range collisionSamples {
+		one, err := sampleDestination(template, entry, pair[0])
 		var other Destination
 		if err == nil {
-			other, err = placeOf(template, row, pair[1])
+			other, err = sampleDestination(template, entry, pair[1])
 		}
-		var missing *missingKey
+		var missing *missingKeyError
 		switch {
 		case errors.As(err, &missing) && strings.HasPrefix(missing.path, ".Application"):
-			return fmt.Errorf("%s changes or is missing in some applications, and Backups from before a change cannot be restored: write .Application.metadata.namespace, .Application.metadata.name or .Parameters in its place",
-				missing.path)
+			return fmt.Errorf("%s can change or be missing in some applications, which makes earlier Backups unrestorable: "+
+				"use .Application.metadata.namespace, .Application.metadata.name or .Parameters instead", missing.path)
 		case err != nil:
 			return err
 		case one.Endpoint != other.Endpoint || one.Bucket != other.Bucket || one.Prefix != other.Prefix:
 		case i == 0:
-			return fmt.Errorf("%skey renders to %q for every namespace, so tenants' snapshots cannot be told apart: put {{ .Application.metadata.namespace }}/ into it, or into the bucket",
-				fieldPath, one.Prefix)
+			return fmt.Errorf("%skey renders to %q for every namespace, so tenants' snapshots cannot be distinguished: "+
+				"add {{ .Application.metadata.namespace }}/ to the key, or the namespace to the bucket", fieldPath, one.Prefix)
 		default:
-			return fmt.Errorf("%skey: application %q of namespace %q and %q of %q would share %s, and could restore each other's snapshots: put {{ .Application.metadata.namespace }}/ into it, with the slash",
+			return fmt.Errorf("%skey: application %q of namespace %q and %q of %q would share %s, and could restore each other's snapshots: "+
+				"add {{ .Application.metadata.namespace }}/ to the key, including the slash",
 				fieldPath, pair[0][1], pair[0][0], pair[1][1], pair[1][0], one)
 		}
 	}
 	return nil
+}
+
+// errGoogle is only a warning, because it depends on the operator's S3 client whether uploads succeed.
+var errGoogle = errors.New("Google Cloud Storage rewrites the Accept-Encoding header and rejects requests that signed it. " +
+	"If snapshots fail with SignatureDoesNotMatch, the credentials are not the cause: use an S3 gateway or another store")
+
+// shortLoopback matches addresses such as 127.1, which net.ParseIP rejects.
+var shortLoopback = regexp.MustCompile(`^127(\.[0-9]+){0,3}$`)
+
+func hostOf(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// isLoopback reports whether a Pod that connects to the host would reach itself.
+func isLoopback(host string) bool {
+	if ip := net.ParseIP(host); ip != nil {
+		return ip.IsLoopback() || ip.IsUnspecified()
+	}
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") || strings.HasPrefix(host, "localhost.localdomain") ||
+		shortLoopback.MatchString(host)
+}
+
+func isGoogleStorage(host string) bool {
+	return host == "googleapis.com" || strings.HasSuffix(host, ".googleapis.com")
 }

@@ -10,23 +10,23 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-func TestC23CheckBeforeAnyJob(t *testing.T) {
+func TestCheckReportsInvalidStrategies(t *testing.T) {
 	cases := map[string]struct {
 		edit func(*strategyv1alpha1.Etcd, *backupsv1alpha1.BackupClass)
 		want string // empty: no problem
 	}{
-		"valid":      {func(*strategyv1alpha1.Etcd, *backupsv1alpha1.BackupClass) {}, ""},
-		"no row yet": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) { c.Spec.Strategies = nil }, ""},
-		"row of another strategy": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) {
+		"valid":        {func(*strategyv1alpha1.Etcd, *backupsv1alpha1.BackupClass) {}, ""},
+		"no entry yet": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) { c.Spec.Strategies = nil }, ""},
+		"entry of another strategy": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) {
 			c.Spec.Strategies[0].StrategyRef.Name, c.Spec.Strategies[0].Parameters = "other", nil
 		}, ""},
-		"C69 a place that moves with the application": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		"key depends on the application's spec": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.Key = "{{ .Application.metadata.namespace }}/{{ .Application.spec.version }}/"
-		}, ".Application.spec.version changes"},
-		"C69 a Secret that moves with a label": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		}, ".Application.spec.version can change"},
+		"Secret depends on a label": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "s3-{{ .Application.metadata.labels.tier }}"
 		}, ".Application.metadata.labels"},
-		"C69 a place that moves where the application has the field": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		"key depends on an optional field": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.Key = "{{ .Application.metadata.namespace }}/{{ with .Application.spec }}{{ .version }}{{ end }}"
 		}, ".version"},
 		"syntax": {func(s *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) {
@@ -35,17 +35,17 @@ func TestC23CheckBeforeAnyJob(t *testing.T) {
 		"parameter": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) {
 			delete(c.Spec.Strategies[0].Parameters, "bucket")
 		},
-			`BackupClass "daily", spec.strategies[0]: spec.template.destination.s3.bucket: the template wants .Parameters.bucket`},
+			`BackupClass "daily", spec.strategies[0]: spec.template.destination.s3.bucket: the template uses .Parameters.bucket`},
 		"destination": {func(_ *strategyv1alpha1.Etcd, c *backupsv1alpha1.BackupClass) {
 			c.Spec.Strategies[0].Parameters["host"] = "s3.example/path"
 		}, "path"},
-		"a place of everybody": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		"key shared by all namespaces": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.Key = "shared/{{ .Application.metadata.name }}/"
 		}, `spec.template.destination.s3.key renders to "shared/etcd/" for every namespace`},
-		"a place of two neighbours": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		"namespace and name joined with a dash": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.Key = "etcd/{{ .Application.metadata.namespace }}-{{ .Application.metadata.name }}"
 		}, `application "two-etcd" of namespace "one" and "etcd" of "one-two" would share s3://backups/etcd/one-two-etcd/ at`},
-		"a place of two neighbours without a dash": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
+		"namespace and name joined without a separator": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
 			s.Spec.Template.Destination.S3.Key = "{{ .Application.metadata.namespace }}{{ .Application.metadata.name }}"
 		}, `application "twoetcd" of namespace "one"`},
 		"a name within the folder of a namespace": {func(s *strategyv1alpha1.Etcd, _ *backupsv1alpha1.BackupClass) {
@@ -61,8 +61,10 @@ func TestC23CheckBeforeAnyJob(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
-			k := class(row(nil, "Etcd", "s", parameters()))
+			s := &strategyv1alpha1.Etcd{
+				ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())},
+			}
+			k := class(classEntry(nil, "Etcd", "s", parameters()))
 			c.edit(s, &k)
 			got := Check(s, []backupsv1alpha1.BackupClass{k})
 			if c.want == "" {
@@ -75,9 +77,10 @@ func TestC23CheckBeforeAnyJob(t *testing.T) {
 	}
 }
 
-func TestC76AnEndpointThatIsThePodItself(t *testing.T) {
+func TestCheckRejectsLoopbackEndpoints(t *testing.T) {
 	for endpoint, refused := range map[string]bool{
-		"http://localhost:9000": true, "http://LocalHost:9000": true, "http://minio.localhost": true, "http://127.0.0.1:9000": true, "http://127.1:9000": true, "http://[::1]:9000": true,
+		"http://localhost:9000": true, "http://LocalHost:9000": true, "http://minio.localhost": true,
+		"http://127.0.0.1:9000": true, "http://127.1:9000": true, "http://[::1]:9000": true,
 		"http://0.0.0.0:9000": true, "http://[::ffff:127.0.0.1]:9000": true,
 		"http://minio.storage.svc:9000": false, "http://10.0.0.7:9000": false, "https://localhost.example": false, "https://127.example": false,
 	} {
@@ -85,7 +88,7 @@ func TestC76AnEndpointThatIsThePodItself(t *testing.T) {
 		s.Spec.Template.Destination.S3.Endpoint = "{{ .Parameters.endpoint }}"
 		p := parameters()
 		p["endpoint"] = endpoint
-		got := Check(s, []backupsv1alpha1.BackupClass{class(row(nil, "Etcd", "s", p))})
+		got := Check(s, []backupsv1alpha1.BackupClass{class(classEntry(nil, "Etcd", "s", p))})
 		if !refused {
 			require.Empty(t, got, endpoint)
 			continue
@@ -95,13 +98,14 @@ func TestC76AnEndpointThatIsThePodItself(t *testing.T) {
 	}
 }
 
-func TestC82GooglesStoreIsWarnedOf(t *testing.T) {
+func TestWarnsAboutGoogleCloudStorage(t *testing.T) {
 	for endpoint, warned := range map[string]bool{
-		"https://storage.googleapis.com": true, "https://storage.europe-west3.rep.googleapis.com": true, "https://s3.example": false, "https://googleapis.com.example": false,
+		"https://storage.googleapis.com": true, "https://storage.europe-west3.rep.googleapis.com": true,
+		"https://s3.example": false, "https://googleapis.com.example": false,
 	} {
 		s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
 		s.Spec.Template.Destination.S3.Endpoint = endpoint
-		classes := []backupsv1alpha1.BackupClass{class(row(nil, "Etcd", "s", parameters()))}
+		classes := []backupsv1alpha1.BackupClass{class(classEntry(nil, "Etcd", "s", parameters()))}
 		require.Empty(t, Check(s, classes), endpoint)
 		require.Equal(t, warned, len(Warn(s, classes)) == 1, endpoint)
 	}

@@ -10,20 +10,19 @@ import (
 
 const uriScheme = "s3://"
 
-// Destination is a place in S3 below which snapshots are stored. Validate gives it the one canonical spelling that goes into the snapshot, the record and
-// the Backup.
+// Destination is the S3 location for snapshots. The EtcdSnapshot and the Backup use the canonical form that Validate returns.
 type Destination struct {
-	Endpoint string // scheme://host[:port], without a slash at the end
+	Endpoint string // scheme://host[:port], without a trailing slash
 	Bucket   string
-	// Prefix of the keys. In canonical spelling it is empty or ends in exactly one slash.
+	// Prefix is the key prefix. In canonical form it is empty or ends in exactly one slash.
 	Prefix                string
 	Region                string
 	ForcePathStyle        bool
 	CredentialsSecretName string // a Secret in the application's namespace
 }
 
-// ObjectKey is the key of a snapshot: the operator joins prefix, a slash unless the prefix ends in one, the snapshot's name and ".db". Nothing else is
-// trimmed there, and nothing is here.
+// ObjectKey returns the key of a snapshot, exactly as the operator builds it: the prefix, a slash unless the prefix ends in one, the
+// snapshot's name and ".db". Nothing else is trimmed.
 func (d Destination) ObjectKey(snapshot string) string {
 	if d.Prefix == "" || strings.HasSuffix(d.Prefix, "/") {
 		return d.Prefix + snapshot + ".db"
@@ -31,17 +30,17 @@ func (d Destination) ObjectKey(snapshot string) string {
 	return d.Prefix + "/" + snapshot + ".db"
 }
 
-// URI of a snapshot, as the operator records it.
+// URI returns the URI of a snapshot, as the operator reports it.
 func (d Destination) URI(snapshot string) string {
 	return uriScheme + d.Bucket + "/" + d.ObjectKey(snapshot)
 }
 
-// String is for messages; it has no secrets.
+// String describes the destination for messages. It contains no secrets.
 func (d Destination) String() string {
 	return uriScheme + d.Bucket + "/" + d.Prefix + " at " + d.Endpoint
 }
 
-// Location is the destination in the operator's words; its key is the prefix.
+// Location converts the destination to the operator's type, whose Key is the prefix.
 func (d Destination) Location() etcdv1alpha2.S3Location {
 	return etcdv1alpha2.S3Location{
 		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.Prefix, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
@@ -49,7 +48,7 @@ func (d Destination) Location() etcdv1alpha2.S3Location {
 	}
 }
 
-// DestinationOf reads a destination back from a snapshot's spec; false where it is not in S3.
+// DestinationOf returns the destination of a snapshot, or false if it is not in S3.
 func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
 	s3 := spec.Destination.S3
 	if s3 == nil {
@@ -61,22 +60,22 @@ func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
 	}, true
 }
 
-// S3Object is one object, exactly.
+// S3Object identifies a single object.
 type S3Object struct {
 	Endpoint              string
 	Bucket                string
-	Key                   string // of the object, not a prefix
+	Key                   string // the full key, not a prefix
 	Region                string
 	ForcePathStyle        bool
 	CredentialsSecretName string // a Secret in the Backup's namespace
-	SizeBytes             int64  // 0 where the Backup does not say
-	Checksum              string // sha256:<hex>, or empty where the Backup does not say
+	SizeBytes             int64  // 0 if unknown
+	Checksum              string // sha256:<hex>, or empty if unknown
 }
 
-// URI is s3://bucket/key.
+// URI returns s3://bucket/key.
 func (o S3Object) URI() string { return uriScheme + o.Bucket + "/" + o.Key }
 
-// Location is the object in the operator's words, as spec.bootstrap.restore.source.s3 takes it.
+// Location converts the object to the operator's type, for spec.bootstrap.restore.source.s3.
 func (o S3Object) Location() etcdv1alpha2.S3Location {
 	return etcdv1alpha2.S3Location{
 		Endpoint: o.Endpoint, Bucket: o.Bucket, Key: o.Key, Region: o.Region, ForcePathStyle: o.ForcePathStyle,

@@ -1,7 +1,7 @@
-// Package backupstrategy is the Etcd backup strategy as pure functions: from what an administrator wrote (BackupClass, strategy) to an EtcdSnapshot, from
-// its record to a Backup, and from a Backup back to the exact object in S3. It has no clients and no clock.
+// Package backupstrategy implements the Etcd backup strategy as pure functions, without clients or a clock. It builds an EtcdSnapshot from
+// a BackupClass and a strategy, builds a Backup from the completed snapshot, and resolves a Backup to its object in S3.
 //
-// Two kinds of checks keep tenants apart. What is about to be written is rendered from the administrator's templates and held to one canonical spelling
-// (Destination). What is about to be read is taken from a Backup (RestoreSource), which a tenant may have edited, and counts only after it was derived a
-// second time from what the administrator wrote (TrustedSource).
+// Two checks isolate tenants. A destination for writing is rendered from the administrator's templates and canonicalized (Destination). A
+// source for reading comes from a Backup (RestoreSource), which a tenant can edit, so it is used only if the administrator's templates
+// render the same location (TrustedSource).
 package backupstrategy

@@ -13,13 +13,13 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Kind and version of the manifests that this version writes. A reader refuses others, and passes over fields that it does not know.
+// Kind and version of the manifests that this release writes. Readers reject other values and ignore unknown fields.
 const (
 	ManifestKind       = "EtcdBackupManifest"
 	ManifestAPIVersion = "cozy-etcd.io/v1"
 )
 
-// Manifest lies beside the object of a Backup and says what nobody else would know once the Kubernetes cluster is gone. It holds no secrets.
+// Manifest is stored next to a Backup's snapshot and describes it, for when the Kubernetes cluster is lost. It contains no secrets.
 type Manifest struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`
@@ -41,18 +41,18 @@ type Manifest struct {
 	Etcd   ManifestEtcd   `json:"etcd"`
 	// ClusterSpec is the EtcdCluster's, without spec.bootstrap.
 	ClusterSpec json.RawMessage `json:"clusterSpec,omitempty"`
-	// ControlPlanes are those whose data were in the etcd.
+	// ControlPlanes lists the control planes whose data was in etcd.
 	ControlPlanes []ManifestControlPlane `json:"controlPlanes,omitzero"`
 }
 
-// ManifestObject is the snapshot. File is its name in the manifest's own folder, so that a bucket may be moved.
+// ManifestObject describes the snapshot. File is relative to the manifest's directory, so the bucket can be moved.
 type ManifestObject struct {
 	File      string `json:"file"`
 	SizeBytes int64  `json:"sizeBytes"`
 	Checksum  string `json:"checksum,omitempty"` // sha256:<hex> over all bytes
 }
 
-// ManifestEtcd is what was known of the cluster when the snapshot was asked for.
+// ManifestEtcd describes the cluster at the time the snapshot was requested.
 type ManifestEtcd struct {
 	Version    string `json:"version,omitempty"`
 	ClusterID  string `json:"clusterID,omitempty"`
@@ -60,7 +60,8 @@ type ManifestEtcd struct {
 	Revision   string `json:"revision,omitempty"`
 }
 
-// ManifestControlPlane is a TenantControlPlane of Kamaji. A new one finds the old data only with the same schema: newer releases name the place after the object's UID otherwise.
+// ManifestControlPlane describes a Kamaji TenantControlPlane. A recreated one finds the old data only if it has the same schema, which
+// newer Kamaji releases derive from the object's UID by default.
 type ManifestControlPlane struct {
 	Namespace         string `json:"namespace"`
 	Name              string `json:"name"`
@@ -74,17 +75,18 @@ type ManifestControlPlane struct {
 	HalfRestored bool `json:"halfRestored,omitempty"`
 }
 
-// NewManifest describes a Backup whose object has this key. The planes are used only if the Backup does not record its own.
-func NewManifest(b *backupsv1alpha1.Backup, key string, planes []ManifestControlPlane) Manifest {
+// NewManifest describes a Backup whose snapshot has this key. The control planes are used only if the Backup does not list its own.
+func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes []ManifestControlPlane) Manifest {
 	facts := FactsOf(b.Spec.DriverMetadata)
 	if own, recorded := ControlPlanesOf(b); recorded {
-		planes = own
+		controlPlanes = own
 	}
 	m := Manifest{
-		Kind: ManifestKind, APIVersion: ManifestAPIVersion, Namespace: b.Namespace, Name: b.Name, Application: b.Spec.ApplicationRef, Strategy: b.Spec.StrategyRef.Name,
+		Kind: ManifestKind, APIVersion: ManifestAPIVersion, Namespace: b.Namespace, Name: b.Name,
+		Application: b.Spec.ApplicationRef, Strategy: b.Spec.StrategyRef.Name,
 		TakenAt: b.Spec.TakenAt, StoredAt: b.Spec.TakenAt, Object: ManifestObject{File: path.Base(key)},
 		Etcd:          ManifestEtcd{Version: facts.Version, ClusterID: facts.ClusterID, ClusterUID: facts.ClusterUID, Revision: facts.Revision},
-		ControlPlanes: planes, Lineage: RecordedLineage(b), SafetyFor: SafetyFor(b),
+		ControlPlanes: controlPlanes, Lineage: RecordedLineage(b), SafetyFor: SafetyFor(b),
 	}
 	if b.Spec.PlanRef != nil {
 		m.Plan = b.Spec.PlanRef.Name
@@ -92,8 +94,9 @@ func NewManifest(b *backupsv1alpha1.Backup, key string, planes []ManifestControl
 	if a := b.Status.Artifact; a != nil {
 		m.Object.SizeBytes, m.Object.Checksum = a.SizeBytes, a.Checksum
 	}
-	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Reason == backupsv1alpha1.ReasonSnapshotStored {
-		m.StoredAt = c.LastTransitionTime
+	ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready != nil && ready.Reason == backupsv1alpha1.ReasonSnapshotStored {
+		m.StoredAt = ready.LastTransitionTime
 	}
 	if json.Valid([]byte(facts.ClusterSpec)) {
 		m.ClusterSpec = json.RawMessage(facts.ClusterSpec)
@@ -101,7 +104,7 @@ func NewManifest(b *backupsv1alpha1.Backup, key string, planes []ManifestControl
 	return m
 }
 
-// Encode is the manifest as it is stored.
+// Encode returns the manifest in its stored form.
 func (m Manifest) Encode() ([]byte, error) {
 	raw, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
@@ -110,22 +113,23 @@ func (m Manifest) Encode() ([]byte, error) {
 	return append(raw, '\n'), nil
 }
 
-// ParseManifest reads one.
+// ParseManifest decodes a stored manifest.
 func ParseManifest(raw []byte) (Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(raw, &m); err != nil {
-		return Manifest{}, fmt.Errorf("it is no manifest: %w", err)
+		return Manifest{}, fmt.Errorf("not a valid manifest: %w", err)
 	}
 	if m.Kind != ManifestKind || m.APIVersion != ManifestAPIVersion {
-		return Manifest{}, fmt.Errorf("it is %q of %q, and this version knows only %q of %q: use a newer one", m.Kind, m.APIVersion, ManifestKind, ManifestAPIVersion)
+		return Manifest{}, fmt.Errorf("unsupported kind %q of %q: this release reads only %q of %q; use a newer one",
+			m.Kind, m.APIVersion, ManifestKind, ManifestAPIVersion)
 	}
 	return m, nil
 }
 
-// Facts are what the manifest says of the cluster, as a Backup has them.
+// Facts returns the manifest's description of the cluster in the form that a Backup uses.
 func (m Manifest) Facts() Facts {
 	var spec bytes.Buffer
-	_ = json.Compact(&spec, m.ClusterSpec) // what was parsed is valid
+	_ = json.Compact(&spec, m.ClusterSpec) // parsed JSON is valid
 	facts := Facts{
 		Version: m.Etcd.Version, ClusterID: m.Etcd.ClusterID, ClusterUID: m.Etcd.ClusterUID, Revision: m.Etcd.Revision,
 		ClusterSpec: spec.String(), Lineage: m.Lineage, SafetyFor: m.SafetyFor,

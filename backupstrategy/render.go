@@ -11,29 +11,30 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// maxRendered bounds one rendered string, in bytes; an S3 key holds at most 1024.
+// maxRendered limits a rendered field, in bytes. It is the maximum length of an S3 key.
 const maxRendered = 1024
 
 const fieldPath = "spec.template.destination.s3."
 
-// Render renders the strategy's templates over the application and the parameters of a BackupClass row, and validates the outcome (see Validate). A key
-// that is missing in either is an error that names the key and the template's field.
+// Render renders the strategy's templates with the application and the parameters of a BackupClass entry, and validates the result (see
+// Validate). The error for a missing key names the key and the template's field.
 func Render(tmpl strategyv1alpha1.EtcdTemplate, application map[string]any, parameters map[string]string) (Destination, error) {
 	d, err := render(tmpl.Destination.S3, application, parameters)
 	if err != nil {
 		return Destination{}, err
 	}
 	if tmpl.Destination.S3.Key != "" && d.Prefix == "" {
-		return Destination{}, invalid("key", errors.New("the template gives nothing, so everybody would write to the top of the bucket: is a value empty? "+
-			"Leave the field out if that is meant"))
+		return Destination{}, invalid("key", errors.New("the template renders to an empty string, so all tenants would write to "+
+			"the root of the bucket: check for an empty value, or omit the field if this is intended"))
 	}
 	return Validate(d)
 }
 
-// render gives the strings as the templates make them.
+// render renders the templates without validating the result.
 func render(s3 *strategyv1alpha1.EtcdS3, application map[string]any, parameters map[string]string) (Destination, error) {
 	if s3 == nil {
-		return Destination{}, fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "spec.template.destination.s3 is not set: it is the only store that the strategy knows")
+		return Destination{}, fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid,
+			"spec.template.destination.s3 is not set: S3 is the only supported destination")
 	}
 	data := map[string]any{"Application": application, "Parameters": asAny(parameters)}
 	d := Destination{ForcePathStyle: s3.ForcePathStyle}
@@ -70,8 +71,8 @@ func renderField(name, text string, data map[string]any) (string, error) {
 	}
 	out := &limitedBuilder{limit: maxRendered}
 	switch err := t.Execute(out, data); {
-	case errors.Is(err, errEndless):
-		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: %w", fieldPath, name, errEndless)
+	case errors.Is(err, errTemplateLimit):
+		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: %w", fieldPath, name, errTemplateLimit)
 	case errors.Is(err, errTooLong):
 		return "", fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%s renders to more than %d bytes", fieldPath, name, maxRendered)
 	case err != nil:
@@ -80,35 +81,35 @@ func renderField(name, text string, data map[string]any) (string, error) {
 	return out.String(), nil
 }
 
-// noEntry and location match the error text of text/template, which has no typed form.
+// These match the error text of text/template, which has no typed error for a missing key.
 var (
-	noEntry  = regexp.MustCompile(`map has no entry for key "([^"]*)"`)
-	location = regexp.MustCompile(`at <([^>]*)>`)
+	missingKeyPattern = regexp.MustCompile(`map has no entry for key "([^"]*)"`)
+	errorPathPattern  = regexp.MustCompile(`at <([^>]*)>`)
 )
 
-// missingKey is what a template wants and does not get.
-type missingKey struct{ path, key string }
+// missingKeyError reports a key that a template uses and its data lacks.
+type missingKeyError struct{ path, key string }
 
-// Error names the key and says who can give it.
-func (m *missingKey) Error() string {
-	remedy := "a template sees .Application and .Parameters only"
+// Error names the key and the remedy.
+func (m *missingKeyError) Error() string {
+	remedy := "templates can use .Application and .Parameters only"
 	switch {
 	case strings.HasPrefix(m.path, ".Application"):
 		remedy = "the application has no such field"
 	case strings.HasPrefix(m.path, ".Parameters"):
-		remedy = "give it in the parameters of the BackupClass row"
+		remedy = "add it to the parameters of the BackupClass entry"
 	}
-	return fmt.Sprintf("the template wants %s, but there is no key %q: %s", m.path, m.key, remedy)
+	return fmt.Sprintf("the template uses %s, but there is no key %q: %s", m.path, m.key, remedy)
 }
 
-// executionError names the missing key where there is one.
+// executionError converts an error about a missing key to a missingKeyError, and returns others unchanged.
 func executionError(err error) error {
-	key := noEntry.FindStringSubmatch(err.Error())
+	key := missingKeyPattern.FindStringSubmatch(err.Error())
 	if key == nil {
 		return err
 	}
-	missing := &missingKey{path: key[1], key: key[1]}
-	if at := location.FindStringSubmatch(err.Error()); at != nil {
+	missing := &missingKeyError{path: key[1], key: key[1]}
+	if at := errorPathPattern.FindStringSubmatch(err.Error()); at != nil {
 		missing.path = at[1]
 	}
 	return missing

@@ -36,12 +36,13 @@ func TestRender(t *testing.T) {
 	d, err := Render(templateOf(templateS3()), application("acme"), parameters())
 	require.NoError(t, err)
 	require.Equal(t, Destination{
-		Endpoint: "https://s3.example", Bucket: "backups", Prefix: "prod/acme/etcd/", Region: "us-east-1", ForcePathStyle: true, CredentialsSecretName: "etcd-creds",
+		Endpoint: "https://s3.example", Bucket: "backups", Prefix: "prod/acme/etcd/", Region: "us-east-1",
+		ForcePathStyle: true, CredentialsSecretName: "etcd-creds",
 	}, d)
 }
 
-// C21: with the namespace alone as key, one tenant's prefix would begin another's.
-func TestC21PrefixIsClosed(t *testing.T) {
+// With only the namespace as the key, one tenant's prefix would be a prefix of another's.
+func TestPrefixEndsInSlash(t *testing.T) {
 	s3 := templateS3()
 	s3.Key = "{{ .Application.metadata.namespace }}"
 	acme, err := Render(templateOf(s3), application("acme"), parameters())
@@ -53,7 +54,7 @@ func TestC21PrefixIsClosed(t *testing.T) {
 	require.Equal(t, "acme/x.db", acme.ObjectKey("x"))
 }
 
-func TestC23MissingKeyNamesFieldAndKey(t *testing.T) {
+func TestMissingKeyErrorNamesFieldAndKey(t *testing.T) {
 	cases := map[string]struct {
 		edit func(*strategyv1alpha1.EtcdS3)
 		want []string
@@ -61,7 +62,7 @@ func TestC23MissingKeyNamesFieldAndKey(t *testing.T) {
 		"parameter": {func(s *strategyv1alpha1.EtcdS3) {
 			s.Key = "{{ .Parameters.tenantPrefix }}/{{ .Application.metadata.name }}"
 		},
-			[]string{"spec.template.destination.s3.key", `"tenantPrefix"`, "BackupClass row"}},
+			[]string{"spec.template.destination.s3.key", `"tenantPrefix"`, "BackupClass entry"}},
 		"application field": {func(s *strategyv1alpha1.EtcdS3) { s.Bucket = "{{ .Application.spec.bucket }}" },
 			[]string{"spec.template.destination.s3.bucket", `"bucket"`, "no such field"}},
 		"nested application field": {func(s *strategyv1alpha1.EtcdS3) { s.Region = "{{ .Application.spec.backup.region }}" },
@@ -87,9 +88,9 @@ func TestC23MissingKeyNamesFieldAndKey(t *testing.T) {
 	}
 }
 
-func TestC23RenderedValueIsValidated(t *testing.T) {
+func TestRenderedValueIsValidated(t *testing.T) {
 	bad := map[string]string{
-		"index of a missing key":  `{{ index .Parameters "nobody" }}/x`,
+		"index of a missing key":  `{{ index .Parameters "missing" }}/x`,
 		"null in the application": "{{ .Application.spec.null }}/x",
 		"newline":                 "a{{ \"\\n\" }}b",
 		"parent":                  "a/../b",
@@ -100,9 +101,9 @@ func TestC23RenderedValueIsValidated(t *testing.T) {
 		"empty in the middle":     "a/{{ .Parameters.empty }}/x",
 		"not UTF-8":               "{{ .Parameters.bytes }}",
 		"nothing":                 "{{ .Parameters.empty }}",
-		"nothing, by a condition": `{{ with index .Parameters "nobody" }}{{ . }}/x{{ end }}`,
+		"nothing, by a condition": `{{ with index .Parameters "missing" }}{{ . }}/x{{ end }}`,
 		"a map":                   "{{ .Application.spec.map }}/x",
-		"the map of everything":   "{{ .Application.metadata }}/x",
+		"all metadata":            "{{ .Application.metadata }}/x",
 	}
 	for name, key := range bad {
 		t.Run(name, func(t *testing.T) {
@@ -117,7 +118,7 @@ func TestC23RenderedValueIsValidated(t *testing.T) {
 	}
 }
 
-func TestRenderStopsATemplateWithoutEnd(t *testing.T) {
+func TestRenderLimitsOutputSize(t *testing.T) {
 	s3 := templateS3()
 	s3.Key = `{{ printf "%5000d" 1 }}`
 	_, err := Render(templateOf(s3), application("acme"), parameters())
@@ -127,15 +128,17 @@ func TestRenderStopsATemplateWithoutEnd(t *testing.T) {
 // Each of these would keep a worker busy for hours, or fill its memory, without writing a byte.
 func TestRenderStopsALoop(t *testing.T) {
 	endless := map[string]string{
-		"a range over a number":    `{{ range 999999999999 }}{{ end }}x`,
-		"ranges in ranges":         `{{ range 999 }}{{ range 999 }}{{ range 999 }}{{ range 999 }}{{ end }}{{ end }}{{ end }}{{ end }}x`,
-		"a range below an if":      `{{ if true }}{{ with 1 }}{{ range 999999999999 }}{{ continue }}{{ end }}{{ end }}{{ end }}x`,
-		"a range in an else":       `{{ if false }}{{ else }}{{ with 0 }}{{ else }}{{ range 0 }}{{ else }}{{ range 999999999999 }}{{ end }}{{ end }}{{ end }}{{ end }}x`,
-		"a template of itself":     `{{ define "a" }}{{ template "a" }}{{ end }}{{ template "a" }}x`,
-		"a template of two others": `{{ define "a" }}{{ template "b" }}{{ template "b" }}{{ end }}{{ define "b" }}{{ template "a" }}{{ end }}{{ template "a" }}x`,
-		"a text that doubles":      `{{ $x := "ab" }}{{ range 60 }}{{ $x = printf "%s%s" $x $x }}{{ end }}x`,
-		"escapes of escapes":       `{{ $x := "\\" }}{{ range 60 }}{{ $x = js $x }}{{ end }}x`,
-		"print and println":        `{{ $x := "ab" }}{{ range 60 }}{{ $x = print (println $x $x) $x }}{{ end }}x`,
+		"a range over a number": `{{ range 999999999999 }}{{ end }}x`,
+		"ranges in ranges":      `{{ range 999 }}{{ range 999 }}{{ range 999 }}{{ range 999 }}{{ end }}{{ end }}{{ end }}{{ end }}x`,
+		"a range below an if":   `{{ if true }}{{ with 1 }}{{ range 999999999999 }}{{ continue }}{{ end }}{{ end }}{{ end }}x`,
+		"a range in an else": `{{ if false }}{{ else }}{{ with 0 }}{{ else }}{{ range 0 }}{{ else }}` +
+			`{{ range 999999999999 }}{{ end }}{{ end }}{{ end }}{{ end }}x`,
+		"a recursive template": `{{ define "a" }}{{ template "a" }}{{ end }}{{ template "a" }}x`,
+		"mutually recursive templates": `{{ define "a" }}{{ template "b" }}{{ template "b" }}{{ end }}` +
+			`{{ define "b" }}{{ template "a" }}{{ end }}{{ template "a" }}x`,
+		"a string that grows exponentially": `{{ $x := "ab" }}{{ range 60 }}{{ $x = printf "%s%s" $x $x }}{{ end }}x`,
+		"escapes of escapes":                `{{ $x := "\\" }}{{ range 60 }}{{ $x = js $x }}{{ end }}x`,
+		"print and println":                 `{{ $x := "ab" }}{{ range 60 }}{{ $x = print (println $x $x) $x }}{{ end }}x`,
 	}
 	for name, key := range endless {
 		t.Run(name, func(t *testing.T) {
@@ -149,7 +152,7 @@ func TestRenderStopsALoop(t *testing.T) {
 	s3 := templateS3()
 	s3.Key = `{{ range $i, $part := .Application.spec.parts }}{{ if $i }}/{{ end }}{{ printf "%s" $part | urlquery }}{{ end }}`
 	d, err := Render(templateOf(s3), Application(etcdRef(), "acme", map[string]any{"parts": []any{"a", "b"}}), parameters())
-	require.NoError(t, err, "an honest loop is no harm")
+	require.NoError(t, err, "a short loop is allowed")
 	require.Equal(t, "a/b/", d.Prefix)
 }
 
@@ -158,7 +161,7 @@ func TestRenderNeedsS3(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonTemplateInvalid, fault.ReasonOf(err, ""))
 }
 
-// A value that looks like a template is a value.
+// A value that looks like a template is not rendered again.
 func TestRenderIsNotRecursive(t *testing.T) {
 	s3 := templateS3()
 	p := parameters()

@@ -10,29 +10,29 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Resolve returns the first row of the class whose application matches ref. Groups that are not given mean apps.cozystack.io. No match is terminal
-// (NoMatchingStrategy): a class does not grow a row while a job waits for it.
+// Resolve returns the first entry of the class whose application matches ref. An empty group means apps.cozystack.io. If none matches, the
+// error is terminal (NoMatchingStrategy): jobs do not wait for an entry to be added.
 func Resolve(class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference) (backupsv1alpha1.BackupClassStrategy, error) {
-	for _, row := range class.Spec.Strategies {
-		if Selects(row.Application, ref) {
-			return row, nil
+	for _, entry := range class.Spec.Strategies {
+		if Selects(entry.Application, ref) {
+			return entry, nil
 		}
 	}
 	return backupsv1alpha1.BackupClassStrategy{}, fault.Terminalf(backupsv1alpha1.ReasonNoMatchingStrategy,
-		"BackupClass %q has no row for kind %q of group %q: add one, or name another class", class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
+		"BackupClass %q has no entry for kind %q of group %q: add one, or use another class", class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
 }
 
-// Selects tells whether the selector means the application.
+// Selects reports whether the selector matches the application.
 func Selects(selector backupsv1alpha1.ApplicationSelector, ref corev1.TypedLocalObjectReference) bool {
 	return selector.Kind == ref.Kind && groupOrDefault(selector.APIGroup) == groupOrDefault(ref.APIGroup)
 }
 
-// IsEtcdApplication tells whether ref is the application that this strategy backs up: Etcd of apps.cozystack.io.
+// IsEtcdApplication reports whether ref is of the kind that this strategy backs up: Etcd in apps.cozystack.io.
 func IsEtcdApplication(ref corev1.TypedLocalObjectReference) bool {
 	return ref.Kind == backupsv1alpha1.EtcdApplicationKind && groupOrDefault(ref.APIGroup) == backupsv1alpha1.DefaultApplicationGroup
 }
 
-// Misnamed tells that ref seems to mean an etcd, and names it as no application is called: kind EtcdCluster or etcd, or Etcd of another group.
+// Misnamed reports whether ref seems to mean an etcd but has the wrong kind or group, such as EtcdCluster, etcd, or Etcd in another group.
 func Misnamed(ref corev1.TypedLocalObjectReference) bool {
 	switch strings.ToLower(ref.Kind) {
 	case "etcd", "etcds", "etcdcluster", "etcdclusters":
@@ -41,20 +41,24 @@ func Misnamed(ref corev1.TypedLocalObjectReference) bool {
 	return false
 }
 
-// InStrategyGroup tells whether a strategy reference is of the group that Cozystack's strategies live in.
+// InStrategyGroup reports whether a strategy reference is in the API group of Cozystack's strategies.
 func InStrategyGroup(ref corev1.TypedLocalObjectReference) bool {
 	return ref.APIGroup != nil && *ref.APIGroup == strategyv1alpha1.Group
 }
 
-// IsEtcdStrategy tells whether a strategy reference is of the kind that this package runs.
+// IsEtcdStrategy reports whether a strategy reference is of the kind that this package implements.
 func IsEtcdStrategy(ref corev1.TypedLocalObjectReference) bool {
 	return InStrategyGroup(ref) && ref.Kind == strategyv1alpha1.EtcdKind
 }
 
-// StrategyRef names a strategy of this package.
+// StrategyRef returns a reference to the Etcd strategy with this name.
 func StrategyRef(name string) corev1.TypedLocalObjectReference {
 	group := strategyv1alpha1.Group
 	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: strategyv1alpha1.EtcdKind, Name: name}
+}
+
+func usesStrategy(entry backupsv1alpha1.BackupClassStrategy, strategy *strategyv1alpha1.Etcd) bool {
+	return IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == strategy.Name
 }
 
 func groupOrDefault(group *string) string {

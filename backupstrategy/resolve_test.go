@@ -15,7 +15,7 @@ func etcdRef() corev1.TypedLocalObjectReference {
 	return corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 }
 
-func row(group *string, kind, strategy string, parameters map[string]string) backupsv1alpha1.BackupClassStrategy {
+func classEntry(group *string, kind, strategy string, parameters map[string]string) backupsv1alpha1.BackupClassStrategy {
 	return backupsv1alpha1.BackupClassStrategy{
 		StrategyRef: StrategyRef(strategy),
 		Application: backupsv1alpha1.ApplicationSelector{APIGroup: group, Kind: kind},
@@ -23,21 +23,24 @@ func row(group *string, kind, strategy string, parameters map[string]string) bac
 	}
 }
 
-func class(rows ...backupsv1alpha1.BackupClassStrategy) backupsv1alpha1.BackupClass {
-	return backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "daily"}, Spec: backupsv1alpha1.BackupClassSpec{Strategies: rows}}
+func class(entries ...backupsv1alpha1.BackupClassStrategy) backupsv1alpha1.BackupClass {
+	return backupsv1alpha1.BackupClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "daily"}, Spec: backupsv1alpha1.BackupClassSpec{Strategies: entries},
+	}
 }
 
 func ptr[T any](v T) *T { return &v }
 
 func TestResolveTakesTheFirstMatch(t *testing.T) {
-	c := class(row(nil, "Postgres", "p", nil), row(ptr("apps.cozystack.io"), "Etcd", "first", nil), row(nil, "Etcd", "second", nil))
+	c := class(classEntry(nil, "Postgres", "p", nil), classEntry(ptr("apps.cozystack.io"), "Etcd", "first", nil),
+		classEntry(nil, "Etcd", "second", nil))
 	got, err := Resolve(&c, etcdRef())
 	require.NoError(t, err)
 	require.Equal(t, "first", got.StrategyRef.Name)
 }
 
 func TestResolveDefaultsTheGroupOnBothSides(t *testing.T) {
-	c := class(row(nil, "Etcd", "s", nil))
+	c := class(classEntry(nil, "Etcd", "s", nil))
 	for _, group := range []*string{nil, ptr(""), ptr("apps.cozystack.io")} {
 		ref := etcdRef()
 		ref.APIGroup = group
@@ -46,8 +49,8 @@ func TestResolveDefaultsTheGroupOnBothSides(t *testing.T) {
 	}
 }
 
-func TestC17cNoMatchIsTerminal(t *testing.T) {
-	c := class(row(ptr("other.example"), "Etcd", "s", nil), row(nil, "Postgres", "s", nil))
+func TestNoMatchIsTerminal(t *testing.T) {
+	c := class(classEntry(ptr("other.example"), "Etcd", "s", nil), classEntry(nil, "Postgres", "s", nil))
 	_, err := Resolve(&c, etcdRef())
 	require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	require.Equal(t, backupsv1alpha1.ReasonNoMatchingStrategy, fault.ReasonOf(err, ""))

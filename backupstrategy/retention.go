@@ -8,39 +8,40 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Retention is how long Backups stay. The zero value removes nothing.
+// Retention defines how long Backups are kept. The zero value deletes nothing.
 type Retention struct {
-	// MaxCount good Backups of a Plan stay, and MaxAge is how old one may become. 0 is no such rule.
+	// MaxCount is the number of healthy Backups to keep per Plan, and MaxAge their maximum age. 0 disables a rule.
 	MaxCount int
 	MaxAge   time.Duration
-	// Daily, Weekly and Monthly are for how many days, weeks and months the newest of each stays, whatever the rules above say.
+	// Daily, Weekly and Monthly keep the newest Backup of that many days, weeks and months, regardless of the rules above.
 	Daily, Weekly, Monthly int
-	// OthersMaxAge is how old those may become that no Plan has made: by hand, or before a restore.
+	// OthersMaxAge is the maximum age of Backups without a Plan: manual ones and safety snapshots.
 	OthersMaxAge time.Duration
-	// DryRun only shows what would go.
+	// DryRun only reports what would be deleted.
 	DryRun bool
 }
 
-// leastAge keeps a slip of the unit from removing the backups of a day.
-const leastAge = 24 * time.Hour
+// minRetentionAge keeps a wrong unit from deleting the last day's Backups.
+const minRetentionAge = 24 * time.Hour
 
-// ParseRetention reads the rules from the parameters of a class row and the annotations of a Plan, which come first.
+// ParseRetention reads the rules from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
 func ParseRetention(parameters, annotations map[string]string) (Retention, error) {
 	var r Retention
-	err := readFamily("retention.", parameters, annotations, readers{
-		"maxCount": number(&r.MaxCount), "maxAge": span(&r.MaxAge, leastAge), "daily": number(&r.Daily), "weekly": number(&r.Weekly), "monthly": number(&r.Monthly),
-		"othersMaxAge": span(&r.OthersMaxAge, leastAge), "dryRun": yes(&r.DryRun),
+	err := parseSettings("retention.", parameters, annotations, settingParsers{
+		"maxCount": intSetting(&r.MaxCount), "maxAge": durationSetting(&r.MaxAge, minRetentionAge),
+		"daily": intSetting(&r.Daily), "weekly": intSetting(&r.Weekly), "monthly": intSetting(&r.Monthly),
+		"othersMaxAge": durationSetting(&r.OthersMaxAge, minRetentionAge), "dryRun": boolSetting(&r.DryRun),
 	})
 	if err != nil {
-		return Retention{}, err // part of the rules may ask for more than all of them
+		return Retention{}, err // a subset of the rules could delete more than the full set
 	}
 	return r, nil
 }
 
-// OfPlans tells that there is a rule for the Backups that a Plan has made.
+// OfPlans reports whether any rule applies to Backups that a Plan created.
 func (r Retention) OfPlans() bool { return r.MaxCount+r.Daily+r.Weekly+r.Monthly > 0 || r.MaxAge > 0 }
 
-// On tells that there is a rule at all.
+// On reports whether any rule is set.
 func (r Retention) On() bool { return r.OfPlans() || r.OthersMaxAge > 0 }
 
 // String lists the rules, always in the same order.

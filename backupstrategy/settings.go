@@ -14,15 +14,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
-// setting is what a class row or a Plan says, and where.
+// setting is a value, and the parameter or annotation that it came from.
 type setting struct{ value, from string }
 
-// readers take the values of a family of parameters, by their names.
-type readers map[string]func(string) error
+// settingParsers maps the names of a family's settings, without the prefix, to their parsers.
+type settingParsers map[string]func(string) error
 
-// readFamily reads all parameters of a class row whose names begin with the family's, such as "retention.". A Plan's annotations come before them. A name that nobody
-// knows is an error: it may be a rule with a slip in it.
-func readFamily(family string, parameters, annotations map[string]string, known readers) error {
+// parseSettings parses the parameters and annotations of one family, such as "retention.". Annotations take precedence. An unknown name is
+// an error, because it may be a misspelled rule.
+func parseSettings(family string, parameters, annotations map[string]string, known settingParsers) error {
 	for _, mistake := range slices.Concat(spelling.Parameters(parameters), spelling.Annotations(annotations)) {
 		if strings.HasPrefix(mistake.Meant, family) {
 			return errors.New(mistake.Message)
@@ -42,7 +42,7 @@ func readFamily(family string, parameters, annotations map[string]string, known 
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		read, s := known[strings.TrimPrefix(name, family)], settings[name]
 		if read == nil {
-			return fmt.Errorf("%s is not known: there are %s", s.from, family+strings.Join(slices.Sorted(maps.Keys(known)), ", "+family))
+			return fmt.Errorf("%s is unknown: valid names are %s", s.from, family+strings.Join(slices.Sorted(maps.Keys(known)), ", "+family))
 		}
 		if err := read(strings.TrimSpace(s.value)); err != nil {
 			return fmt.Errorf("%s is %q: %w", s.from, s.value, err)
@@ -51,33 +51,33 @@ func readFamily(family string, parameters, annotations map[string]string, known 
 	return nil
 }
 
-func number(to *int) func(string) error {
+func intSetting(to *int) func(string) error {
 	return func(text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return fmt.Errorf("write a whole number, such as 7, or 0 for no such rule")
+			return fmt.Errorf("write a whole number, such as 7, or 0 to disable the rule")
 		}
 		*to = n
 		return nil
 	}
 }
 
-// span reads times as people write them: 30d, 12w, 36h. One below the least is refused, as m means minutes.
-func span(to *time.Duration, least time.Duration) func(string) error {
+// durationSetting parses durations such as 30d, 12w or 36h. The minimum catches an "m" that was meant as months.
+func durationSetting(to *time.Duration, minimum time.Duration) func(string) error {
 	return func(text string) error {
 		d, ok := spelling.Duration(text)
 		if !ok {
-			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h (months are not supported), or 0 for no such rule")
+			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h (months are not supported), or 0 to disable the rule")
 		}
-		if d != 0 && d < least {
-			return fmt.Errorf("it must be %s at least (m means minutes), or 0 for no such rule", model.Duration(least))
+		if d != 0 && d < minimum {
+			return fmt.Errorf("it must be at least %s (m means minutes), or 0 to disable the rule", model.Duration(minimum))
 		}
 		*to = d
 		return nil
 	}
 }
 
-func yes(to *bool) func(string) error {
+func boolSetting(to *bool) func(string) error {
 	return func(text string) error {
 		b, ok := spelling.Bool(text)
 		if !ok {
@@ -86,4 +86,27 @@ func yes(to *bool) func(string) error {
 		*to = b
 		return nil
 	}
+}
+
+// Schedule spreads out the runs of Plans. The zero value has no effect.
+type Schedule struct {
+	// Window is the period over which runs that are due at the same time are spread.
+	Window time.Duration
+	// CatchUp is how late a run may still start if no controller was running when it was due.
+	CatchUp time.Duration
+	// MaxRunning is the maximum number of concurrent snapshots per store.
+	MaxRunning int
+}
+
+// ParseSchedule reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+func ParseSchedule(parameters, annotations map[string]string) (Schedule, error) {
+	var s Schedule
+	err := parseSettings("schedule.", parameters, annotations, settingParsers{
+		"window": durationSetting(&s.Window, time.Minute), "catchUp": durationSetting(&s.CatchUp, time.Minute),
+		"maxRunning": intSetting(&s.MaxRunning),
+	})
+	if err != nil {
+		return Schedule{}, err
+	}
+	return s, nil
 }

@@ -13,21 +13,21 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// Annotations of an EtcdSnapshot of ours: what was true when it was asked for, kept until the Backup is written. The keys of facts are those of
-// Backup.spec.driverMetadata.
+// These annotations of an EtcdSnapshot preserve its strategy and parameters until the Backup is written. Facts are stored as annotations
+// too, under their keys in Backup.spec.driverMetadata.
 const (
 	AnnotationStrategy   = "cozy-etcd.io/strategy"
 	AnnotationParameters = "cozy-etcd.io/parameters"
 )
 
-// maxSnapshotName keeps "<snapshot>-snapshot", the operator's Job, within the 63 characters of the label that Kubernetes derives from it.
+// maxSnapshotName keeps the name of the operator's Job, "<snapshot>-snapshot", within the 63 characters of a label value.
 const maxSnapshotName = 63 - len("-snapshot")
 
-// maxAnnotations is a little less than the API server takes of all annotations of an object: with more, there would be no snapshot at all.
+// maxAnnotations is slightly below the API server's limit for all annotations of an object.
 const maxAnnotations = 250 << 10
 
-// SnapshotName is the name of the one snapshot of an owner: the owner's name, cut where it is too long, and the first eight hex digits of its UID. The
-// UID keeps two owners that had the same name, one after the other, from meaning the same object in S3.
+// SnapshotName returns the name of an owner's snapshot: the owner's name, truncated if necessary, and the first eight hex digits of its
+// UID. The UID keeps a later owner with the same name from using the same object in S3.
 func SnapshotName(owner metav1.Object) string {
 	suffix := strings.ReplaceAll(string(owner.GetUID()), "-", "")
 	suffix = "-" + suffix[:min(len(suffix), 8)]
@@ -38,12 +38,12 @@ func SnapshotName(owner metav1.Object) string {
 	return name + suffix
 }
 
-// Facts are what was known of the cluster when the snapshot was asked for. Each may be absent; a reader takes an absent one as unknown.
+// Facts describe the cluster at the time the snapshot was requested. An empty field means unknown.
 type Facts struct {
 	Version     string // of etcd, X.Y.Z
 	ClusterID   string // hex
 	ClusterUID  string
-	Revision    string // decimal; the snapshot holds at least this one
+	Revision    string // decimal; the snapshot's revision is at least this
 	ClusterSpec string // JSON, without bootstrap
 	// Lineage names the history of data that the cluster belongs to.
 	Lineage string
@@ -51,14 +51,13 @@ type Facts struct {
 	ControlPlanes string
 	// SafetyFor names the RestoreJob whose safety snapshot this is.
 	SafetyFor string
-	// Corrupt tells that etcd's CORRUPT alarm is on. It is not written down: the snapshot holds its alarms itself.
+	// Corrupt reports whether etcd's CORRUPT alarm is active. It is not stored, because the snapshot contains its alarms.
 	Corrupt bool
 }
 
-// Metadata is the facts as they stand in Backup.spec.driverMetadata.
+// Metadata returns the facts as entries of Backup.spec.driverMetadata.
 func (f Facts) Metadata() map[string]string {
-	m := map[string]string{}
-	for key, value := range map[string]string{
+	m := map[string]string{
 		backupsv1alpha1.MetadataEtcdVersion:   f.Version,
 		backupsv1alpha1.MetadataClusterID:     f.ClusterID,
 		backupsv1alpha1.MetadataClusterUID:    f.ClusterUID,
@@ -67,15 +66,12 @@ func (f Facts) Metadata() map[string]string {
 		backupsv1alpha1.MetadataLineage:       f.Lineage,
 		backupsv1alpha1.MetadataControlPlanes: f.ControlPlanes,
 		backupsv1alpha1.MetadataSafetyFor:     f.SafetyFor,
-	} {
-		if value != "" {
-			m[key] = value
-		}
 	}
+	maps.DeleteFunc(m, func(_, value string) bool { return value == "" })
 	return m
 }
 
-// FactsOf reads facts back from a map that Metadata made, or from one that holds it among other keys.
+// FactsOf is the inverse of Facts.Metadata. It ignores other keys.
 func FactsOf(m map[string]string) Facts {
 	return Facts{
 		Version:       m[backupsv1alpha1.MetadataEtcdVersion],
@@ -89,7 +85,7 @@ func FactsOf(m map[string]string) Facts {
 	}
 }
 
-// ClusterSpec is an EtcdCluster's spec, as the API server gave it, as JSON for Facts: everything but bootstrap, fields unknown here included.
+// ClusterSpec encodes an EtcdCluster's spec as JSON for Facts. It drops bootstrap and keeps unknown fields.
 func ClusterSpec(spec map[string]any) (string, error) {
 	kept := maps.Clone(spec)
 	delete(kept, "bootstrap")
@@ -100,9 +96,9 @@ func ClusterSpec(spec map[string]any) (string, error) {
 	return string(raw), nil
 }
 
-// SnapshotRequest is what an EtcdSnapshot of a job is built from.
+// SnapshotRequest is the input of NewSnapshot.
 type SnapshotRequest struct {
-	Job         metav1.Object // a BackupJob, or the RestoreJob whose safety snapshot it is
+	Job         metav1.Object // a BackupJob, or a RestoreJob that takes a safety snapshot
 	Cluster     string        // name of the EtcdCluster in the job's namespace
 	Strategy    string        // name of the strategy
 	Parameters  map[string]string
@@ -110,11 +106,11 @@ type SnapshotRequest struct {
 	Facts       Facts
 }
 
-// NewSnapshot builds the EtcdSnapshot of a job: named after its UID and controlled by it, so that it goes with the job. What it stored in S3 stays.
+// NewSnapshot builds a job's EtcdSnapshot. The job controls it, so both are deleted together. The object in S3 is kept.
 func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	parameters, err := json.Marshal(r.Parameters)
 	if err != nil {
-		return nil, fmt.Errorf("write the parameters of the BackupClass row as JSON: %w", err)
+		return nil, fmt.Errorf("write the parameters of the BackupClass entry as JSON: %w", err)
 	}
 	if kindOf(r.Job) == "RestoreJob" {
 		r.Facts.SafetyFor = r.Job.GetName()
@@ -124,7 +120,7 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	annotations[AnnotationParameters] = string(parameters)
 	// These facts may be large. The spec is dropped first, because a restore can also find it elsewhere.
 	for _, large := range []string{backupsv1alpha1.MetadataClusterSpec, backupsv1alpha1.MetadataControlPlanes} {
-		if bytesOf(annotations) > maxAnnotations {
+		if totalSize(annotations) > maxAnnotations {
 			delete(annotations, large)
 		}
 	}
@@ -146,7 +142,7 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	}, nil
 }
 
-func bytesOf(m map[string]string) int {
+func totalSize(m map[string]string) int {
 	n := 0
 	for key, value := range m {
 		n += len(key) + len(value)
@@ -161,8 +157,8 @@ func kindOf(job metav1.Object) string {
 	return "BackupJob"
 }
 
-// OwnerLabels are the labels that Cozystack puts on the children of a BackupJob, or ours for those of a RestoreJob, and who made them. A label's value holds 63 characters at
-// most; a longer name is left out, as nothing of ours looks children up by label.
+// OwnerLabels returns the labels for a job's children: the driver label, and Cozystack's labels for a BackupJob or ours for a RestoreJob. A
+// name that is too long for a label value is omitted; the controller does not look children up by label.
 func OwnerLabels(job metav1.Object) map[string]string {
 	labels, name := map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}, backupsv1alpha1.LabelRestoreJobName
 	if kindOf(job) == "BackupJob" {

@@ -9,12 +9,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// RestoreSource reads from a Backup, ours or one of Cozystack's driver, which object it means. What it returns is a claim, which whoever can edit the Backup
-// can change: TrustedSource decides whether the object may be read.
+// RestoreSource returns the object that a Backup refers to, whether this controller or Cozystack's built-in driver created it. The result
+// is untrusted, because tenants can edit Backups: TrustedSource decides whether the object may be read.
 //
-// The key comes from the artifact's URI if its bucket is the destination's; else it is the prefix joined with the snapshot's name. The destination is that
-// of status.underlyingResources; else that of spec.driverMetadata. A document of an unknown kind or version is refused, since ignoring it could mean
-// reading another object than the one that was written.
+// The destination comes from status.underlyingResources, or else from spec.driverMetadata. The key comes from the artifact's URI if that is
+// in the same bucket, or else from the prefix and the snapshot's name. An underlyingResources of unknown kind or version is rejected,
+// because ignoring it could select the wrong object.
 func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 	if !IsEtcdStrategy(b.Spec.StrategyRef) {
 		return S3Object{}, fault.Terminalf(backupsv1alpha1.ReasonStrategyKindUnsupported,
@@ -32,7 +32,8 @@ func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 		return S3Object{}, err
 	}
 	o := S3Object{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle, CredentialsSecretName: d.CredentialsSecretName,
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		CredentialsSecretName: d.CredentialsSecretName,
 	}
 	if a := b.Status.Artifact; a != nil {
 		o.SizeBytes, o.Checksum = a.SizeBytes, a.Checksum
@@ -50,7 +51,7 @@ func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 		return Destination{}, unreadable(b, "status.underlyingResources: %w", err)
 	}
 	if doc.Kind != backupsv1alpha1.UnderlyingSnapshotKind || doc.APIVersion != backupsv1alpha1.UnderlyingSnapshotAPIVersion {
-		return Destination{}, unreadable(b, "status.underlyingResources is %q of %q, but only %q of %q is known", doc.Kind, doc.APIVersion,
+		return Destination{}, unreadable(b, "status.underlyingResources is %q of %q, but only %q of %q is supported", doc.Kind, doc.APIVersion,
 			backupsv1alpha1.UnderlyingSnapshotKind, backupsv1alpha1.UnderlyingSnapshotAPIVersion)
 	}
 	s3 := doc.Destination.S3
@@ -66,7 +67,8 @@ func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 func destinationFromMetadata(b *backupsv1alpha1.Backup) (Destination, error) {
 	m := b.Spec.DriverMetadata
 	if m[backupsv1alpha1.MetadataBucket] == "" {
-		return Destination{}, unreadable(b, "neither status.underlyingResources nor spec.driverMetadata[%q] names a bucket", backupsv1alpha1.MetadataBucket)
+		return Destination{}, unreadable(b,
+			"neither status.underlyingResources nor spec.driverMetadata[%q] names a bucket", backupsv1alpha1.MetadataBucket)
 	}
 	return Destination{
 		Endpoint: m[backupsv1alpha1.MetadataEndpoint], Bucket: m[backupsv1alpha1.MetadataBucket], Prefix: m[backupsv1alpha1.MetadataKey],
@@ -83,7 +85,7 @@ func claimedKey(b *backupsv1alpha1.Backup, d Destination) (string, error) {
 	}
 	name := b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	if name == "" {
-		return "", unreadable(b, "status.artifact.uri is not in bucket %q, and spec.driverMetadata[%q] is not set: no object can be named",
+		return "", unreadable(b, "status.artifact.uri is not in bucket %q, and spec.driverMetadata[%q] is not set: the object's key is unknown",
 			d.Bucket, backupsv1alpha1.MetadataBackupName)
 	}
 	d.Prefix = strings.TrimRight(d.Prefix, "/")

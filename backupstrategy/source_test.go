@@ -14,9 +14,10 @@ import (
 )
 
 const underlying = `{"kind":"EtcdBackupSnapshot","apiVersion":"backups.cozystack.io/v1alpha1","destination":{"s3":{"bucket":"cozy-backups",
-	"endpoint":"http://s3.cozy:8333/","key":"acme/etcd/","region":"us-east-1","forcePathStyle":true,"credentialsSecretRef":{"name":"cozy-backups-creds"}}}}`
+	"endpoint":"http://s3.cozy:8333/","key":"acme/etcd/","region":"us-east-1","forcePathStyle":true,
+	"credentialsSecretRef":{"name":"cozy-backups-creds"}}}}`
 
-// cozystackBackup is one as Cozystack's driver leaves it.
+// cozystackBackup returns a Backup as Cozystack's built-in driver writes it.
 func cozystackBackup() *backupsv1alpha1.Backup {
 	return &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Name: "b", Namespace: "acme"},
@@ -25,8 +26,9 @@ func cozystackBackup() *backupsv1alpha1.Backup {
 			StrategyRef:    StrategyRef("cozy-default-etcd"),
 			DriverMetadata: map[string]string{
 				"etcd.aenix.io/bucket": "cozy-backups", "etcd.aenix.io/endpoint": "http://s3.cozy:8333/", "etcd.aenix.io/key": "acme/etcd/",
-				"etcd.aenix.io/region": "us-east-1", "etcd.aenix.io/force-path-style": "true", "etcd.aenix.io/credentials-secret-name": "cozy-backups-creds",
-				"etcd.aenix.io/backup-name": "snap",
+				"etcd.aenix.io/region": "us-east-1", "etcd.aenix.io/force-path-style": "true",
+				"etcd.aenix.io/credentials-secret-name": "cozy-backups-creds",
+				"etcd.aenix.io/backup-name":             "snap",
 			},
 		},
 		Status: backupsv1alpha1.BackupStatus{
@@ -44,10 +46,18 @@ func TestRestoreSourceOrder(t *testing.T) {
 		edit func(*backupsv1alpha1.Backup)
 		want string // URI
 	}{
-		"the URI's key wins":                     {func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "s3://cozy-backups/elsewhere/y.db" }, "s3://cozy-backups/elsewhere/y.db"},
-		"URI of another bucket: prefix and name": {func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "s3://other/elsewhere/y.db" }, "s3://cozy-backups/acme/etcd/snap.db"},
-		"URI of another kind":                    {func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "pvc://claim/y.db" }, "s3://cozy-backups/acme/etcd/snap.db"},
-		"no artifact":                            {func(b *backupsv1alpha1.Backup) { b.Status.Artifact = nil }, "s3://cozy-backups/acme/etcd/snap.db"},
+		"the URI's key wins": {
+			func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "s3://cozy-backups/elsewhere/y.db" }, "s3://cozy-backups/elsewhere/y.db",
+		},
+		"URI of another bucket: prefix and name": {
+			func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "s3://other/elsewhere/y.db" }, "s3://cozy-backups/acme/etcd/snap.db",
+		},
+		"URI of another kind": {
+			func(b *backupsv1alpha1.Backup) { b.Status.Artifact.URI = "pvc://claim/y.db" }, "s3://cozy-backups/acme/etcd/snap.db",
+		},
+		"no artifact": {
+			func(b *backupsv1alpha1.Backup) { b.Status.Artifact = nil }, "s3://cozy-backups/acme/etcd/snap.db",
+		},
 		"underlying before metadata": {func(b *backupsv1alpha1.Backup) {
 			b.Status.Artifact = nil
 			b.Spec.DriverMetadata["etcd.aenix.io/key"] = "lies/"
@@ -56,7 +66,9 @@ func TestRestoreSourceOrder(t *testing.T) {
 			b.Status.Artifact, b.Status.UnderlyingResources = nil, nil
 			b.Spec.DriverMetadata["etcd.aenix.io/key"] = "meta"
 		}, "s3://cozy-backups/meta/snap.db"},
-		"underlying null": {func(b *backupsv1alpha1.Backup) { b.Status.UnderlyingResources = raw("null") }, "s3://cozy-backups/acme/etcd/snap.db"},
+		"underlying null": {
+			func(b *backupsv1alpha1.Backup) { b.Status.UnderlyingResources = raw("null") }, "s3://cozy-backups/acme/etcd/snap.db",
+		},
 		"trailing slashes are trimmed before joining": {func(b *backupsv1alpha1.Backup) {
 			b.Status.Artifact, b.Status.UnderlyingResources = nil, nil
 			b.Spec.DriverMetadata["etcd.aenix.io/key"] = "meta//"
@@ -122,13 +134,14 @@ func trust() Trust {
 		Strategy: &strategyv1alpha1.Etcd{
 			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
 			Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(&strategyv1alpha1.EtcdS3{
-				Endpoint: "http://s3.cozy:8333", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
+				Endpoint: "http://s3.cozy:8333", Bucket: "{{ .Parameters.bucket }}",
+				Key:    "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
 				Region: "us-east-1", ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "cozy-backups-creds"},
 			})},
 		},
 		Classes: []backupsv1alpha1.BackupClass{
-			class(row(nil, "Etcd", "another", nil), row(nil, "Etcd", "cozy-default-etcd", map[string]string{"bucket": "elsewhere"})),
-			class(row(nil, "Etcd", "cozy-default-etcd", map[string]string{"bucket": "cozy-backups"})),
+			class(classEntry(nil, "Etcd", "another", nil), classEntry(nil, "Etcd", "cozy-default-etcd", map[string]string{"bucket": "elsewhere"})),
+			class(classEntry(nil, "Etcd", "cozy-default-etcd", map[string]string{"bucket": "cozy-backups"})),
 		},
 		Application: application("acme"),
 	}
@@ -143,26 +156,29 @@ func TestTrustedSource(t *testing.T) {
 	}, got)
 }
 
-// A restore may read from a place that several tenants once shared. Nothing is removed from there: a Backup that somebody wrote by hand could mean another's snapshot.
-func TestNothingIsRemovedFromAPlaceThatTenantsShare(t *testing.T) {
+// A restore may read from a destination that several tenants once shared. Nothing is deleted there, because a manually created Backup could
+// refer to another tenant's snapshot.
+func TestRemovableSourceRejectsSharedDestinations(t *testing.T) {
 	got, err := RemovableSource(cozystackBackup(), trust())
 	require.NoError(t, err)
 	require.Equal(t, "acme/etcd/snap.db", got.Key)
-	for former, shared := range map[string]bool{
-		"all/": true, "{{ .Application.metadata.namespace }}-{{ .Application.metadata.name }}/": true, "old/{{ .Application.metadata.namespace }}/": false,
+	for previous, shared := range map[string]bool{
+		"all/": true,
+		"{{ .Application.metadata.namespace }}-{{ .Application.metadata.name }}/": true, "old/{{ .Application.metadata.namespace }}/": false,
 	} {
-		place, err := Render(templateOf(&strategyv1alpha1.EtcdS3{
-			Endpoint: "http://s3.cozy:8333", Bucket: "cozy-backups", Key: former, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "cozy-backups-creds"},
+		d, err := Render(templateOf(&strategyv1alpha1.EtcdS3{
+			Endpoint: "http://s3.cozy:8333", Bucket: "cozy-backups", Key: previous,
+			CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "cozy-backups-creds"},
 		}), application("acme"), nil)
 		require.NoError(t, err)
 		b, known := cozystackBackup(), trust()
-		b.Status.Artifact.URI = place.URI("snap")
+		b.Status.Artifact.URI = d.URI("snap")
 		known.Strategy.Annotations = map[string]string{AnnotationFormerDestinations: fmt.Sprintf(
-			`[{"endpoint":"http://s3.cozy:8333","bucket":"cozy-backups","key":%q,"credentialsSecretRef":{"name":"cozy-backups-creds"}}]`, former)}
+			`[{"endpoint":"http://s3.cozy:8333","bucket":"cozy-backups","key":%q,"credentialsSecretRef":{"name":"cozy-backups-creds"}}]`, previous)}
 		_, err = TrustedSource(b, known)
-		require.NoError(t, err, former)
+		require.NoError(t, err, previous)
 		_, err = RemovableSource(b, known)
-		require.Equal(t, shared, err != nil, "%s: %v", former, err)
+		require.Equal(t, shared, err != nil, "%s: %v", previous, err)
 	}
 }
 
@@ -177,7 +193,7 @@ func TestTrustedSourceTakesRegionAndStyleFromTheAdministrator(t *testing.T) {
 	require.True(t, got.ForcePathStyle)
 }
 
-func TestC24EditedCoordinatesAreRefused(t *testing.T) {
+func TestTrustedSourceRejectsEditedBackups(t *testing.T) {
 	metadataOnly := func(key, value string) func(*backupsv1alpha1.Backup, *Trust) {
 		return func(b *backupsv1alpha1.Backup, _ *Trust) {
 			b.Status.Artifact, b.Status.UnderlyingResources = nil, nil
@@ -188,7 +204,9 @@ func TestC24EditedCoordinatesAreRefused(t *testing.T) {
 		edit func(*backupsv1alpha1.Backup, *Trust)
 		want string
 	}{
-		"URI of another tenant": {func(b *backupsv1alpha1.Backup, _ *Trust) { b.Status.Artifact.URI = "s3://cozy-backups/other/etcd/x.db" }, "key is"},
+		"URI of another tenant": {
+			func(b *backupsv1alpha1.Backup, _ *Trust) { b.Status.Artifact.URI = "s3://cozy-backups/other/etcd/x.db" }, "key is",
+		},
 		"URI deeper than the prefix": {func(b *backupsv1alpha1.Backup, _ *Trust) {
 			b.Status.Artifact.URI = "s3://cozy-backups/acme/etcd/x/y.db"
 		}, "key is"},
@@ -196,21 +214,23 @@ func TestC24EditedCoordinatesAreRefused(t *testing.T) {
 		"URI with dots": {func(b *backupsv1alpha1.Backup, _ *Trust) {
 			b.Status.Artifact.URI = "s3://cozy-backups/acme/etcd/../../other/etcd/x.db"
 		}, ".."},
-		"URI of no snapshot": {func(b *backupsv1alpha1.Backup, _ *Trust) {
+		"URI that is not a snapshot": {func(b *backupsv1alpha1.Backup, _ *Trust) {
 			b.Status.Artifact.URI = "s3://cozy-backups/acme/etcd/secret.txt"
 		}, "key is"},
-		"prefix":                   {metadataOnly("etcd.aenix.io/key", "other/etcd"), "key is"},
-		"name with a slash":        {metadataOnly("etcd.aenix.io/backup-name", "../../other/etcd/x"), ".."},
-		"credentials":              {metadataOnly("etcd.aenix.io/credentials-secret-name", "kube-admin"), "credentials Secret name"},
-		"endpoint":                 {metadataOnly("etcd.aenix.io/endpoint", "http://169.254.169.254"), "endpoint is"},
-		"endpoint with a password": {metadataOnly("etcd.aenix.io/endpoint", "http://u:hunter2@s3.cozy:8333"), "not a valid URL"},
-		"bucket":                   {metadataOnly("etcd.aenix.io/bucket", "other"), "bucket is"},
-		"no row points here":       {func(_ *backupsv1alpha1.Backup, t *Trust) { t.Classes = nil }, "no BackupClass row"},
-		"row for another kind": {func(_ *backupsv1alpha1.Backup, t *Trust) {
-			t.Classes = []backupsv1alpha1.BackupClass{class(row(nil, "Postgres", "cozy-default-etcd", map[string]string{"bucket": "cozy-backups"}))}
-		}, "no BackupClass row"},
-		"row that does not render": {func(_ *backupsv1alpha1.Backup, t *Trust) {
-			t.Classes = []backupsv1alpha1.BackupClass{class(row(nil, "Etcd", "cozy-default-etcd", nil))}
+		"prefix":                     {metadataOnly("etcd.aenix.io/key", "other/etcd"), "key is"},
+		"name with a slash":          {metadataOnly("etcd.aenix.io/backup-name", "../../other/etcd/x"), ".."},
+		"credentials":                {metadataOnly("etcd.aenix.io/credentials-secret-name", "kube-admin"), "credentials Secret name"},
+		"endpoint":                   {metadataOnly("etcd.aenix.io/endpoint", "http://169.254.169.254"), "endpoint is"},
+		"endpoint with a password":   {metadataOnly("etcd.aenix.io/endpoint", "http://u:hunter2@s3.cozy:8333"), "not a valid URL"},
+		"bucket":                     {metadataOnly("etcd.aenix.io/bucket", "other"), "bucket is"},
+		"no entry uses the strategy": {func(_ *backupsv1alpha1.Backup, t *Trust) { t.Classes = nil }, "no BackupClass entry"},
+		"entry for another kind": {func(_ *backupsv1alpha1.Backup, t *Trust) {
+			t.Classes = []backupsv1alpha1.BackupClass{
+				class(classEntry(nil, "Postgres", "cozy-default-etcd", map[string]string{"bucket": "cozy-backups"})),
+			}
+		}, "no BackupClass entry"},
+		"entry that does not render": {func(_ *backupsv1alpha1.Backup, t *Trust) {
+			t.Classes = []backupsv1alpha1.BackupClass{class(classEntry(nil, "Etcd", "cozy-default-etcd", nil))}
 		}, `"bucket"`},
 		"another strategy":  {func(b *backupsv1alpha1.Backup, _ *Trust) { b.Spec.StrategyRef.Name = "another" }, "spec.strategyRef"},
 		"another namespace": {func(_ *backupsv1alpha1.Backup, t *Trust) { t.Application = application("acme-prod") }, "key is"},
@@ -228,27 +248,30 @@ func TestC24EditedCoordinatesAreRefused(t *testing.T) {
 	}
 }
 
-func TestFormerDestinations(t *testing.T) {
-	former := `[{"endpoint":"http://old:8333","bucket":"old-bucket","key":"{{ .Application.metadata.namespace }}","credentialsSecretRef":{"name":"old-creds"}}]`
+func TestPreviousDestinations(t *testing.T) {
+	previous := `[{"endpoint":"http://old:8333","bucket":"old-bucket","key":"{{ .Application.metadata.namespace }}",` +
+		`"credentialsSecretRef":{"name":"old-creds"}}]`
 	b := cozystackBackup()
 	b.Status.Artifact, b.Status.UnderlyingResources = nil, nil
-	for key, value := range map[string]string{"endpoint": "http://OLD:8333/", "bucket": "old-bucket", "key": "acme/", "credentials-secret-name": "old-creds"} {
+	for key, value := range map[string]string{
+		"endpoint": "http://OLD:8333/", "bucket": "old-bucket", "key": "acme/", "credentials-secret-name": "old-creds",
+	} {
 		b.Spec.DriverMetadata["etcd.aenix.io/"+key] = value
 	}
 	tr := trust()
 	_, err := TrustedSource(b, tr)
 	require.Error(t, err)
 
-	tr.Strategy.Annotations = map[string]string{AnnotationFormerDestinations: former}
+	tr.Strategy.Annotations = map[string]string{AnnotationFormerDestinations: previous}
 	got, err := TrustedSource(b, tr)
 	require.NoError(t, err)
 	require.Equal(t, "http://old:8333", got.Endpoint)
 
 	tr.Classes = nil
 	_, err = TrustedSource(b, tr)
-	require.NoError(t, err, "a former place outlives the rows")
+	require.NoError(t, err, "a previous destination stays valid without entries")
 	_, err = TrustedSource(cozystackBackup(), tr)
-	require.ErrorContains(t, err, AnnotationFormerDestinations, "the present template does not count without a row")
+	require.ErrorContains(t, err, AnnotationFormerDestinations, "the current template is not trusted without an entry")
 
 	tr.Application = application("other")
 	_, err = TrustedSource(b, tr)
@@ -259,7 +282,7 @@ func TestFormerDestinations(t *testing.T) {
 	require.ErrorContains(t, err, "JSON array")
 }
 
-// Cozystack accepts keys that we would not write; what it stored below them can be read.
+// Cozystack accepts keys that this controller would not write. Snapshots under them must still be readable.
 func TestTrustedSourceReadsWhatCozystackWrote(t *testing.T) {
 	for _, key := range []string{"/acme", "acme//", "a//b"} {
 		b, tr := cozystackBackup(), trust()

@@ -11,74 +11,77 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// AnnotationFormerDestinations on a strategy lists places that Backups may still be read from after the strategy or a class was changed: a JSON array of
-// objects like spec.template.destination.s3, templates included.
+// AnnotationFormerDestinations on a strategy lists previous destinations that Backups may still be read from after the strategy or a class
+// has changed. It is a JSON array of objects like spec.template.destination.s3, and may contain templates.
 const AnnotationFormerDestinations = "cozy-etcd.io/former-destinations"
 
-// Trust is what an administrator wrote, with the application that it is rendered for. The caller reads all of it by name from the API server; nothing in it
-// comes from the Backup but the strategy's name.
+// Trust is the administrator's configuration and the application, read from the API server. Only the strategy's name is the Backup's.
 type Trust struct {
 	Strategy    *strategyv1alpha1.Etcd
-	Classes     []backupsv1alpha1.BackupClass // all of them
-	Application map[string]any                // of the job's own namespace
+	Classes     []backupsv1alpha1.BackupClass // all BackupClasses
+	Application map[string]any                // in the job's own namespace
 }
 
-// TrustedSource returns the object that the Backup means, provided that an administrator's templates lead to the same place: the strategy rendered once
-// per class row that points at it for the Backup's kind of application, and its former destinations. Endpoint, bucket, prefix and the name of the
-// credentials must be equal; region and addressing style are then the administrator's. Anything else is DestinationMismatch, with the field that differs
-// from the place that comes nearest.
+// TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same destination. It tries the
+// strategy and its previous destinations with each BackupClass entry that uses the strategy for the Backup's kind of application. Endpoint,
+// bucket, prefix and credentials Secret must match; region and addressing style come from the template. Otherwise the reason is
+// DestinationMismatch, and the error names the field that differs from the closest destination.
 func TrustedSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
 	object, _, err := t.find(b)
 	return object, err
 }
 
-// RemovableSource returns the object that the Backup means, as TrustedSource does, provided that no other application's objects can lie in the same place: else a Backup
-// that somebody wrote by hand could remove the snapshot of another tenant.
+// RemovableSource is like TrustedSource, but also requires that no other application can share the destination. Otherwise a manually
+// created Backup could delete another tenant's snapshot.
 func RemovableSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
-	object, at, err := t.find(b)
+	object, trusted, err := t.find(b)
 	if err != nil {
 		return S3Object{}, err
 	}
 	selector := backupsv1alpha1.ApplicationSelector{APIGroup: b.Spec.ApplicationRef.APIGroup, Kind: b.Spec.ApplicationRef.Kind}
-	row := backupsv1alpha1.BackupClassStrategy{Application: selector, Parameters: at.parameters}
-	if err := checkRow(strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: at.template}}, row); err != nil {
-		return S3Object{}, mismatch(b, "nothing is removed from where strategy %q may store the snapshots of several tenants: %w", t.Strategy.Name, err)
+	entry := backupsv1alpha1.BackupClassStrategy{Application: selector, Parameters: trusted.parameters}
+	template := strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: trusted.template}}
+	if err := checkIsolation(template, entry); err != nil {
+		return S3Object{}, mismatch(b,
+			"nothing is deleted from a destination of strategy %q that several tenants may share: %w", t.Strategy.Name, err)
 	}
 	return object, nil
 }
 
-// find looks for the place that an administrator's templates lead to and the Backup means.
-func (t Trust) find(b *backupsv1alpha1.Backup) (S3Object, place, error) {
+// find returns the Backup's object and the trusted destination that matches it.
+func (t Trust) find(b *backupsv1alpha1.Backup) (S3Object, *trustedDestination, error) {
 	claimed, err := RestoreSource(b)
 	if err != nil {
-		return S3Object{}, place{}, err
+		return S3Object{}, nil, err
 	}
 	if t.Strategy.Name != b.Spec.StrategyRef.Name {
-		return S3Object{}, place{}, mismatch(b, "spec.strategyRef names strategy %q, not %q", b.Spec.StrategyRef.Name, t.Strategy.Name)
+		return S3Object{}, nil, mismatch(b, "spec.strategyRef names strategy %q, not %q", b.Spec.StrategyRef.Name, t.Strategy.Name)
 	}
-	if err := plainText(claimed.Key); err != nil {
-		return S3Object{}, place{}, mismatch(b, "key: %w", err)
+	if err := checkPlainText(claimed.Key); err != nil {
+		return S3Object{}, nil, mismatch(b, "key: %w", err)
 	}
-	places, problem := t.places(b)
-	nearest := difference{}
-	for _, at := range places {
-		diff := compare(claimed, at.Destination)
+	candidates, problem := t.destinations(b)
+	closest := difference{}
+	for _, trusted := range candidates {
+		diff := compare(claimed, trusted.Destination)
 		if diff.field == "" {
-			claimed.Endpoint, claimed.Region, claimed.ForcePathStyle = at.Endpoint, at.Region, at.ForcePathStyle
-			return claimed, at, nil
+			claimed.Endpoint, claimed.Region, claimed.ForcePathStyle = trusted.Endpoint, trusted.Region, trusted.ForcePathStyle
+			return claimed, &trusted, nil
 		}
-		if diff.rank > nearest.rank {
-			nearest = diff
+		if diff.rank > closest.rank {
+			closest = diff
 		}
 	}
 	switch {
-	case nearest.field != "":
-		return S3Object{}, place{}, mismatch(b, "%s is %q, but strategy %q makes it %q: a Backup is read only from where its strategy writes; list a former place in the strategy's annotation %s",
-			nearest.field, nearest.got, t.Strategy.Name, nearest.want, AnnotationFormerDestinations)
+	case closest.field != "":
+		return S3Object{}, nil, mismatch(b, "%s is %q, but strategy %q renders %q: "+
+			"a Backup is read only from its strategy's destination; list previous destinations in the strategy's annotation %s",
+			closest.field, closest.got, t.Strategy.Name, closest.want, AnnotationFormerDestinations)
 	case problem != nil:
-		return S3Object{}, place{}, mismatch(b, "strategy %q gives no place to compare with: %w", t.Strategy.Name, problem)
+		return S3Object{}, nil, mismatch(b, "strategy %q renders no destination to compare with: %w", t.Strategy.Name, problem)
 	default:
-		return S3Object{}, place{}, mismatch(b, "no BackupClass row for this kind of application points at strategy %q, and it lists no former destinations", t.Strategy.Name)
+		return S3Object{}, nil, mismatch(b,
+			"no BackupClass entry for this kind of application uses strategy %q, and it lists no previous destinations", t.Strategy.Name)
 	}
 }
 
@@ -86,17 +89,17 @@ func mismatch(b *backupsv1alpha1.Backup, format string, args ...any) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "Backup %q: "+format, append([]any{b.Name}, args...)...)
 }
 
-// place is where a template leads with the parameters of a class row.
-type place struct {
+// trustedDestination is a template rendered with the parameters of a BackupClass entry.
+type trustedDestination struct {
 	Destination
 	template   *strategyv1alpha1.EtcdS3
 	parameters map[string]string
 }
 
-// places renders every place that the strategy may have written to. Templates that do not render give none; the last problem is returned beside the others.
-func (t Trust) places(b *backupsv1alpha1.Backup) (places []place, problem error) {
-	former, problem := t.formerTemplates()
-	rows := t.rowParameters(b)
+// destinations renders every destination that the strategy may have used. It skips templates that fail, and returns the last error too.
+func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination, problem error) {
+	previous, problem := t.previousTemplates()
+	entries := t.entryParameters(b)
 	add := func(tmpl *strategyv1alpha1.EtcdS3, parameters map[string]string) {
 		d, err := render(tmpl, t.Application, parameters)
 		if err == nil {
@@ -107,70 +110,70 @@ func (t Trust) places(b *backupsv1alpha1.Backup) (places []place, problem error)
 			return
 		}
 		d.Prefix = strings.TrimRight(d.Prefix, "/")
-		places = append(places, place{d, tmpl, parameters})
+		all = append(all, trustedDestination{d, tmpl, parameters})
 	}
-	for _, parameters := range rows {
+	for _, parameters := range entries {
 		add(t.Strategy.Spec.Template.Destination.S3, parameters)
 	}
-	if len(rows) == 0 {
-		rows = []map[string]string{nil} // a former place outlives the rows that once led to it
+	if len(entries) == 0 {
+		entries = []map[string]string{nil} // a previous destination stays valid after its entries are removed
 	}
-	for i := range former {
-		for _, parameters := range rows {
-			add(&former[i], parameters)
+	for i := range previous {
+		for _, parameters := range entries {
+			add(&previous[i], parameters)
 		}
 	}
-	return places, problem
+	return all, problem
 }
 
-// rowParameters are those of the class rows that point at the strategy.
-func (t Trust) rowParameters(b *backupsv1alpha1.Backup) []map[string]string {
+// entryParameters returns the parameters of each BackupClass entry that uses the strategy for the Backup's application.
+func (t Trust) entryParameters(b *backupsv1alpha1.Backup) []map[string]string {
 	var sets []map[string]string
 	for i := range t.Classes {
-		for _, row := range t.Classes[i].Spec.Strategies {
-			if IsEtcdStrategy(row.StrategyRef) && row.StrategyRef.Name == t.Strategy.Name && Selects(row.Application, b.Spec.ApplicationRef) {
-				sets = append(sets, row.Parameters)
+		for _, entry := range t.Classes[i].Spec.Strategies {
+			if usesStrategy(entry, t.Strategy) && Selects(entry.Application, b.Spec.ApplicationRef) {
+				sets = append(sets, entry.Parameters)
 			}
 		}
 	}
 	return sets
 }
 
-func (t Trust) formerTemplates() ([]strategyv1alpha1.EtcdS3, error) {
+func (t Trust) previousTemplates() ([]strategyv1alpha1.EtcdS3, error) {
 	raw := t.Strategy.Annotations[AnnotationFormerDestinations]
 	if raw == "" {
 		return nil, nil
 	}
-	var former []strategyv1alpha1.EtcdS3
-	if err := json.Unmarshal([]byte(raw), &former); err != nil {
-		return nil, fmt.Errorf("annotation %s: it is no JSON array of destinations: %w", AnnotationFormerDestinations, err)
+	var previous []strategyv1alpha1.EtcdS3
+	if err := json.Unmarshal([]byte(raw), &previous); err != nil {
+		return nil, fmt.Errorf("annotation %s is not a JSON array of destinations: %w", AnnotationFormerDestinations, err)
 	}
-	return former, nil
+	return previous, nil
 }
 
-// difference is the first field that differs. A higher rank means a nearer place.
+// difference is the first field that differs. A higher rank means a closer match.
 type difference struct {
 	field, got, want string
 	rank             int
 }
 
-func compare(o S3Object, place Destination) difference {
+func compare(o S3Object, d Destination) difference {
 	endpoint, err := canonicalEndpoint(o.Endpoint)
 	switch {
-	case o.Bucket != place.Bucket:
-		return difference{"bucket", o.Bucket, place.Bucket, 1}
+	case o.Bucket != d.Bucket:
+		return difference{"bucket", o.Bucket, d.Bucket, 1}
 	case err != nil:
-		return difference{"endpoint", "not a valid URL", place.Endpoint, 2}
-	case endpoint != place.Endpoint:
-		return difference{"endpoint", endpoint, place.Endpoint, 2}
+		return difference{"endpoint", "not a valid URL", d.Endpoint, 2}
+	case endpoint != d.Endpoint:
+		return difference{"endpoint", endpoint, d.Endpoint, 2}
 	}
 	file := path.Base(o.Key)
 	name, isSnapshot := strings.CutSuffix(file, ".db")
-	if want := place.ObjectKey(name); !isSnapshot || name == "" || o.Key != want {
-		return difference{"key", o.Key, place.ObjectKey("<name>"), 3}
+	if want := d.ObjectKey(name); !isSnapshot || name == "" || o.Key != want {
+		return difference{"key", o.Key, d.ObjectKey("<name>"), 3}
 	}
-	if o.CredentialsSecretName != place.CredentialsSecretName {
-		return difference{"credentials Secret name", o.CredentialsSecretName, place.CredentialsSecretName, 4}
+	if o.CredentialsSecretName != d.CredentialsSecretName {
+		return difference{"credentials Secret name", o.CredentialsSecretName, d.CredentialsSecretName, 4}
 	}
 	return difference{}
 }

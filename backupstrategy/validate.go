@@ -14,28 +14,29 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// maxPrefix leaves room for the file name in a key of 1024 bytes.
+// maxPrefix leaves space for the file name in a key of 1024 bytes.
 const maxPrefix = 700
 
 var (
 	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
-	// formerBucketName is what S3 once allowed, and some stores still do. Such a bucket cannot be a part of a host's name.
-	formerBucketName = regexp.MustCompile(`^[A-Za-z0-9._-]{3,255}$`)
-	// regionName is what clients take: they put the region into host names.
+	// legacyBucketName matches names that S3 used to allow and some stores still do. They cannot be part of a host name.
+	legacyBucketName = regexp.MustCompile(`^[A-Za-z0-9._-]{3,255}$`)
+	// regionName matches what clients accept, since they put the region into host names.
 	regionName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9-]{0,62}(\.[A-Za-z0-9][A-Za-z0-9-]{0,62})*)?$`)
 )
 
-// What stands in such an endpoint is a secret, so that these never repeat it.
+// These errors never quote the endpoint, because it contains a secret.
 var (
-	errUserInformation = errors.New("it has a user or password in it: put them into the Secret")
-	errQuery           = errors.New("it carries a query or a fragment, as a signed URL does: write it as https://host or http://host:port, without")
+	errUserInfo = errors.New("it contains a user name or password: put credentials into the Secret")
+	errQuery    = errors.New("it has a query or a fragment, like a signed URL: write it as https://host or http://host:port")
 )
 
-// Validate gives a destination that is about to be written its canonical spelling, or says which field is wrong and what to write instead
-// (DestinationInvalid). One slash at the endpoint's end is dropped, scheme and host become lower case, and a prefix that is not empty ends in one slash.
+// Validate returns the canonical form of a destination for writing: the endpoint has a lowercase scheme and host and no trailing slash, and
+// a non-empty prefix ends in one slash. An error (DestinationInvalid) names the field and the remedy.
 func Validate(d Destination) (Destination, error) {
 	d, err := validateCommon(d)
 	if err != nil {
@@ -47,16 +48,14 @@ func Validate(d Destination) (Destination, error) {
 	return d, nil
 }
 
-// validateCommon holds for places that are written and for places that are read. A place that is read keeps the prefix as it is spelt: another driver may
-// have written below a leading slash.
+// validateCommon runs the checks for both reading and writing. It keeps the prefix, because another driver may have used a leading slash.
 func validateCommon(d Destination) (Destination, error) {
-	if err := secretInURL(d.Endpoint); err != nil { // before anything that could repeat the value
+	if err := secretInURL(d.Endpoint); err != nil { // before any error that quotes the value
 		return Destination{}, invalid("endpoint", err)
 	}
-	values := map[string]string{"endpoint": d.Endpoint, "bucket": d.Bucket, "key": d.Prefix, "region": d.Region, "credentialsSecretRef.name": d.CredentialsSecretName}
-	for _, name := range []string{"endpoint", "bucket", "key", "region", "credentialsSecretRef.name"} {
-		if err := plainText(values[name]); err != nil {
-			return Destination{}, invalid(name, err)
+	for _, f := range fieldsOf(&strategyv1alpha1.EtcdS3{}, &d) {
+		if err := checkPlainText(*f.out); err != nil {
+			return Destination{}, invalid(f.name, err)
 		}
 	}
 	endpoint, err := canonicalEndpoint(d.Endpoint)
@@ -68,10 +67,12 @@ func validateCommon(d Destination) (Destination, error) {
 		return Destination{}, invalid("bucket", err)
 	}
 	if !regionName.MatchString(d.Region) {
-		return Destination{}, invalid("region", fmt.Errorf("%q is no region: write letters, digits and dashes, at most 63, such as us-east-1", d.Region))
+		return Destination{}, invalid("region",
+			fmt.Errorf("%q is not a valid region: use at most 63 letters, digits and dashes, such as us-east-1", d.Region))
 	}
 	if problems := validation.IsDNS1123Subdomain(d.CredentialsSecretName); len(problems) > 0 {
-		return Destination{}, invalid("credentialsSecretRef.name", fmt.Errorf("%q cannot be the name of a Secret: %s", d.CredentialsSecretName, problems[0]))
+		return Destination{}, invalid("credentialsSecretRef.name",
+			fmt.Errorf("%q is not a valid Secret name: %s", d.CredentialsSecretName, problems[0]))
 	}
 	return d, nil
 }
@@ -80,40 +81,40 @@ func invalid(name string, err error) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%s: %w", fieldPath, name, err)
 }
 
-// plainText refuses what a template leaves behind when it went wrong, and what no field may hold.
-func plainText(s string) error {
-	for _, mark := range []string{"<no value>", "<nil>", "%!", "{{", "}}", "map["} {
-		if strings.Contains(s, mark) {
-			return fmt.Errorf("the rendered value holds %q: the template refers to something that has no value, or is no text", mark)
+// checkPlainText rejects the traces of a failed template, and characters that no field may contain.
+func checkPlainText(s string) error {
+	for _, trace := range []string{"<no value>", "<nil>", "%!", "{{", "}}", "map["} {
+		if strings.Contains(s, trace) {
+			return fmt.Errorf("the rendered value contains %q: the template refers to a value that is missing or not a string", trace)
 		}
 	}
 	if strings.Contains(s, "..") {
-		return fmt.Errorf("%q holds \"..\"", s)
+		return fmt.Errorf("%q contains \"..\"", s)
 	}
 	if !utf8.ValidString(s) {
 		return fmt.Errorf("%q is not valid UTF-8", s)
 	}
 	if i := strings.IndexFunc(s, func(r rune) bool { return unicode.IsControl(r) || !unicode.IsPrint(r) }); i >= 0 {
-		return fmt.Errorf("%q holds a control character at byte %d", s, i)
+		return fmt.Errorf("%q contains a control character at byte %d", s, i)
 	}
 	if strings.TrimSpace(s) != s {
-		return fmt.Errorf("%q has blanks around it", s)
+		return fmt.Errorf("%q has leading or trailing spaces", s)
 	}
 	return nil
 }
 
-// secretInURL refuses a URL with parts that no endpoint has and that hold secrets.
+// secretInURL rejects a URL with user information, a query or a fragment, which may contain secrets.
 func secretInURL(s string) error {
 	switch {
 	case strings.Contains(s, "@"):
-		return errUserInformation
+		return errUserInfo
 	case strings.ContainsAny(s, "?#"):
 		return errQuery
 	}
 	return nil
 }
 
-// canonicalEndpoint accepts http and https URLs of a host alone.
+// canonicalEndpoint accepts http and https URLs that have only a host and an optional port.
 func canonicalEndpoint(s string) (string, error) {
 	if s == "" {
 		return "", fmt.Errorf("it is empty: write it as https://host or http://host:port")
@@ -127,14 +128,14 @@ func canonicalEndpoint(s string) (string, error) {
 	}
 	scheme = strings.ToLower(scheme)
 	if scheme != "http" && scheme != "https" {
-		return "", fmt.Errorf("%q has the scheme %q: only http and https are known", s, scheme)
+		return "", fmt.Errorf("%q has the scheme %q: only http and https are supported", s, scheme)
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return "", fmt.Errorf("%q is no URL", s)
+		return "", fmt.Errorf("%q is not a valid URL", s)
 	}
 	if u.Path != "" && u.Path != "/" {
-		return "", fmt.Errorf("%q carries the path %q: a store below a path is not supported, put a prefix into key", s, u.Path)
+		return "", fmt.Errorf("%q has the path %q, which is not supported: put a prefix into key instead", s, u.Path)
 	}
 	host, err := canonicalHost(u, map[string]string{"http": "80", "https": "443"}[scheme])
 	if err != nil {
@@ -143,8 +144,8 @@ func canonicalEndpoint(s string) (string, error) {
 	return scheme + "://" + host, nil
 }
 
-// canonicalHost leaves out the port that the scheme means anyway: with and without it the place is the same.
-func canonicalHost(u *url.URL, usual string) (string, error) {
+// canonicalHost omits the scheme's default port, so that endpoints with and without it compare equal.
+func canonicalHost(u *url.URL, defaultPort string) (string, error) {
 	name := strings.ToLower(u.Hostname())
 	if net.ParseIP(name) == nil {
 		if problems := validation.IsDNS1123Subdomain(name); len(problems) > 0 {
@@ -152,7 +153,7 @@ func canonicalHost(u *url.URL, usual string) (string, error) {
 		}
 	}
 	port := u.Port()
-	if port == "" || port == usual {
+	if port == "" || port == defaultPort {
 		if strings.HasSuffix(u.Host, ":") {
 			return "", fmt.Errorf("the port after the colon is missing")
 		}
@@ -168,14 +169,16 @@ func canonicalHost(u *url.URL, usual string) (string, error) {
 }
 
 func checkBucket(s string, pathStyle bool) error {
-	former := formerBucketName.MatchString(s) && net.ParseIP(s) == nil
+	valid := legacyBucketName.MatchString(s) && net.ParseIP(s) == nil
 	switch {
-	case former && (pathStyle || bucketName.MatchString(s)):
+	case valid && (pathStyle || bucketName.MatchString(s)):
 		return nil
-	case former:
-		return fmt.Errorf("%q cannot be a part of the store's host name: set forcePathStyle to true, or take a bucket of 3 to 63 lower-case letters, digits, dots and dashes, with a letter or digit at both ends", s)
+	case valid:
+		return fmt.Errorf("%q cannot be part of a host name: set forcePathStyle to true, or use a bucket name of 3 to 63 lower-case letters, "+
+			"digits, dots and dashes, with a letter or digit at both ends", s)
 	}
-	return fmt.Errorf("%q is no bucket name: 3 to 63 lower-case letters, digits, dots and dashes, with a letter or digit at both ends, and no IP address", s)
+	return fmt.Errorf("%q is not a valid bucket name: "+
+		"use 3 to 63 lower-case letters, digits, dots and dashes, with a letter or digit at both ends, and not an IP address", s)
 }
 
 func canonicalPrefix(s string) (string, error) {
@@ -183,23 +186,23 @@ func canonicalPrefix(s string) (string, error) {
 		return "", nil
 	}
 	if strings.HasPrefix(s, "/") {
-		return "", fmt.Errorf("%q begins with a slash: leave it out", s)
+		return "", fmt.Errorf("%q begins with a slash: remove it", s)
 	}
 	if strings.ContainsAny(s, `"\`) {
-		// The operator reads the address back from a log line in which these are escaped, so its record would never be that of the object.
-		return "", fmt.Errorf("%s holds a double quote or a backslash: folders in S3 end in a slash", s)
+		// The operator parses the URI from a log line that escapes these characters, so it would report the wrong key.
+		return "", fmt.Errorf("%s contains a double quote or a backslash: separate S3 folders with a slash", s)
 	}
 	s = strings.TrimSuffix(s, "/")
 	for _, segment := range strings.Split(s, "/") {
 		if segment == "" {
-			return "", fmt.Errorf("%q holds an empty segment between two slashes: is a value empty?", s+"/")
+			return "", fmt.Errorf("%q contains an empty segment between two slashes: check for an empty value", s+"/")
 		}
 		if segment == "." {
-			return "", fmt.Errorf("%q holds the segment \".\"", s)
+			return "", fmt.Errorf("%q contains the segment \".\"", s)
 		}
 	}
 	if len(s) >= maxPrefix {
-		return "", fmt.Errorf("it has %d bytes, at most %d are left for it in a key", len(s), maxPrefix)
+		return "", fmt.Errorf("it has %d bytes, but the limit for a key prefix is %d", len(s), maxPrefix)
 	}
 	return s + "/", nil
 }

@@ -14,7 +14,7 @@ func destination() Destination {
 	return Destination{Endpoint: "https://s3.example", Bucket: "backups", Prefix: "acme/etcd/", CredentialsSecretName: "creds"}
 }
 
-func TestC37Endpoint(t *testing.T) {
+func TestValidateEndpoint(t *testing.T) {
 	cases := []struct{ in, want, advice string }{
 		{in: "https://s3.example.internal", want: "https://s3.example.internal"},
 		{in: "https://s3.example.internal/", want: "https://s3.example.internal"},
@@ -31,9 +31,9 @@ func TestC37Endpoint(t *testing.T) {
 		{in: "s3://s3.example.internal", advice: "only http and https"},
 		{in: "https://s3.example.internal/store/", advice: "path"},
 		{in: "https://s3.example.internal//", advice: "path"},
-		{in: "https://s3.example.internal ", advice: "blanks"},
-		{in: " https://s3.example.internal", advice: "blanks"},
-		{in: "https://s3.example internal", advice: "no URL"},
+		{in: "https://s3.example.internal ", advice: "spaces"},
+		{in: " https://s3.example.internal", advice: "spaces"},
+		{in: "https://s3.example internal", advice: "not a valid URL"},
 		{in: "https://", advice: "host"},
 		{in: "https://:9000", advice: "host"},
 		{in: "https://s3.example:", advice: "port"},
@@ -62,10 +62,12 @@ func TestC37Endpoint(t *testing.T) {
 	}
 }
 
-func TestC37EndpointErrorHidesSecrets(t *testing.T) {
+func TestEndpointErrorHidesSecrets(t *testing.T) {
 	for _, in := range []string{"https://key:hunter2@s3.example", "key:hunter2@s3.example", "ftp://key:hunter2@s3.example/x?y",
-		"https://key:hunter2@s3.example ", "https://key:hunter2..@s3.example", "https://key:hunter2@s3.example\n", "https://key:hunter2@s3.example/<no value>",
-		"https://s3.example/b/x.db?X-Amz-Signature=hunter2", "s3.example?X-Amz-Signature=hunter2", "https://s3.example/a/../b?X-Amz-Signature=hunter2", "https://s3.example#hunter2"} {
+		"https://key:hunter2@s3.example ", "https://key:hunter2..@s3.example", "https://key:hunter2@s3.example\n",
+		"https://key:hunter2@s3.example/<no value>",
+		"https://s3.example/b/x.db?X-Amz-Signature=hunter2", "s3.example?X-Amz-Signature=hunter2",
+		"https://s3.example/a/../b?X-Amz-Signature=hunter2", "https://s3.example#hunter2"} {
 		d := destination()
 		d.Endpoint = in
 		_, err := Validate(d)
@@ -74,7 +76,7 @@ func TestC37EndpointErrorHidesSecrets(t *testing.T) {
 	}
 }
 
-func TestC37Key(t *testing.T) {
+func TestValidateKey(t *testing.T) {
 	good := map[string]string{"": "", "a": "a/", "a/": "a/", "a/b": "a/b/", "a b/ü": "a b/ü/", ".a/b.": ".a/b./"}
 	for in, want := range good {
 		d := destination()
@@ -86,7 +88,9 @@ func TestC37Key(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, got, again, "the canonical form is a fixed point")
 	}
-	for _, in := range []string{"/", "/a", "a//b", "a//", "a/./b", ".", "a/../b", "..", "a\nb", "a\x00", " a", "a/ ", `a\b`, `"a"`, strings.Repeat("x", 701)} {
+	for _, in := range []string{
+		"/", "/a", "a//b", "a//", "a/./b", ".", "a/../b", "..", "a\nb", "a\x00", " a", "a/ ", `a\b`, `"a"`, strings.Repeat("x", 701),
+	} {
 		d := destination()
 		d.Prefix = in
 		_, err := Validate(d)
@@ -123,8 +127,8 @@ func TestBucketRegionAndCredentials(t *testing.T) {
 	}
 }
 
-// C77: such buckets exist, and path style reaches them.
-func TestC77BucketsWithFormerNames(t *testing.T) {
+// Such buckets exist, and are reachable with path-style addressing.
+func TestLegacyBucketNamesRequirePathStyle(t *testing.T) {
 	for _, bucket := range []string{"ETCD_Backups", "backups-", "_x.Y", strings.Repeat("A", 255)} {
 		d := destination()
 		d.Bucket, d.ForcePathStyle = bucket, true
@@ -143,7 +147,7 @@ func TestC77BucketsWithFormerNames(t *testing.T) {
 	}
 }
 
-func TestRegionsOfStores(t *testing.T) {
+func TestValidRegions(t *testing.T) {
 	for _, region := range []string{"", "auto", "us-east-1", "garage", "RegionOne", "eu.west", strings.Repeat("a", 63)} {
 		d := destination()
 		d.Region = region

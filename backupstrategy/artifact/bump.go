@@ -1,40 +1,36 @@
 package artifact
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
-	// bumpSlack covers what is written between the last look at the live cluster and its deletion.
+	// bumpSlack covers writes between the last read of the live cluster's revision and its deletion.
 	bumpSlack = 1_000_000
-	// bumpBlind covers what was written where nobody knows: a revision for each of 1,500 writes a second over a week.
-	bumpBlind = 1_000_000_000
-	// maxRevision leaves room for the restores of many years before a revision stops fitting 63 bits.
+	// bumpSlackWithoutQuorum covers an unknown number of writes: 1,500 per second for a week.
+	bumpSlackWithoutQuorum = 1_000_000_000
+	// maxRevision leaves enough of the 63 bits for many years of restores.
 	maxRevision = math.MaxInt64 / 2
 )
 
-// Revisions is what is known of the revisions that clients may have seen.
+// Revisions holds what is known about the revisions that clients may have observed.
 type Revisions struct {
 	Snapshot int64
-	// Live are those that members answered with.
+	// Live are the revisions that members reported.
 	Live []int64
-	// HighWater is the highest that any restore before this one has started at or seen; 0 where none is recorded.
+	// HighWater is the highest revision that an earlier restore started at or observed, or 0.
 	HighWater int64
-	// Quorum tells that the members behind Live are a quorum of the voters. A revision that a client has seen is known to a quorum, so one of them has it.
+	// Quorum is true if Live comes from a quorum of the voters. Then one of them has every revision that a client has observed.
 	Quorum bool
 }
 
-// Bump is the increment by which the restored revision passes every revision that a client may have seen. Without a quorum's answers the distance to
-// the highest known revision is far.
+// Bump returns an increment that exceeds every revision that a client may have observed, by a much larger margin without a quorum.
 func Bump(r Revisions) int64 {
-	highest := max(r.Snapshot, r.HighWater)
-	for _, live := range r.Live {
-		highest = max(highest, live)
-	}
+	highest := slices.Max(append([]int64{r.Snapshot, r.HighWater}, r.Live...))
 	slack := int64(bumpSlack)
-	if !r.Quorum {
-		slack = bumpBlind
-	}
-	if highest > maxRevision {
-		slack = bumpSlack
+	if !r.Quorum && highest <= maxRevision {
+		slack = bumpSlackWithoutQuorum
 	}
 	return highest - r.Snapshot + slack
 }

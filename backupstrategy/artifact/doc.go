@@ -1,10 +1,10 @@
-// Package artifact proves a snapshot before anything is deleted for it, and makes the copy that a restore starts from. It needs no cluster.
+// Package artifact verifies a snapshot before anything is deleted, and prepares the copy that a restore starts from. It needs no cluster.
 //
-//	workspace := scratch.Open(...)         free bytes and limit are checked first
-//	file := Fetch(...)                     streamed to disk; size, recorded sha256 and etcd's own trailing sha256
-//	facts := file.Inspect(...)             every page and every entry of the database
-//	Fit(facts, ...)                        version, quota, volume, auth: pure functions
-//	prepared := Prepare(...)               revision bumped and old revisions compacted away by etcdutl of the snapshot's own minor
+//	workspace := scratch.Open(...)    checks free space and the limit
+//	file := Fetch(...)                downloads; checks the size, the recorded sha256 and etcd's trailing sha256
+//	facts := file.Inspect(...)        reads every page and entry of the database
+//	Fit(facts, ...)                   checks version, quota, volume and auth
+//	prepared := Prepare(...)          bumps the revision and compacts, with etcdutl of the snapshot's minor version
 //
-// Memory stays bounded whatever the snapshot's size: files are read in pieces, and the packages below, database and scratch, hold to that as well.
+// Memory use does not depend on the snapshot's size, here and in the subpackages.
 package artifact

@@ -21,8 +21,8 @@ var downgrading = snapshots.Content{Name: "downgrading", Fill: func(ctx context.
 	return err
 }}
 
-// A member that comes up within the downgrade stays at the older cluster version, which no other member of its own version joins.
-func TestADowngradeEndsWithItsSnapshot(t *testing.T) {
+// A member that starts during a downgrade keeps the older cluster version, and other members of its own version cannot join it.
+func TestPrepareCancelsDowngrade(t *testing.T) {
 	w := workspace(t)
 	f := load(t, w, snapshots.Take(t, snapshots.V36, downgrading))
 	facts, err := database.Inspect(t.Context(), f.Path, database.Options{})

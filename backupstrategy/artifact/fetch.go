@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// maxIdle is the number of downloads in a row that may end without a new byte.
+	// maxIdle is the number of consecutive download attempts that may end without progress.
 	maxIdle = 3
-	// maxChanges is how often a download begins anew as the object has become another one.
+	// maxChanges is how often a download restarts because the object was replaced.
 	maxChanges = 3
 )
 
@@ -32,8 +32,8 @@ func (f File) Inspect(ctx context.Context, o database.Options) (database.Facts, 
 	return database.Inspect(ctx, f.Path, o)
 }
 
-// Fetch streams an object into the workspace and checks its size, the recorded sha256 and etcd's own sha256 on the way. A download that breaks is taken up
-// where it broke, as long as the object is still the same; it begins anew where that was stored once more meanwhile. A slow one lets others work in between.
+// Fetch downloads an object into the workspace and checks its size, the recorded sha256 and etcd's trailing sha256. An interrupted download
+// resumes, or restarts if the object was replaced. A slow download yields its slot to others.
 func Fetch(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
 	for changes := 0; ; changes++ {
 		file, err := fetch(ctx, from, key, r, w)
@@ -63,7 +63,7 @@ func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 		return File{}, scratch.Failed(err)
 	}
 	defer func() { _ = out.Close() }()
-	d := &download{from: from, key: key, info: info, out: out, sum: newSummer(), buffer: make([]byte, readBuffer)}
+	d := &download{from: from, key: key, info: info, out: out, sum: newHasher(), buffer: make([]byte, readBuffer)}
 	if err := w.InTurns(ctx, d.run); err != nil {
 		return File{}, err
 	}
@@ -82,18 +82,18 @@ type download struct {
 	key    string
 	info   store.Info
 	out    *os.File
-	sum    *summer
+	sum    *hasher
 	buffer []byte
-	idle   int // attempts in a row without a new byte
+	idle   int // consecutive attempts without progress
 }
 
-// run goes on to the object's end. What had been written may have been lost since.
+// run downloads the rest of the object, or all of it if the partial file was lost.
 func (d *download) run(ctx context.Context, lost bool) error {
 	if lost {
 		if _, err := d.out.Seek(0, io.SeekStart); err != nil {
 			return scratch.Failed(err)
 		}
-		d.sum = newSummer()
+		d.sum = newHasher()
 	}
 	for d.sum.size < d.info.Size {
 		before := d.sum.size
@@ -104,17 +104,18 @@ func (d *download) run(ctx context.Context, lost bool) error {
 		if d.idle++; d.sum.size > before {
 			d.idle = 0
 		}
-		switch over := ctx.Err() != nil; {
-		case over && d.idle == maxIdle:
-			return store.Failed("GET "+d.key, store.ErrUnavailable, fmt.Sprintf("no byte came after byte %d, in %d turns", d.sum.size, maxIdle))
-		case over, fault.ClassOf(err) != fault.Transient, d.idle == maxIdle:
+		switch cancelled := ctx.Err() != nil; {
+		case cancelled && d.idle == maxIdle:
+			return store.Failed("GET "+d.key, store.ErrUnavailable,
+				fmt.Sprintf("no data received after byte %d in %d attempts", d.sum.size, maxIdle))
+		case cancelled, fault.ClassOf(err) != fault.Transient, d.idle == maxIdle:
 			return err
 		}
 	}
 	return nil
 }
 
-// attempt reads from where the last one ended to the object's end.
+// attempt reads from the current offset to the end of the object.
 func (d *download) attempt(ctx context.Context) error {
 	body, err := d.from.Get(ctx, d.key, store.Range{Offset: d.sum.size, ETag: d.info.ETag})
 	if err != nil {
@@ -124,7 +125,7 @@ func (d *download) attempt(ctx context.Context) error {
 	for {
 		n, err := body.Read(d.buffer)
 		if d.sum.size+int64(n) > d.info.Size {
-			return store.Failed("GET "+d.key, store.ErrChanged, fmt.Sprintf("it goes on behind byte %d", d.info.Size))
+			return store.Failed("GET "+d.key, store.ErrChanged, fmt.Sprintf("it continues past byte %d", d.info.Size))
 		}
 		if _, err := d.out.Write(d.buffer[:n]); err != nil {
 			return scratch.Failed(err)
@@ -135,7 +136,7 @@ func (d *download) attempt(ctx context.Context) error {
 		case !errors.Is(err, io.EOF):
 			return err
 		case d.sum.size < d.info.Size:
-			return store.Failed("GET "+d.key, store.ErrUnavailable, fmt.Sprintf("the answer ended at byte %d of %d", d.sum.size, d.info.Size))
+			return store.Failed("GET "+d.key, store.ErrUnavailable, fmt.Sprintf("the response ended at byte %d of %d", d.sum.size, d.info.Size))
 		default:
 			return nil
 		}

@@ -30,10 +30,10 @@ func recordOf(b []byte) Record {
 	return Record{SizeBytes: int64(len(b)), Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(b))}
 }
 
-func TestSumsInOnePass(t *testing.T) {
+func TestHasherComputesBothChecksums(t *testing.T) {
 	for _, size := range []int{0, 1, 31, 32, 33, 63, 64, 65, 1000, 5000} {
 		content := storetest.Noise(int64(size))
-		s := newSummer()
+		s := newHasher()
 		for rest := content; len(rest) > 0; {
 			n := min(len(rest), 1+rand.IntN(70))
 			_, _ = s.Write(rest[:n])
@@ -62,7 +62,7 @@ func TestFetch(t *testing.T) {
 	}
 }
 
-// Each way in which an artifact is bad, the reason, and the byte or number that the message names.
+// Each kind of damage has its reason, and the message names the offset or number.
 func TestBadArtifactsAreRefused(t *testing.T) {
 	good := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	size := len(good)
@@ -76,25 +76,46 @@ func TestBadArtifactsAreRefused(t *testing.T) {
 		content []byte
 		record  Record
 		reason  string
-		says    string
+		want    string
 	}{
 		{"missing", nil, recordOf(good), backupsv1alpha1.ReasonObjectNotFound, key},
 		{"empty", []byte{}, Record{}, backupsv1alpha1.ReasonArtifactTruncated, "empty"},
 		{"cut by 1", cut(1), recordOf(good), backupsv1alpha1.ReasonArtifactTruncated, fmt.Sprintf("truncated at byte %d of %d", size-1, size)},
-		{"cut by 512", cut(512), recordOf(good), backupsv1alpha1.ReasonArtifactTruncated, fmt.Sprintf("truncated at byte %d of %d", size-512, size)},
-		{"cut by 8192", cut(8192), recordOf(good), backupsv1alpha1.ReasonArtifactTruncated, fmt.Sprintf("truncated at byte %d of %d", size-8192, size)},
+		{
+			"cut by 512", cut(512), recordOf(good), backupsv1alpha1.ReasonArtifactTruncated,
+			fmt.Sprintf("truncated at byte %d of %d", size-512, size),
+		},
+		{
+			"cut by 8192", cut(8192), recordOf(good), backupsv1alpha1.ReasonArtifactTruncated,
+			fmt.Sprintf("truncated at byte %d of %d", size-8192, size),
+		},
 		{"cut by 1, nothing recorded", cut(1), Record{}, backupsv1alpha1.ReasonArtifactTruncated, fmt.Sprintf("ends at byte %d", size-1)},
 		{"cut by 512, nothing recorded", cut(512), Record{}, backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("at byte %d", size-512-32)},
-		{"cut by 8192, nothing recorded", cut(8192), Record{}, backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("at byte %d", size-8192-32)},
-		{"cut by 512, recorded so", cut(512), recordOf(cut(512)), backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("at byte %d", size-512-32)},
-		{"one byte more", append(bytes.Clone(good), 0), recordOf(good), backupsv1alpha1.ReasonArtifactSizeMismatch, "1 more than the record says"},
+		{
+			"cut by 8192, nothing recorded", cut(8192), Record{}, backupsv1alpha1.ReasonArtifactHashMismatch,
+			fmt.Sprintf("at byte %d", size-8192-32),
+		},
+		{
+			"cut by 512, matching record", cut(512), recordOf(cut(512)), backupsv1alpha1.ReasonArtifactHashMismatch,
+			fmt.Sprintf("at byte %d", size-512-32),
+		},
+		{"one byte more", append(bytes.Clone(good), 0), recordOf(good), backupsv1alpha1.ReasonArtifactSizeMismatch, "1 more than recorded"},
 		{"a bit flipped in a value", flipped, recordOf(good), backupsv1alpha1.ReasonArtifactChecksumMismatch, recordOf(good).Checksum[7:]},
-		{"a bit flipped in a value, recorded so", flipped, recordOf(flipped), backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("sha256 at byte %d", size-32)},
-		{"wrong checksum recorded", good, Record{Checksum: recordOf(flipped).Checksum}, backupsv1alpha1.ReasonArtifactChecksumMismatch, recordOf(flipped).Checksum[7:]},
-		{"no checksum recorded but text", good, Record{Checksum: "md5:abc"}, backupsv1alpha1.ReasonArtifactInvalid, "md5:abc"},
+		{
+			"a bit flipped in a value, matching record", flipped, recordOf(flipped),
+			backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("sha256 at byte %d", size-32),
+		},
+		{
+			"wrong checksum recorded", good, Record{Checksum: recordOf(flipped).Checksum},
+			backupsv1alpha1.ReasonArtifactChecksumMismatch, recordOf(flipped).Checksum[7:],
+		},
+		{"malformed checksum", good, Record{Checksum: "md5:abc"}, backupsv1alpha1.ReasonArtifactInvalid, "md5:abc"},
 		{"packed", append([]byte{0x1f, 0x8b, 8}, good...), Record{}, backupsv1alpha1.ReasonArtifactPacked, "gzip"},
 		{"encrypted", append([]byte("age-encryption.org/v1\n"), good...), Record{}, backupsv1alpha1.ReasonArtifactPacked, "age"},
-		{"a database without etcd's sha256", cut(32), Record{}, backupsv1alpha1.ReasonArtifactHashMismatch, fmt.Sprintf("ends at byte %d without", size-32)},
+		{
+			"a database without etcd's sha256", cut(32), Record{}, backupsv1alpha1.ReasonArtifactHashMismatch,
+			fmt.Sprintf("ends at byte %d without", size-32),
+		},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -106,18 +127,18 @@ func TestBadArtifactsAreRefused(t *testing.T) {
 			require.Error(t, err)
 			require.Equal(t, tc.reason, fault.ReasonOf(err, ""), err)
 			require.Equal(t, fault.Terminal, fault.ClassOf(err))
-			require.ErrorContains(t, err, tc.says)
+			require.ErrorContains(t, err, tc.want)
 		})
 	}
 	m := storetest.NewMemory()
 	put(t, m, cut(32))
 	f, err := Fetch(t.Context(), m, key, Record{AllowBare: true}, workspace(t))
-	require.NoError(t, err, "a bare database is taken where the caller says so")
+	require.NoError(t, err, "AllowBare accepts a database without a trailing sha256")
 	_, err = f.Inspect(t.Context(), database.Options{})
 	require.NoError(t, err)
 }
 
-func TestBrokenDownloadsAreTakenUpAgain(t *testing.T) {
+func TestInterruptedDownloadsResume(t *testing.T) {
 	content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	m := storetest.NewMemory()
 	put(t, m, content)
@@ -126,7 +147,7 @@ func TestBrokenDownloadsAreTakenUpAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, content, snapshots.ReadFile(t, f.Path))
 
-	t.Run("but not for ever", func(t *testing.T) {
+	t.Run("gives up without progress", func(t *testing.T) {
 		gets := 0
 		m.Fail = func(verb, _ string) error {
 			if verb != "GET" {
@@ -139,11 +160,11 @@ func TestBrokenDownloadsAreTakenUpAgain(t *testing.T) {
 		}
 		_, err := Fetch(t.Context(), m, key, recordOf(content), workspace(t))
 		require.ErrorIs(t, err, store.ErrUnavailable)
-		require.Equal(t, fault.Transient, fault.ClassOf(err), "a later pass may succeed")
+		require.Equal(t, fault.Transient, fault.ClassOf(err), "a later reconcile may succeed")
 		require.Equal(t, 1+maxIdle, gets)
 	})
-	t.Run("nor on another object", func(t *testing.T) {
-		// storedAgain breaks the first download off, and then there is another object.
+	t.Run("restarts if the object was replaced", func(t *testing.T) {
+		// storedAgain interrupts the first download and replaces the object.
 		storedAgain := func(now []byte) error {
 			gets := 0
 			m.Fail = func(verb, _ string) error {
@@ -160,12 +181,12 @@ func TestBrokenDownloadsAreTakenUpAgain(t *testing.T) {
 			_, err := Fetch(t.Context(), m, key, recordOf(content), workspace(t))
 			return err
 		}
-		require.NoError(t, storedAgain(content), "it begins anew, and finds the same bytes")
+		require.NoError(t, storedAgain(content), "the download restarts and gets the same bytes")
 		require.Equal(t, backupsv1alpha1.ReasonArtifactSizeMismatch, fault.ReasonOf(storedAgain(append(bytes.Clone(content), 1)), ""))
 	})
 }
 
-func TestFetchAsksForScratchFirst(t *testing.T) {
+func TestFetchReservesSpaceBeforeDownloading(t *testing.T) {
 	content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Empty))
 	m := storetest.NewMemory()
 	put(t, m, content)

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -22,30 +23,30 @@ const (
 	readBuffer     = 1 << 20
 )
 
-// Record is what a Backup says of its object.
+// Record holds the expected size and checksum of an object, from its Backup.
 type Record struct {
-	SizeBytes int64  // 0 where it does not say
-	Checksum  string // sha256:<hex> over the whole object; empty where it does not say
-	// AllowBare accepts a database without etcd's sha256 behind it, such as one copied from a data directory.
+	SizeBytes int64  // 0 if unknown
+	Checksum  string // sha256:<hex> of the entire object; empty if unknown
+	// AllowBare accepts a database without etcd's trailing sha256, such as one copied from a data directory.
 	AllowBare bool
 }
 
-// Sums is what the bytes of an object say of themselves.
+// Sums holds the size and checksums computed from an object.
 type Sums struct {
 	Size     int64
 	Whole    [sha256.Size]byte // over all bytes
 	Database [sha256.Size]byte // over all but the last 32
 	Trailer  [sha256.Size]byte // the last 32
-	Head     [headSize]byte    // the first, by which other kinds of file are known
+	Head     [headSize]byte    // the first bytes, which identify other file formats
 }
 
-// Checksum is the whole sum as a Backup records it.
+// Checksum returns the checksum of the entire object in a Backup's format.
 func (s Sums) Checksum() string { return checksumPrefix + hex.EncodeToString(s.Whole[:]) }
 
-// Trailed tells whether the last 32 bytes are etcd's sha256 of those before.
+// Trailed reports whether the last 32 bytes are etcd's sha256 of the preceding ones.
 func (s Sums) Trailed() bool { return s.Size >= trailerSize && s.Trailer == s.Database }
 
-// DatabaseSize is the object's size without the trailing sha256, if it has one.
+// DatabaseSize returns the object's size without the trailing sha256, if it has one.
 func (s Sums) DatabaseSize() int64 {
 	if s.Trailed() {
 		return s.Size - trailerSize
@@ -53,18 +54,18 @@ func (s Sums) DatabaseSize() int64 {
 	return s.Size
 }
 
-// summer computes both sums in one pass: it holds the last 32 bytes back, and the sum over what came before them is read off before they are added.
-type summer struct {
+// hasher computes both checksums in a single read. It holds back the last 32 bytes, and takes the first checksum before it adds them.
+type hasher struct {
 	hash hash.Hash
 	head [headSize]byte
 	tail []byte
 	size int64
 }
 
-func newSummer() *summer { return &summer{hash: sha256.New(), tail: make([]byte, 0, 2*trailerSize)} }
+func newHasher() *hasher { return &hasher{hash: sha256.New(), tail: make([]byte, 0, 2*trailerSize)} }
 
 // Write implements io.Writer.
-func (s *summer) Write(b []byte) (int, error) {
+func (s *hasher) Write(b []byte) (int, error) {
 	if s.size < headSize {
 		copy(s.head[s.size:], b)
 	}
@@ -83,8 +84,8 @@ func (s *summer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sums ends the computation: the sum over everything is in the hash from then on.
-func (s *summer) sums() Sums {
+// sums finishes the computation. Afterwards, the hash covers all bytes.
+func (s *hasher) sums() Sums {
 	out := Sums{Size: s.size, Head: s.head}
 	s.hash.Sum(out.Database[:0])
 	copy(out.Trailer[:], s.tail)
@@ -95,14 +96,14 @@ func (s *summer) sums() Sums {
 
 // HashFile computes the sums of a file.
 func HashFile(ctx context.Context, path string) (Sums, error) {
-	s := newSummer()
+	s := newHasher()
 	if err := hashFile(ctx, path, s); err != nil {
 		return Sums{}, err
 	}
 	return s.sums(), nil
 }
 
-func hashFile(ctx context.Context, path string, s *summer) error {
+func hashFile(ctx context.Context, path string, s *hasher) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -124,7 +125,7 @@ func hashFile(ctx context.Context, path string, s *summer) error {
 	}
 }
 
-// Check holds the sums against the record and against etcd's own sha256 at the end.
+// Check compares the checksums with the expected values and with etcd's trailing sha256.
 func (s Sums) Check(r Record) error {
 	if err := checkSize(s.Size, r); err != nil {
 		return err
@@ -136,24 +137,28 @@ func (s Sums) Check(r Record) error {
 		}
 		if got := hex.EncodeToString(s.Whole[:]); got != strings.ToLower(want) {
 			return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
-				"sha256 over all %d bytes is %s, but the record says %s: the object was changed or damaged after it was recorded", s.Size, got, want)
+				"sha256 over all %d bytes is %s, but the recorded one is %s: the object was changed or damaged after the backup", s.Size, got, want)
 		}
 	}
-	packed := packedBy(s.Head[:])
+	format := detectFormat(s.Head[:])
 	switch {
 	case s.Trailed():
 		return nil
-	case packed != "":
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactPacked, "the object is no snapshot but a file of %s: etcd restores only what it wrote itself; unpack it, and store what was in it", packed)
+	case format != "":
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactPacked,
+			"the object is not a snapshot but a file in %s format: etcd restores only plain snapshots; unpack it and store its content", format)
 	case s.Size%database.SectorSize == 0 && r.AllowBare:
 		return nil
 	case s.Size%database.SectorSize == 0:
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch, "the object ends at byte %d without etcd's own sha256: it was cut off there, or is a database file and no snapshot", s.Size)
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
+			"the object ends at byte %d without etcd's trailing sha256: it was truncated there, or is a database file and not a snapshot", s.Size)
 	case s.Size%database.SectorSize != trailerSize:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
-			"the object is truncated: it ends at byte %d, %d bytes behind a multiple of %d, where a snapshot ends with 32 bytes of etcd's own sha256", s.Size, s.Size%database.SectorSize, database.SectorSize)
+			"the object is truncated: it ends at byte %d, %d bytes after a multiple of %d, but a snapshot ends with 32 bytes of etcd's sha256",
+			s.Size, s.Size%database.SectorSize, database.SectorSize)
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch, "etcd's own sha256 at byte %d is %x, but the %d bytes before it have %x: the snapshot is damaged",
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
+		"etcd's trailing sha256 at byte %d is %x, but the %d bytes before it have %x: the snapshot is damaged",
 		s.Size-trailerSize, s.Trailer, s.Size-trailerSize, s.Database)
 }
 
@@ -166,5 +171,32 @@ func checkSize(size int64, r Record) error {
 	case size < r.SizeBytes:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated, "the object is truncated at byte %d of %d", size, r.SizeBytes)
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonArtifactSizeMismatch, "the object has %d bytes, %d more than the record says", size, size-r.SizeBytes)
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactSizeMismatch, "the object has %d bytes, %d more than recorded",
+		size, size-r.SizeBytes)
+}
+
+// headSize is the length of the longest magic number in fileFormats.
+const headSize = 18
+
+// fileFormats are the formats that other tools wrap snapshots in. A database starts with the ID of its first page, which is 0.
+var fileFormats = []struct{ magic, name string }{
+	{"\x1f\x8b", "gzip"},
+	{"\x28\xb5\x2f\xfd", "zstd"},
+	{"\x04\x22\x4d\x18", "lz4"},
+	{"\xfd7zXZ\x00", "xz"},
+	{"BZh", "bzip2"},
+	{"PK\x03\x04", "zip"},
+	{"age-encryption.org", "encrypted age"},
+	{"Salted__", "encrypted openssl enc"},
+	{"-----BEGIN PGP", "encrypted PGP"},
+}
+
+// detectFormat returns the name of the file's format, or "" if it is not in fileFormats.
+func detectFormat(head []byte) string {
+	for _, p := range fileFormats {
+		if bytes.HasPrefix(head, []byte(p.magic)) {
+			return p.name
+		}
+	}
+	return ""
 }

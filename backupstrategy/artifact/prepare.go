@@ -16,39 +16,38 @@ import (
 const (
 	dataName     = "data"
 	preparedName = "prepared.db"
-	// walSize is what etcdutl allocates for the log of its data folder and behind the last page of the database, and some for the rest.
+	// walSize covers what etcdutl allocates for the WAL and after the last page of the database, plus a margin.
 	walSize = 96 << 20
-	// worthSqueezing is the part of the file that must be free before free pages are left out. It is small, as etcd counts them against its quota.
-	worthSqueezing = 100
+	// Free pages are removed once they make up 1/squeezeDivisor of the file. That is low, because etcd counts them against its quota.
+	squeezeDivisor = 100
 )
 
-// PrepareOptions say how a copy is made ready.
+// PrepareOptions configures Prepare.
 type PrepareOptions struct {
 	Workspace *scratch.Workspace
 	Tools     Tools
-	// Bump is what the revision grows by; see Bump. At least 1.
+	// Bump is added to the revision, and must be at least 1; see Bump.
 	Bump int64
-	// Minor picks the etcdutl, such as "3.6"; empty means the snapshot's own.
+	// Minor selects the etcdutl version, such as "3.6". It defaults to the snapshot's.
 	Minor string
 }
 
-// Prepared is a copy that a restore starts from. It ends with a sha256 of its own, as snapshots do, so tools that verify it accept it.
+// Prepared is the local file of a staged snapshot: the copy that a restore starts from. Like a snapshot, it ends with its sha256.
 type Prepared struct {
 	Path      string
 	SizeBytes int64
 	Checksum  string // sha256:<hex> over all bytes
-	Revision  int64  // of the restored cluster at its start; all before it is compacted
+	Revision  int64  // initial revision of the restored cluster; earlier ones are compacted
 	Etcdutl   string // name of the binary that made it
 }
 
-// PrepareNeed is the scratch space that Prepare needs beside the snapshot of that size: etcdutl makes one copy of it.
+// PrepareNeed returns the additional scratch space that Prepare needs for a snapshot of this size: etcdutl makes one copy.
 func PrepareNeed(size int64) int64 { return size + walSize }
 
-// Prepare makes the copy: etcdutl bumps the revision and marks everything before it compacted, then free pages are left out. The facts must be those of the
-// file.
+// Prepare creates the copy: etcdutl bumps the revision and compacts earlier ones, then free pages are removed. The facts must be f's.
 func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions) (Prepared, error) {
 	if o.Bump < 1 {
-		return Prepared{}, fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "a bump of %d does not move the revision", o.Bump)
+		return Prepared{}, fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "a bump of %d does not increase the revision", o.Bump)
 	}
 	if o.Minor == "" {
 		o.Minor = facts.Minor()
@@ -74,8 +73,11 @@ type preparer struct {
 
 func (p *preparer) run(ctx context.Context) (Prepared, error) {
 	data := p.Workspace.Path(dataName)
-	// The bytes were checked on their way to the disk, a moment ago; once more is a quarter of etcdutl's time.
-	args := []string{"snapshot", "restore", p.file.Path, "--skip-hash-check", "--data-dir", data, "--bump-revision", strconv.FormatInt(p.Bump, 10), "--mark-compacted"}
+	// The checksum was verified during the download. Checking it again would take a quarter of etcdutl's time.
+	args := []string{
+		"snapshot", "restore", p.file.Path, "--skip-hash-check", "--data-dir", data,
+		"--bump-revision", strconv.FormatInt(p.Bump, 10), "--mark-compacted",
+	}
 	if err := run(ctx, p.Workspace.Dir, p.tool, args...); err != nil {
 		return Prepared{}, err
 	}
@@ -93,20 +95,20 @@ func (p *preparer) run(ctx context.Context) (Prepared, error) {
 	if err := p.checkRevision(path); err != nil {
 		return Prepared{}, err
 	}
-	return p.seal(path, sum)
+	return p.appendChecksum(path, sum)
 }
 
-// PreparedBytes is about what the copy of a database takes, given the bytes of its file and of the pages in use.
+// PreparedBytes estimates the size of the copy from the size of the database and of its used pages.
 func PreparedBytes(database, inUse int64) int64 {
-	if database-inUse >= database/worthSqueezing {
+	if database-inUse >= database/squeezeDivisor {
 		return inUse
 	}
 	return database
 }
 
-// compact leaves out the free pages if there are enough of them, or else only what stands behind the last page, and sums up what is left.
-func (p *preparer) compact(ctx context.Context, path string) (*summer, error) {
-	sum := newSummer()
+// compact removes the free pages if there are enough, or else only the space after the last page, and hashes the result.
+func (p *preparer) compact(ctx context.Context, path string) (*hasher, error) {
+	sum := newHasher()
 	if PreparedBytes(p.facts.DatabaseBytes, p.facts.InUseBytes) < p.facts.DatabaseBytes {
 		return sum, database.Squeeze(ctx, path, sum)
 	}
@@ -116,19 +118,20 @@ func (p *preparer) compact(ctx context.Context, path string) (*summer, error) {
 	return sum, hashFile(ctx, path, sum)
 }
 
-// checkRevision makes sure that etcdutl did what it was asked for.
+// checkRevision verifies that etcdutl bumped and compacted the revision.
 func (p *preparer) checkRevision(path string) error {
 	last, compacted, err := database.CopiedRevisions(path)
 	if err != nil {
 		return err
 	}
 	if want := p.revision(); last != want || compacted != want {
-		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "etcdutl left revision %d and compaction at %d, but both should be %d", last, compacted, want)
+		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed,
+			"etcdutl left revision %d and compaction at %d, but both should be %d", last, compacted, want)
 	}
 	return nil
 }
 
-// revision of the copy: etcdutl adds to the last entry's, and a database without entries has none.
+// revision returns the copy's revision. etcdutl adds the bump to the last entry's revision, or to 0 if there are no entries.
 func (p *preparer) revision() int64 {
 	if p.facts.Revisions == 0 {
 		return p.Bump
@@ -136,8 +139,8 @@ func (p *preparer) revision() int64 {
 	return p.facts.Revision + p.Bump
 }
 
-// seal appends the sha256 of the pages.
-func (p *preparer) seal(path string, sum *summer) (Prepared, error) {
+// appendChecksum appends the sha256 of the pages.
+func (p *preparer) appendChecksum(path string, sum *hasher) (Prepared, error) {
 	trailer := sum.sums().Whole
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -149,9 +152,9 @@ func (p *preparer) seal(path string, sum *summer) (Prepared, error) {
 	if err := f.Close(); err != nil {
 		return Prepared{}, scratch.Failed(err)
 	}
-	whole := newSummer()
-	whole.hash, whole.size = sum.hash, sum.size
-	_, _ = whole.Write(trailer[:])
-	sums := whole.sums()
+	total := newHasher()
+	total.hash, total.size = sum.hash, sum.size
+	_, _ = total.Write(trailer[:])
+	sums := total.sums()
 	return Prepared{Path: path, SizeBytes: sums.Size, Checksum: sums.Checksum(), Revision: p.revision(), Etcdutl: filepath.Base(p.tool)}, nil
 }

@@ -23,7 +23,8 @@ import (
 
 const million = 1_000_000
 
-// A prepared copy restores with and without its hash being checked, into the same keys at a bumped revision, and a watch at an old revision ends at once.
+// A prepared copy restores, with or without the hash check, to the same keys at a bumped revision. A watch at an old revision fails
+// immediately.
 func TestPreparedCopiesRestore(t *testing.T) {
 	cases := []struct {
 		version     string
@@ -57,7 +58,7 @@ func TestPreparedCopiesRestore(t *testing.T) {
 	}
 }
 
-// requireConsistent looks at the file: it proves itself as a snapshot does, and holds the same keys.
+// requireConsistent checks that the copy has valid checksums and the same keys as the snapshot.
 func requireConsistent(t *testing.T, p Prepared, facts database.Facts) {
 	t.Helper()
 	sums, err := HashFile(t.Context(), p.Path)
@@ -110,7 +111,7 @@ func restore(t *testing.T, snapshot, version string, skipHash bool) string {
 	return dir
 }
 
-// The control: without the bump, the same watch hangs, which is what the copy is for.
+// Without the bump, a watch at an old revision hangs. This is why the copy is prepared.
 func TestWithoutPreparationOldWatchesHang(t *testing.T) {
 	path := snapshots.Take(t, snapshots.V36, snapshots.Plain)
 	facts, err := database.Inspect(t.Context(), path, database.Options{})
@@ -156,7 +157,7 @@ func TestPrepareUploadAndFetchAgain(t *testing.T) {
 	info, err := m.Head(t.Context(), to)
 	require.NoError(t, err)
 	require.Equal(t, "7f4c", info.Metadata[MetadataOwner])
-	require.Equal(t, p.Checksum, info.Metadata[MetadataChecksum], "tells it from a copy with another revision")
+	require.Equal(t, p.Checksum, info.Metadata[MetadataChecksum], "distinguishes it from a copy with another revision")
 	_, err = Fetch(t.Context(), m, to, Record{SizeBytes: p.SizeBytes, Checksum: p.Checksum}, workspace(t))
 	require.NoError(t, err)
 }
@@ -217,7 +218,8 @@ func TestPrepareRefusals(t *testing.T) {
 	})
 	t.Run("etcdutl does something else", func(t *testing.T) {
 		dir := t.TempDir()
-		script := "#!/bin/sh\nexec " + snapshots.Tool(t, "etcdutl-"+snapshots.V36) + " snapshot restore --skip-hash-check \"$3\" --data-dir \"$6\"\n"
+		script := "#!/bin/sh\nexec " + snapshots.Tool(t, "etcdutl-"+snapshots.V36) +
+			" snapshot restore --skip-hash-check \"$3\" --data-dir \"$6\"\n"
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "etcdutl-3.6.99"), []byte(script), 0o700)) //nolint:gosec // it is to be run
 		o := options
 		o.Tools = Tools{Dir: dir}
@@ -226,14 +228,16 @@ func TestPrepareRefusals(t *testing.T) {
 		require.ErrorContains(t, err, fmt.Sprintf("both should be %d", facts.Revision+million))
 	})
 	p, err := Prepare(t.Context(), f, facts, options)
-	require.NoError(t, err, "after all of that")
+	require.NoError(t, err, "earlier failures leave the workspace usable")
 	requireConsistent(t, p, facts)
 	require.Equal(t, "etcdutl-"+snapshots.V36New, p.Etcdutl, "the newest of the minor")
 }
 
-func TestToolsWithoutBumpAreNotTaken(t *testing.T) {
+func TestToolsWithoutBumpAreSkipped(t *testing.T) {
 	dir := t.TempDir()
-	for name, mode := range map[string]os.FileMode{"etcdutl-3.5.9": 0o700, "etcdutl-3.6.1": 0o600, "etcdutl-3.6.0-rc.1": 0o700, "etcdutl-": 0o700, "etcdutl-3.4.40": 0o700} {
+	for name, mode := range map[string]os.FileMode{
+		"etcdutl-3.5.9": 0o700, "etcdutl-3.6.1": 0o600, "etcdutl-3.6.0-rc.1": 0o700, "etcdutl-": 0o700, "etcdutl-3.4.40": 0o700,
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, mode))
 	}
 	for _, minor := range []string{"3.4", "3.5", "3.6", ""} {
@@ -250,7 +254,7 @@ func TestToolsWithoutBumpAreNotTaken(t *testing.T) {
 	}
 }
 
-// A snapshot of a cluster that was itself restored from a prepared copy is prepared again, further on.
+// A snapshot of a restored cluster can be prepared again, at a higher revision.
 func TestSecondRestore(t *testing.T) {
 	w := workspace(t)
 	f := load(t, w, snapshots.Take(t, snapshots.V36, snapshots.Plain))
@@ -269,7 +273,7 @@ func TestSecondRestore(t *testing.T) {
 	f = load(t, w, again)
 	second, err := database.Inspect(t.Context(), f.Path, database.Options{})
 	require.NoError(t, err)
-	require.Equal(t, facts.Keys.Keys+1, second.Keys.Keys, "the entry of the bump is no key")
+	require.Equal(t, facts.Keys.Keys+1, second.Keys.Keys, "the bump's entry is not counted as a key")
 	require.Equal(t, p.Revision+1, second.Revision)
 	p, err = Prepare(t.Context(), f, second, PrepareOptions{Workspace: w, Tools: tools(t), Bump: million})
 	require.NoError(t, err)

@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// limited makes a workspace of a limit that has a snapshot in it.
+// limited returns a workspace with a size limit and a snapshot in it.
 func limited(t *testing.T, limit int64, content []byte) (*scratch.Workspace, File) {
 	t.Helper()
 	s, err := scratch.New(t.TempDir(), limit, 1)
@@ -34,8 +34,8 @@ func limited(t *testing.T, limit int64, content []byte) (*scratch.Workspace, Fil
 	return w, f
 }
 
-// The limit is over all that a workspace holds at once: the snapshot and etcdutl's copy and log.
-func TestTheLimitIsOverTheWholeWorkspace(t *testing.T) {
+// The limit covers everything in a workspace at once: the snapshot, and etcdutl's copy and WAL.
+func TestLimitCoversEntireWorkspace(t *testing.T) {
 	for _, c := range []snapshots.Content{snapshots.Plain, snapshots.Loose} {
 		t.Run(c.Name, func(t *testing.T) {
 			content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, c))
@@ -51,7 +51,7 @@ func TestTheLimitIsOverTheWholeWorkspace(t *testing.T) {
 			for _, number := range []int64{PrepareNeed(size), size, limit - 1} {
 				require.ErrorContains(t, err, fmt.Sprint(number))
 			}
-			require.FileExists(t, f.Path, "it was not begun")
+			require.FileExists(t, f.Path, "preparation did not start")
 
 			o.Workspace, f = limited(t, limit, content)
 			peak := filepath.Join(t.TempDir(), "peak")
@@ -66,20 +66,21 @@ func TestTheLimitIsOverTheWholeWorkspace(t *testing.T) {
 	}
 }
 
-// measured is an etcdutl that notes, at its end, how much the workspace holds.
+// measured returns an etcdutl wrapper that writes the workspace's final size to a file.
 func measured(t *testing.T, workspace, to string) Tools {
 	t.Helper()
 	du, err := exec.LookPath("du")
 	require.NoError(t, err)
 	cut, err := exec.LookPath("cut")
 	require.NoError(t, err)
-	script := fmt.Sprintf("#!/bin/sh\n%s \"$@\" && %s -sb %s | %s -f1 > %s\n", snapshots.Tool(t, "etcdutl-"+snapshots.V36), du, workspace, cut, to)
+	script := fmt.Sprintf("#!/bin/sh\n%s \"$@\" && %s -sb %s | %s -f1 > %s\n",
+		snapshots.Tool(t, "etcdutl-"+snapshots.V36), du, workspace, cut, to)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "etcdutl-3.6.99"), []byte(script), 0o700)) //nolint:gosec // it is to be run
 	return Tools{Dir: dir}
 }
 
-// What a process that died has left behind neither stays nor counts against the next one's limit.
+// Files left by a dead process are removed and do not count against the limit.
 func TestLeftoversDoNotCountTwice(t *testing.T) {
 	content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Empty))
 	size := int64(len(content))
@@ -102,6 +103,6 @@ func TestLeftoversDoNotCountTwice(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonScratchTooSmall, fault.ReasonOf(w.Need(1), ""))
 	require.NoError(t, w.Close())
 	w, err = s.Open(t.Context(), size)
-	require.NoError(t, err, "a workspace that is closed counts no more")
+	require.NoError(t, err, "a closed workspace no longer counts")
 	require.NoError(t, w.Close())
 }

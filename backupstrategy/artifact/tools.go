@@ -16,31 +16,32 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 const (
 	toolPrefix = "etcdutl-"
-	// childMemory is the heap that the child's runtime tries to stay below.
+	// childMemory is the GOMEMLIMIT of the child process.
 	childMemory = "160MiB"
 	childGrace  = 5 * time.Second
 	outputLimit = 2048
 )
 
-// firstBump is the oldest release of each minor whose etcdutl can bump revisions. Later minors all can.
-var firstBump = map[string]int{"3.4": 1 << 30, "3.5": 10}
+// minBumpPatch is the first patch release of each minor version whose etcdutl can bump revisions. Later minor versions all can.
+var minBumpPatch = map[string]int{"3.4": 1 << 30, "3.5": 10}
 
-// Tools is a folder with etcdutl binaries named etcdutl-<version>, one or more for each minor that can be restored.
+// Tools is a directory with binaries named etcdutl-<version>, at least one for each minor version that can be restored.
 type Tools struct{ Dir string }
 
-// Etcdutl is the newest binary of a minor such as "3.6".
+// Etcdutl returns the path of the newest etcdutl of a minor version such as "3.6".
 func (t Tools) Etcdutl(minor string) (string, error) {
-	return t.newest(toolPrefix, minor, firstBump[minor])
+	return t.newest(toolPrefix, minor, minBumpPatch[minor])
 }
 
-// newest finds the binary with the highest patch version from least on.
-func (t Tools) newest(prefix, minor string, least int) (string, error) {
+// newest returns the binary with the highest patch version that is at least minPatch.
+func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
 	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*"))
 	if err != nil {
 		return "", err
@@ -53,18 +54,19 @@ func (t Tools) newest(prefix, minor string, least int) (string, error) {
 			continue
 		}
 		have = append(have, version)
-		if database.MinorOf(version) == minor && patch >= least && patch > bestPatch {
+		if database.MinorOf(version) == minor && patch >= minPatch && patch > bestPatch {
 			best, bestPatch = name, patch
 		}
 	}
 	if best == "" {
 		sort.Strings(have)
-		return "", fault.Terminalf(backupsv1alpha1.ReasonToolMissing, "no %s of etcd %q that serves here is in %s; there are: %s", strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(have, ", "))
+		return "", fault.Terminalf(backupsv1alpha1.ReasonToolMissing,
+			"no suitable %s for etcd %q in %s; available versions: %s", strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(have, ", "))
 	}
 	return best, nil
 }
 
-// patchOf reads Z of X.Y.Z.
+// patchOf returns Z of X.Y.Z.
 func patchOf(version string) (int, bool) {
 	parts := strings.Split(version, ".")
 	if len(parts) != 3 || database.MinorOf(version) == "" {
@@ -74,7 +76,7 @@ func patchOf(version string) (int, bool) {
 	return patch, err == nil
 }
 
-// run executes a tool in a folder. The child dies with this process and with ctx; of its output the error keeps the end.
+// run executes a tool in a directory. The child is killed when ctx ends or this process dies. An error includes the end of its output.
 func run(ctx context.Context, dir, path string, args ...string) error {
 	// The kernel ties Pdeathsig to the thread that forked.
 	runtime.LockOSThread()
@@ -108,7 +110,21 @@ func (t *tailBuffer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// String is the end of the output in one line of valid text.
+// String returns the end of the output as one line of valid UTF-8.
 func (t *tailBuffer) String() string {
 	return strings.ToValidUTF8(string(bytes.ReplaceAll(bytes.TrimSpace(t.data), []byte("\n"), []byte(" | "))), "")
+}
+
+const serverPrefix = "etcd-"
+
+// Etcd returns the path of the newest etcd server of a minor version such as "3.6".
+func (t Tools) Etcd(minor string) (string, error) { return t.newest(serverPrefix, minor, 0) }
+
+// Unpack restores a verified snapshot, unchanged, into a data directory, with etcdutl's default member name and URLs.
+func Unpack(ctx context.Context, w *scratch.Workspace, f File, tools Tools, minor, name string) error {
+	tool, err := tools.Etcdutl(minor)
+	if err != nil {
+		return err
+	}
+	return run(ctx, w.Dir, tool, "snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", w.Path(name))
 }

@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	// preparedMark stands between the original's name and the UID.
-	preparedMark = ".prepared-"
-	objectSuffix = ".db"
-	// MetadataOwner is the user metadata of a prepared object; its value is the RestoreJob's UID.
+	// preparedInfix separates the original's name from the UID.
+	preparedInfix = ".prepared-"
+	objectSuffix  = ".db"
+	// MetadataOwner is the user metadata key of a staged snapshot that holds the RestoreJob's UID.
 	MetadataOwner = "cozy-etcd-restore-job-uid"
-	// MetadataChecksum is that of the copy. One that is planned again has the same key, owner and, as a rule, size as the one before, and another revision.
+	// MetadataChecksum distinguishes snapshots staged with different revisions, whose key, owner and usually size are the same.
 	MetadataChecksum = "cozy-etcd-checksum"
 )
 
-// PreparedKey is the key of the copy that one RestoreJob makes of an object: beside the original, so whoever may read that may read this, and under a name
-// that no snapshot of the operator has by chance.
+// PreparedKey returns the key of a RestoreJob's staged snapshot. It is next to the original, so the same permissions apply, and its name
+// cannot collide with the operator's snapshots.
 func PreparedKey(original, uid string) string {
-	return strings.TrimSuffix(original, objectSuffix) + preparedMark + uid + objectSuffix
+	return strings.TrimSuffix(original, objectSuffix) + preparedInfix + uid + objectSuffix
 }
 
-// PreparedFor tells which RestoreJob a key belongs to; false for the key of anything but a prepared copy.
+// PreparedFor returns the UID of the RestoreJob that a staged snapshot belongs to, or false for any other key.
 func PreparedFor(key string) (uid string, ok bool) {
 	name, isObject := strings.CutSuffix(key, objectSuffix)
-	i := strings.LastIndex(name, preparedMark)
+	i := strings.LastIndex(name, preparedInfix)
 	if !isObject || i < 0 {
 		return "", false
 	}
-	uid = name[i+len(preparedMark):]
+	uid = name[i+len(preparedInfix):]
 	return uid, uid != "" && !strings.Contains(uid, "/")
 }
 
-// Upload stores a prepared copy and makes sure that the store has all of it.
+// Upload stores a staged snapshot and checks the stored size.
 func Upload(ctx context.Context, to store.Store, key, uid string, p Prepared) error {
 	f, err := os.Open(p.Path)
 	if err != nil {
@@ -53,7 +53,8 @@ func Upload(ctx context.Context, to store.Store, key, uid string, p Prepared) er
 		return err
 	}
 	if info.Size != p.SizeBytes {
-		return store.Failed("HEAD "+key, store.ErrUnavailable, fmt.Sprintf("%d bytes are there of %d that were stored", info.Size, p.SizeBytes))
+		return store.Failed("HEAD "+key, store.ErrUnavailable,
+			fmt.Sprintf("the object has %d bytes, but %d were uploaded", info.Size, p.SizeBytes))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package proving reads from the parameters of a BackupClass how its Backups are proven.
+// Package proving parses the BackupClass parameters for verification ("proof" in released names) and test restores ("drill").
 package proving
 
 import (
@@ -13,42 +13,42 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
-// Parameters of a BackupClass row that say how its Backups are proven. A Backup keeps those that it was made with.
+// Parameters of a BackupClass entry that control verification. A Backup keeps the values that it was created with.
 const (
-	// ParameterLevel is how far Backups are proven: Stored, Verified or Restorable.
+	// ParameterLevel is the verification level: Stored, Verified or Restorable.
 	ParameterLevel = "proof.level"
-	// ParameterSample is the part of the Backups that is verified, in percent.
+	// ParameterSample is the percentage of Backups to verify.
 	ParameterSample = "proof.sample"
-	// ParameterVerifyEvery is when a Backup is verified again; 0 means never.
+	// ParameterVerifyEvery is the interval at which a Backup is verified again; 0 means never.
 	ParameterVerifyEvery = "proof.verifyEvery"
-	// ParameterDrillEvery is how often the newest Backup of an application is started; 0 means never.
+	// ParameterDrillEvery is the interval between test restores of an application's newest Backup; 0 means never.
 	ParameterDrillEvery = "proof.drillEvery"
 )
 
 const (
-	defaultDrillEvery = 24 * time.Hour
-	leastEvery        = time.Minute
+	defaultTestRestoreInterval = 24 * time.Hour
+	minInterval                = time.Minute
 )
 
-// Policy says how Backups are proven.
+// Policy defines how Backups are verified.
 type Policy struct {
-	Level       string // one of the labels
+	Level       string // a value of the verification label
 	Sample      int
 	VerifyEvery time.Duration
 	DrillEvery  time.Duration
 }
 
-// levels in their order.
+// levels is in ascending order.
 var levels = []string{backupsv1alpha1.ProofStored, backupsv1alpha1.ProofVerified, backupsv1alpha1.ProofRestorable}
 
-// Wants tells whether Backups are proven as far as that.
+// Wants reports whether the policy's level is at least the given one.
 func (p Policy) Wants(level string) bool {
 	return slices.Index(levels, p.Level) >= slices.Index(levels, level)
 }
 
-// PolicyOf reads the policy. What is wrong keeps its default, and is told.
+// PolicyOf parses the policy. Invalid parameters keep their defaults and are listed in the error.
 func PolicyOf(parameters map[string]string) (Policy, error) {
-	p := Policy{Level: backupsv1alpha1.ProofRestorable, Sample: 100, DrillEvery: defaultDrillEvery}
+	p := Policy{Level: backupsv1alpha1.ProofRestorable, Sample: 100, DrillEvery: defaultTestRestoreInterval}
 	var problems []string
 	if text := strings.TrimSpace(parameters[ParameterLevel]); text != "" {
 		i := slices.IndexFunc(levels, func(l string) bool { return strings.EqualFold(l, text) })
@@ -66,16 +66,16 @@ func PolicyOf(parameters map[string]string) (Policy, error) {
 			p.Sample = n
 		}
 	}
-	for name, every := range map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterDrillEvery: &p.DrillEvery} {
+	for name, interval := range map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterDrillEvery: &p.DrillEvery} {
 		text := strings.TrimSpace(parameters[name])
 		if text == "" {
 			continue
 		}
 		d, ok := spelling.Duration(text)
-		if !ok || d != 0 && d < leastEvery {
-			problems = append(problems, fmt.Sprintf("%s %q: write a time such as 24h or 7d, at least 1m, or 0 for never", name, text))
+		if !ok || d != 0 && d < minInterval {
+			problems = append(problems, fmt.Sprintf("%s %q: write a duration such as 24h or 7d, at least 1m, or 0 for never", name, text))
 		} else {
-			*every = d
+			*interval = d
 		}
 	}
 	if len(problems) == 0 {
@@ -85,7 +85,7 @@ func PolicyOf(parameters map[string]string) (Policy, error) {
 	return p, fmt.Errorf("parameters: %s", strings.Join(problems, "; "))
 }
 
-// ParametersOf are those of the BackupClass row that a Backup was made with.
+// ParametersOf returns the parameters of the BackupClass entry that a Backup was created with.
 func ParametersOf(b *backupsv1alpha1.Backup) map[string]string {
 	var document backupsv1alpha1.UnderlyingSnapshot
 	if raw := b.Status.UnderlyingResources; raw == nil || json.Unmarshal(raw.Raw, &document) != nil {

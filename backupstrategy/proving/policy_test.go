@@ -13,7 +13,9 @@ func TestPolicy(t *testing.T) {
 	require.Equal(t, Policy{Level: "Restorable", Sample: 100, DrillEvery: 24 * time.Hour}, p)
 	require.True(t, p.Wants("Verified"))
 
-	p, err = PolicyOf(map[string]string{ParameterLevel: " verified", ParameterSample: "10 %", ParameterVerifyEvery: "7d", ParameterDrillEvery: "0"})
+	p, err = PolicyOf(map[string]string{
+		ParameterLevel: " verified", ParameterSample: "10 %", ParameterVerifyEvery: "7d", ParameterDrillEvery: "0",
+	})
 	require.NoError(t, err)
 	require.Equal(t, Policy{Level: "Verified", Sample: 10, VerifyEvery: 7 * 24 * time.Hour}, p)
 	require.True(t, p.Wants("Stored"))
@@ -23,5 +25,5 @@ func TestPolicy(t *testing.T) {
 	for _, name := range []string{ParameterLevel, ParameterSample, ParameterVerifyEvery, ParameterDrillEvery} {
 		require.ErrorContains(t, err, name)
 	}
-	require.Equal(t, "Restorable", p.Level, "what is wrong keeps its default")
+	require.Equal(t, "Restorable", p.Level, "an invalid parameter keeps its default")
 }

@@ -1,4 +1,4 @@
-// Package restoring reads from the parameters of BackupClasses how their Backups are restored.
+// Package restoring parses the BackupClass parameters that control restores.
 package restoring
 
 import (
@@ -8,28 +8,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
-// ParameterMethod is how RestoreJobs restore that do not say it themselves: Replace or Live.
+// ParameterMethod is the default method for RestoreJobs that set none: Replace or Live.
 const ParameterMethod = "restore.method"
 
-// Check says what is wrong with the parameters of a row.
+// Check validates the restore parameters of a BackupClass entry.
 func Check(parameters map[string]string) error {
 	for name, value := range parameters {
 		method := strings.TrimSpace(value)
 		switch {
 		case !strings.HasPrefix(name, "restore."):
 		case name != ParameterMethod:
-			return fmt.Errorf("parameter %q of the BackupClass is not known: there is %s", name, ParameterMethod)
+			return fmt.Errorf("parameter %q of the BackupClass is unknown: the only valid name is %s", name, ParameterMethod)
 		case !strings.EqualFold(method, "Replace") && !strings.EqualFold(method, "Live"):
-			return fmt.Errorf("parameter %q of the BackupClass is %q: give Replace or Live", name, value)
+			return fmt.Errorf("parameter %q of the BackupClass is %q: use Replace or Live", name, value)
 		}
 	}
 	return nil
 }
 
-// Method is what all rows say that lead to a strategy; empty where they do not agree. If a row asks for Live under a misspelled name,
-// the result is no valid method, so that a restore is refused instead of replacing the cluster.
-func Method(rows []map[string]string) string {
-	for _, parameters := range rows {
+// Method returns the method that all entries of a strategy agree on, or "" if they differ. If an entry sets Live under a misspelled name,
+// the result is not a valid method, so that the restore is rejected instead of replacing the cluster.
+func Method(entries []map[string]string) string {
+	for _, parameters := range entries {
 		for _, mistake := range spelling.Parameters(parameters) {
 			if strings.EqualFold(strings.TrimSpace(parameters[mistake.Name]), "Live") {
 				return "misspelled as " + mistake.Name
@@ -37,12 +37,12 @@ func Method(rows []map[string]string) string {
 		}
 	}
 	method := ""
-	for i, parameters := range rows {
-		says := strings.TrimSpace(parameters[ParameterMethod])
-		if i > 0 && !strings.EqualFold(says, method) {
+	for i, parameters := range entries {
+		value := strings.TrimSpace(parameters[ParameterMethod])
+		if i > 0 && !strings.EqualFold(value, method) {
 			return ""
 		}
-		method = says
+		method = value
 	}
 	return method
 }

@@ -6,18 +6,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMethodOfAPlatform(t *testing.T) {
+func TestMethodRequiresEntriesToAgree(t *testing.T) {
 	for _, c := range []struct {
-		rows []string
-		want string
+		entries []string
+		want    string
 	}{
-		{nil, ""}, {[]string{""}, ""}, {[]string{" Live "}, "Live"}, {[]string{"Live", "live"}, "live"}, {[]string{"Live", ""}, ""}, {[]string{"", "Live"}, ""}, {[]string{"Live", "Replace"}, ""},
+		{nil, ""}, {[]string{""}, ""}, {[]string{" Live "}, "Live"}, {[]string{"Live", "live"}, "live"},
+		{[]string{"Live", ""}, ""}, {[]string{"", "Live"}, ""}, {[]string{"Live", "Replace"}, ""},
 	} {
-		var rows []map[string]string
-		for _, method := range c.rows {
-			rows = append(rows, map[string]string{ParameterMethod: method, "bucket": "b"})
+		var entries []map[string]string
+		for _, method := range c.entries {
+			entries = append(entries, map[string]string{ParameterMethod: method, "bucket": "b"})
 		}
-		require.Equal(t, c.want, Method(rows), "%q", c.rows)
+		require.Equal(t, c.want, Method(entries), "%q", c.entries)
 	}
 }
 
@@ -31,6 +32,7 @@ func TestAMisspelledLiveDefaultDoesNotFallBackToReplace(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	require.NoError(t, Check(map[string]string{ParameterMethod: "live", "bucket": "b"}))
-	require.ErrorContains(t, Check(map[string]string{ParameterMethod: "Lvie"}), `"restore.method" of the BackupClass is "Lvie": give Replace or Live`)
-	require.ErrorContains(t, Check(map[string]string{"restore.mode": "Live"}), "there is restore.method")
+	require.ErrorContains(t, Check(map[string]string{ParameterMethod: "Lvie"}),
+		`"restore.method" of the BackupClass is "Lvie": use Replace or Live`)
+	require.ErrorContains(t, Check(map[string]string{"restore.mode": "Live"}), "the only valid name is restore.method")
 }

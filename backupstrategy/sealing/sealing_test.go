@@ -8,14 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyTheNamedCanRead(t *testing.T) {
+func TestOnlyRecipientsCanDecrypt(t *testing.T) {
 	var pairs [3]*age.X25519Identity
 	for i := range pairs {
 		var err error
 		pairs[i], err = age.GenerateX25519Identity()
 		require.NoError(t, err)
 	}
-	to, err := Recipients(map[string]string{AnnotationRecipients: pairs[0].Recipient().String() + ",\n " + pairs[1].Recipient().String() + "\n"})
+	to, err := Recipients(map[string]string{
+		AnnotationRecipients: pairs[0].Recipient().String() + ",\n " + pairs[1].Recipient().String() + "\n",
+	})
 	require.NoError(t, err)
 	require.Len(t, to, 2)
 	items := []Secret{{Namespace: "a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("hush")}}}
@@ -36,18 +38,20 @@ func TestOnlyTheNamedCanRead(t *testing.T) {
 	require.ErrorContains(t, err, "damaged")
 }
 
-// Who mixes the two keys up is told so, without a word of the key.
+// The error explains a mix-up of public and private keys without quoting the key.
 func TestKeysOfTheWrongKind(t *testing.T) {
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	for text, says := range map[string]string{pair.String(): "key 1 is a private one", pair.Recipient().String() + " hunter2": "key 2 is no public key"} {
+	for text, want := range map[string]string{
+		pair.String(): "key 1 is a private key", pair.Recipient().String() + " hunter2": "key 2 is not an age public key",
+	} {
 		_, err := Recipients(map[string]string{AnnotationRecipients: text})
-		require.ErrorContains(t, err, says)
+		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), pair.String())
 		require.NotContains(t, err.Error(), "hunter2")
 	}
 	_, err = Identities(strings.NewReader(pair.Recipient().String()))
-	require.ErrorContains(t, err, "no private key")
+	require.ErrorContains(t, err, "no age private key")
 	none, err := Recipients(nil)
 	require.NoError(t, err)
 	require.Empty(t, none)

@@ -9,19 +9,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Sentinels for errors.Is. Their texts are part of the messages.
+// Sentinel errors for errors.Is. Their texts appear in messages.
 var (
 	ErrNotFound       = errors.New("the object does not exist")
 	ErrBucketNotFound = errors.New("the bucket does not exist")
 	ErrForbidden      = errors.New("access is denied")
 	ErrUnauthorized   = errors.New("the credentials are not accepted")
-	ErrUnavailable    = errors.New("the store does not answer as it should")
+	ErrUnavailable    = errors.New("the store is unavailable")
 	ErrTrust          = errors.New("the store's TLS certificate is not trusted")
-	ErrChanged        = errors.New("the object is no longer the one that was looked at")
-	ErrRefused        = errors.New("the store does not accept the request")
+	ErrChanged        = errors.New("the object has changed since it was first read")
+	ErrRefused        = errors.New("the store rejected the request")
 )
 
-// kinds gives each sentinel its class and reason. Only what an outage explains is worth another try.
+// kinds maps each sentinel to its class and reason. Only an outage is worth retrying.
 var kinds = map[error]struct {
 	class  fault.Class
 	reason string
@@ -36,7 +36,7 @@ var kinds = map[error]struct {
 	ErrRefused:        {fault.Terminal, backupsv1alpha1.ReasonStoreRefused},
 }
 
-// Failed makes an adapter's error from a sentinel: "what: sentinel: detail". The detail must hold no credentials.
+// Failed builds an adapter's error in the form "what: sentinel: detail". The detail must not contain credentials.
 func Failed(what string, sentinel error, detail string) error {
 	kind := kinds[sentinel]
 	err := fmt.Errorf("%s: %w", what, sentinel)
@@ -46,8 +46,8 @@ func Failed(what string, sentinel error, detail string) error {
 	return &fault.Error{Class: kind.class, Reason: kind.reason, Err: err}
 }
 
-// CheckListBucket tells whether the credentials can see that a key is absent. S3 answers 403 instead of 404 to credentials without s3:ListBucket, and
-// the operator's snapshot Job, which looks before it writes, fails on them. The key should be one that does not exist; an object there is no error.
+// CheckListBucket checks that the credentials can detect a missing key. Without s3:ListBucket, S3 returns 403 instead of 404, which fails
+// the operator's snapshot Job, because that checks the key before it writes. The key should not exist, but it is no error if it does.
 func CheckListBucket(ctx context.Context, r Reader, absent string) error {
 	_, err := r.Head(ctx, absent)
 	switch {
@@ -55,7 +55,7 @@ func CheckListBucket(ctx context.Context, r Reader, absent string) error {
 		return nil
 	case errors.Is(err, ErrForbidden):
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
-			"the credentials cannot tell whether %q exists, so no snapshot could be stored with them: grant s3:ListBucket on the bucket: %w", absent, err)
+			"the credentials cannot check whether %q exists, so snapshots would fail: grant s3:ListBucket on the bucket: %w", absent, err)
 	}
 	return err
 }

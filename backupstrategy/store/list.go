@@ -9,30 +9,32 @@ import (
 	"time"
 )
 
-// Listed is an object as a list of the bucket has it.
+// Listed is an entry of a bucket listing.
 type Listed struct {
 	Key      string
 	Size     int64
 	Modified time.Time
 }
 
-// Lister lists a bucket. Only people are shown what it finds: what is removed is always known by its own key.
+// Lister lists a bucket. Listings are only shown to users: deletions always use a known key.
 type Lister interface {
-	// List gives the objects whose keys have a prefix, in the order of their keys. An error ends it.
+	// List yields the objects under a prefix in key order. It stops after an error.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }
 
-// At reads parts of an object where they are, each with a request of its own.
-func At(ctx context.Context, from Reader, key string) io.ReaderAt { return &object{ctx, from, key} }
+// At returns a random-access reader for an object. Each read is a separate request.
+func At(ctx context.Context, from Reader, key string) io.ReaderAt {
+	return &objectReader{ctx, from, key}
+}
 
-type object struct {
+type objectReader struct {
 	ctx  context.Context
 	from Reader
 	key  string
 }
 
 // ReadAt implements io.ReaderAt.
-func (o *object) ReadAt(p []byte, at int64) (int, error) {
+func (o *objectReader) ReadAt(p []byte, at int64) (int, error) {
 	body, err := o.from.Get(o.ctx, o.key, Range{Offset: at})
 	if err != nil {
 		return 0, err
@@ -45,16 +47,16 @@ func (o *object) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// Text reads a small object whole.
-func Text(ctx context.Context, from Reader, key string, most int64) ([]byte, error) {
+// Text reads a small object completely, and fails if it exceeds the limit.
+func Text(ctx context.Context, from Reader, key string, limit int64) ([]byte, error) {
 	body, err := from.Get(ctx, key, Range{})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(body, most+1))
-	if err == nil && int64(len(text)) > most {
-		err = fmt.Errorf("%s: it has more than %d bytes", key, most)
+	text, err := io.ReadAll(io.LimitReader(body, limit+1))
+	if err == nil && int64(len(text)) > limit {
+		err = fmt.Errorf("%s: it has more than %d bytes", key, limit)
 	}
 	return text, err
 }

@@ -1,5 +1,4 @@
-// Package store is the port to an object store: what a restore needs of S3 and nothing more. Adapters live below it; storetest says in tests what every
-// adapter must do.
+// Package store defines the object store interface. Adapters are in subpackages, and must pass the contract tests in storetest.
 package store
 
 import (
@@ -8,7 +7,7 @@ import (
 	"time"
 )
 
-// Info is what a store says of an object without giving its content.
+// Info is an object's metadata.
 type Info struct {
 	Size     int64 // bytes
 	ETag     string
@@ -16,44 +15,44 @@ type Info struct {
 	Metadata map[string]string // user metadata; keys in lower case
 }
 
-// Range says which bytes of which version of an object are wanted. The zero Range is the whole object, whatever its version.
+// Range selects the start offset and the version of an object. The zero value reads any version from the start.
 type Range struct {
 	Offset int64  // first byte; must be below the object's size unless it is 0
-	ETag   string // refuse with ErrChanged unless the object still has it; an empty or a weak one accepts any
+	ETag   string // fail with ErrChanged if the object's ETag differs; an empty or weak ETag matches any
 }
 
 // Reader reads one bucket.
 type Reader interface {
-	// Head tells size and ETag.
+	// Head returns an object's metadata.
 	Head(ctx context.Context, key string) (Info, error)
-	// Get streams from an offset to the end. The caller closes. An end before the object's end is an error of Read, never io.EOF.
+	// Get streams from an offset to the end. The caller must close the stream. If it ends early, Read returns an error other than io.EOF.
 	Get(ctx context.Context, key string, r Range) (io.ReadCloser, error)
 }
 
-// Store reads and writes one bucket. Its errors carry a class and a reason of package fault, and one of this package's sentinels. They name bucket, key
-// and endpoint, and hold no credentials.
+// Store reads and writes one bucket. Its errors have a class and a reason from package fault and wrap one of this package's sentinels. They
+// name the bucket, key and endpoint, and contain no credentials.
 type Store interface {
 	Reader
-	// Put writes an object whole or not at all, in bounded memory. An object of that key is replaced.
+	// Put writes an object atomically, in bounded memory. It replaces an existing object.
 	Put(ctx context.Context, key string, content Content) error
-	// Delete removes an object. An absent one is no error.
+	// Delete deletes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
 }
 
-// Content of an object that is about to be written. Parts of it may be read more than once and at the same time.
+// Content is the data of an object to write. Parts of it may be read repeatedly and concurrently.
 type Content struct {
 	Body     io.ReaderAt
 	Size     int64
-	Metadata map[string]string // tells the content from other content of that key and size, or is empty
+	Metadata map[string]string // must distinguish the content from other content of the same key and size, or be empty
 }
 
-// Purger is a Store whose bucket may keep former versions of its objects: there, Delete only hides the last one.
+// Purger is implemented by stores whose bucket may be versioned, where Delete only hides the latest version.
 type Purger interface {
-	// Purge removes an object with all its versions, for good. An absent one is no error. Where no reader finds it any more, but a version stays, the error is a HiddenError.
+	// Purge deletes all versions of an object, if it exists. It returns a HiddenError if the object is hidden but a version remains.
 	Purge(ctx context.Context, key string) error
 }
 
-// Purge removes an object for good. A Store that is no Purger keeps no versions.
+// Purge permanently deletes an object. A Store that is not a Purger is assumed to keep no versions.
 func Purge(ctx context.Context, s Store, key string) error {
 	if p, ok := s.(Purger); ok {
 		return p.Purge(ctx, key)
@@ -61,11 +60,11 @@ func Purge(ctx context.Context, s Store, key string) error {
 	return s.Delete(ctx, key)
 }
 
-// HiddenError tells that no reader finds an object any more, while the bucket keeps a version of it: a lock, or the lack of a right, stands against more.
+// HiddenError reports that an object is hidden from readers, but a lock or a missing permission prevents deleting one of its versions.
 type HiddenError struct{ Err error }
 
 // Error implements error.
 func (h *HiddenError) Error() string { return h.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (h *HiddenError) Unwrap() error { return h.Err }

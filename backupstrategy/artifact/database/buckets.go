@@ -14,9 +14,9 @@ func (r *report) meta(key string, value []byte) {
 	case "storageVersion":
 		f.StorageVersion = string(value)
 	case "consistent_index":
-		f.ConsistentIndex = number(value)
+		f.ConsistentIndex = decodeUint64(value)
 	case "term":
-		f.Term = number(value)
+		f.Term = decodeUint64(value)
 	case "finishedCompactRev", "scheduledCompactRev":
 		if main, _, ok := parseRevision(value); ok {
 			f.CompactedRevision = max(f.CompactedRevision, main)
@@ -24,7 +24,7 @@ func (r *report) meta(key string, value []byte) {
 	}
 }
 
-func number(b []byte) uint64 {
+func decodeUint64(b []byte) uint64 {
 	if len(b) != 8 {
 		return 0
 	}
@@ -33,7 +33,7 @@ func number(b []byte) uint64 {
 
 func (r *report) alarm(key []byte, at int64) error {
 	var a Alarm
-	err := fields(key, func(n protowire.Number, _ []byte, value uint64) {
+	err := forEachField(key, func(n protowire.Number, _ []byte, value uint64) {
 		switch n {
 		case 1:
 			a.MemberID = strconv.FormatUint(value, 16)
@@ -42,7 +42,7 @@ func (r *report) alarm(key []byte, at int64) error {
 		}
 	})
 	if err != nil {
-		return broken(at, "an alarm cannot be read: %v", err)
+		return damagedAt(at, "an alarm cannot be read: %v", err)
 	}
 	if len(r.facts.Alarms) < maxNames {
 		r.facts.Alarms = append(r.facts.Alarms, a)
@@ -58,10 +58,12 @@ func (r *report) member(key, value []byte, at int64) error {
 		IsLearner  bool     `json:"isLearner"`
 	}
 	if err := json.Unmarshal(value, &m); err != nil {
-		return broken(at, "member %s cannot be read: %v", short(key), err)
+		return damagedAt(at, "member %s cannot be read: %v", quoteKey(key), err)
 	}
 	if len(r.facts.Members) < maxNames {
-		r.facts.Members = append(r.facts.Members, Member{ID: string(key), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner})
+		r.facts.Members = append(r.facts.Members, Member{
+			ID: string(key), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner,
+		})
 	}
 	return nil
 }
@@ -71,7 +73,7 @@ func (r *report) auth(key string, value []byte) {
 	case "authEnabled":
 		r.facts.Auth.Enabled = len(value) == 1 && value[0] == 1
 	case "authRevision":
-		r.facts.Auth.Revision = number(value)
+		r.facts.Auth.Revision = decodeUint64(value)
 	}
 }
 
@@ -79,13 +81,13 @@ func (r *report) user(name string, value []byte, at int64) error {
 	if len(r.facts.Auth.Users) >= maxNames && name != rootUser {
 		return nil
 	}
-	err := fields(value, func(n protowire.Number, text []byte, _ uint64) {
+	err := forEachField(value, func(n protowire.Number, text []byte, _ uint64) {
 		if n == 2 {
 			r.facts.Auth.hashes[name] = append([]byte(nil), text...)
 		}
 	})
 	if err != nil {
-		return broken(at, "user %q cannot be read: %v", name, err)
+		return damagedAt(at, "user %q cannot be read: %v", name, err)
 	}
 	r.facts.Auth.Users = append(r.facts.Auth.Users, name)
 	return nil

@@ -2,20 +2,20 @@ package database
 
 import "iter"
 
-// rootUser is the user that etcd's access control cannot do without.
+// rootUser is the user that etcd's authentication requires.
 const rootUser = "root"
 
-// Difference is what a restore would change in the set of live keys. It does not look at values.
+// Difference describes how a restore would change the set of live keys. Values are not compared.
 type Difference struct {
-	Vanish Change `json:"vanish"` // in the list, not in the snapshot
-	Appear Change `json:"appear"` // in the snapshot, not in the list
+	Vanish Change `json:"vanish"` // deleted: in the list, but not in the snapshot
+	Appear Change `json:"appear"` // created: in the snapshot, but not in the list
 }
 
-// Change is a number of keys by prefix; the prefix of those beyond the limit is empty.
+// Change counts keys by prefix. Prefixes beyond the limit are counted under "".
 type Change struct {
 	Keys     int64            `json:"keys"`
 	Prefixes map[string]int64 `json:"prefixes,omitempty"`
-	// Nodes are the Kubernetes Nodes among the keys, in order, as root/name.
+	// Nodes lists the Kubernetes Nodes among the keys, sorted, as root/name.
 	Nodes []string `json:"nodes,omitempty"`
 }
 
@@ -27,7 +27,7 @@ func (c *Change) add(prefix string) {
 	c.Prefixes[prefix]++
 }
 
-// compare takes the list of keys that the live ones are compared with.
+// compare compares the live keys with a list of keys.
 func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 	r.facts.Difference = &Difference{}
 	for key, err := range list {
@@ -38,7 +38,7 @@ func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 			continue
 		}
 		r.nodes.listed(key)
-		if err := r.tally.list(key, r.prefixes.number(key)); err != nil {
+		if err := r.keys.list(key, r.prefixes.number(key)); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 	return nil
 }
 
-// finish counts what the walk has gathered.
+// finish computes the facts from what the walk collected.
 func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 	if list != nil {
 		if err := r.compare(list); err != nil {
@@ -54,7 +54,7 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		}
 	}
 	counts := make([]Count, len(r.prefixes.names))
-	err := r.tally.each(func(s keyState) {
+	err := r.keys.each(func(s keyState) {
 		if s.flags&stateLive != 0 {
 			counts[s.prefix].Keys++
 			counts[s.prefix].Bytes += s.bytes
@@ -75,7 +75,7 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		r.facts.Keys.Bytes += c.Bytes
 		switch {
 		case c.Keys == 0:
-		case r.prefixes.isRest(uint32(i)): //nolint:gosec // at most maxPrefixes and maxRoots
+		case r.prefixes.isOverflow(uint32(i)): //nolint:gosec // at most maxPrefixes and maxRoots
 			r.rest(c)
 		default:
 			r.facts.Prefixes[r.prefixes.names[i]] = c

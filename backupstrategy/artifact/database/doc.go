@@ -1,9 +1,9 @@
-// Package database reads and shrinks the files of etcd's database without trusting them.
+// Package database reads and shrinks untrusted etcd database files.
 //
-// Memory stays bounded whatever the file's size: it is read in pages, the live set of keys is counted in partitions on disk once it outgrows a fixed number of
-// entries, and the two lists that a report holds (prefixes, names) end at a fixed length.
+// Memory use does not depend on the file's size: the file is read page by page, live keys are counted in partitions on disk above a fixed
+// number, and the lists of prefixes and names have a maximum length.
 //
-// bbolt itself does not check a snapshot. Its Check rebuilds the free list in a goroutine that panics on the first damaged page, which would end the process,
-// and reads pages through a memory map, where a wrong offset is a fatal fault. walk.go makes the same checks on bounded reads and names the byte; only a file
-// that has passed them is given to etcdutl, and bbolt opens here only what etcdutl wrote. squeeze.go leaves the free pages out by the same reads.
+// Snapshots are not checked with bbolt. Its Check rebuilds the free list in a goroutine that panics on a damaged page, and it reads through
+// a memory map, where a wrong offset is a fatal fault. walk.go does the same checks with bounded reads and reports the offset of the
+// damage. Only a file that passes is given to etcdutl, and bbolt opens only etcdutl's output. squeeze.go removes free pages the same way.
 package database

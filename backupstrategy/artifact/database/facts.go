@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -13,20 +14,19 @@ import (
 // maxNames bounds the lists of users, roles, members and alarms.
 const maxNames = 1000
 
-// Facts is what a database says.
+// Facts describes the contents of a database.
 type Facts struct {
 	DatabaseBytes int64 `json:"databaseBytes"` // without the trailing sha256
 	InUseBytes    int64 `json:"inUseBytes"`    // in pages that are not free
 
-	// StorageVersion is what etcd ≥ 3.6 writes into its database, ClusterVersion what the members had agreed on. Either may be empty, as in a cluster that has
-	// just been restored.
+	// StorageVersion is written by etcd 3.6 and later; ClusterVersion is agreed by the members. Either may be empty, as after a restore.
 	StorageVersion string `json:"storageVersion,omitempty"`
 	ClusterVersion string `json:"clusterVersion,omitempty"`
 
 	ConsistentIndex   uint64 `json:"consistentIndex"`
 	Term              uint64 `json:"term"`
-	Revision          int64  `json:"revision"`          // the newest main revision; 1 where nothing was ever written, as etcd counts
-	CompactedRevision int64  `json:"compactedRevision"` // 0 where nothing was compacted; includes a compaction that is only scheduled
+	Revision          int64  `json:"revision"`          // the latest main revision; 1 for an empty database, as in etcd
+	CompactedRevision int64  `json:"compactedRevision"` // 0 if never compacted; includes a scheduled compaction
 	Revisions         int64  `json:"revisions"`         // entries, history included
 
 	Keys   Count   `json:"keys"`
@@ -41,43 +41,43 @@ type Facts struct {
 	// Prefixes counts the live keys by Prefix. Rest counts those of prefixes beyond the limit.
 	Prefixes map[string]Count `json:"prefixes,omitempty"`
 	Rest     *Count           `json:"rest,omitempty"`
-	// Roots counts the live keys by Root. MoreRoots tells that some keys are in none of them.
+	// Roots counts the live keys by Root. MoreRoots is true if the list is incomplete.
 	Roots     map[string]int64 `json:"roots,omitempty"`
 	MoreRoots bool             `json:"moreRoots,omitempty"`
 	// Kubernetes lists, in order, the roots that hold the objects of a Kubernetes cluster.
 	Kubernetes []string `json:"kubernetes,omitempty"`
 	// Encryption lists, by root, the encryption keys that an API server needs to read the live values.
 	Encryption map[string][]EncryptionKey `json:"encryption,omitempty"`
-	// Difference compares the live keys with a list that was given; nil without one.
+	// Difference compares the live keys with Options.Compare. It is nil without that option.
 	Difference *Difference `json:"difference,omitempty"`
 }
 
-// Count is a number of live keys, and of the bytes of keys and values.
+// Count is a number of live keys and the total size of their keys and values.
 type Count struct {
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
 }
 
-// Auth is etcd's own access control as the snapshot holds it.
+// Auth is the state of etcd's authentication in the snapshot.
 type Auth struct {
 	Enabled  bool     `json:"enabled"`
 	Revision uint64   `json:"revision,omitempty"`
 	Users    []string `json:"users,omitempty"`
 	Roles    []string `json:"roles,omitempty"`
 
-	hashes map[string][]byte // bcrypt; of the users listed
+	hashes map[string][]byte // bcrypt hashes of the listed users
 }
 
 // AlarmCorrupt is the type of the alarm that etcd raises when members' data differ.
 const AlarmCorrupt = "CORRUPT"
 
-// Alarm is one that was raised when the snapshot was taken. It comes back with the data.
+// Alarm is an alarm that was active when the snapshot was taken. It is restored with the data.
 type Alarm struct {
 	MemberID string `json:"memberID"` // hex
 	Type     string `json:"type"`     // NOSPACE, CORRUPT
 }
 
-// Member is a row of the member list.
+// Member is an entry of the member list.
 type Member struct {
 	ID         string   `json:"id"` // hex
 	Name       string   `json:"name,omitempty"`
@@ -86,39 +86,38 @@ type Member struct {
 	Learner    bool     `json:"learner,omitempty"`
 }
 
-// Minor is "3.6" or the like, from the storage version, else the cluster version; empty where neither is recorded.
+// Minor returns the minor version, such as "3.6", of the storage version or else the cluster version. It is empty if neither is set.
 func (f Facts) Minor() string {
-	if f.StorageVersion != "" {
-		return MinorOf(f.StorageVersion)
-	}
-	return MinorOf(f.ClusterVersion)
+	return MinorOf(cmp.Or(f.StorageVersion, f.ClusterVersion))
 }
 
-// MinorOf cuts X.Y off a version, with or without a leading v; empty for what is none.
+// MinorOf returns X.Y of a version with an optional leading v, or "" if it is not a version.
 func MinorOf(version string) string {
 	parts := strings.SplitN(strings.TrimPrefix(version, "v"), ".", 3)
-	if len(parts) < 2 || !digits(parts[0]) || !digits(parts[1]) {
+	if len(parts) < 2 || !isShortNumber(parts[0]) || !isShortNumber(parts[1]) {
 		return ""
 	}
 	return parts[0] + "." + parts[1]
 }
 
-func digits(s string) bool {
+func isShortNumber(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789") == "" && len(s) < 6
 }
 
-// CheckPassword tells whether a user of the snapshot can log in with a password. It says nothing while auth is off.
+// CheckPassword checks that a user in the snapshot can log in with a password. It succeeds if auth is disabled.
 func (a Auth) CheckPassword(user, password string) error {
 	if !a.Enabled {
 		return nil
 	}
 	hash, ok := a.hashes[user]
 	if !ok {
-		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch, "the snapshot has auth on but no user %q: whoever restores it is locked out", user)
+		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
+			"the snapshot has auth enabled but no user %q: a restore would lock that user out", user)
 	}
 	if err := bcrypt.CompareHashAndPassword(hash, []byte(password)); err != nil {
 		return fault.Terminalf(backupsv1alpha1.ReasonPasswordWrong,
-			"the snapshot's user %q has another password than the cluster's credentials Secret: put the password of that time into the Secret for the restore, or choose another Backup", user)
+			"the password of user %q in the snapshot differs from the cluster's credentials Secret: "+
+				"put the password from that time into the Secret for the restore, or choose another Backup", user)
 	}
 	return nil
 }

@@ -23,12 +23,13 @@ import (
 const (
 	smallPage = 1024
 	patchSize = 6
-	// patchedRounds are tried by every run of the tests, always the same ones. `go test -fuzz FuzzPatchedDatabase` goes on from there.
+	// patchedRounds is the number of deterministic cases in each test run. `go test -fuzz FuzzPatchedDatabase` explores more.
 	patchedRounds = 6000
 )
 
-// etcdLike are small databases as etcd writes them, with and without a stored free list: branches, free pages, a value of many pages, inline and empty buckets.
-func etcdLike(t testing.TB) [][]byte {
+// sampleDatabases returns small etcd-like databases, with and without a stored free list. They have branches, free pages, a value that
+// spans several pages, and inline and empty buckets.
+func sampleDatabases(t testing.TB) [][]byte {
 	t.Helper()
 	var made [][]byte
 	for _, bare := range []bool{false, true} {
@@ -68,14 +69,14 @@ func writeRound(tx *bbolt.Tx, round int64) error {
 	return errors.Join(tx.Bucket([]byte(bucketLease)).Put(lease, lease), tx.Bucket([]byte(bucketMeta)).Put([]byte("term"), lease))
 }
 
-// patched changes the fields of headers and entries, each six bytes of the recipe one of them, and then corrects the sums of the meta pages, so that the damage gets past them.
+// patched modifies one header or entry field for every six bytes of the recipe, and then fixes the checksums of the meta pages.
 func patched(good, recipe []byte) []byte {
 	b, pages := bytes.Clone(good), len(good)/smallPage
 	for ; len(recipe) >= patchSize; recipe = recipe[patchSize:] {
 		at := int(recipe[0]) % pages * smallPage
-		fields := []int{0, 8, 10, 12} // of a page: its number, kind, entries and overflow
+		fields := []int{0, 8, 10, 12} // page header: ID, flags, count, overflow
 		if recipe[0]%4 == 0 {
-			at, fields = at%(2*smallPage), []int{24, 32, 48, 56, 64} // of a meta page: page size, root, free list, pages, transaction
+			at, fields = at%(2*smallPage), []int{24, 32, 48, 56, 64} // meta page: page size, root, free list, pages, txid
 		}
 		if kind := int(recipe[1]) % 32; kind < len(fields) {
 			at += fields[kind]
@@ -89,7 +90,7 @@ func patched(good, recipe []byte) []byte {
 		case 0:
 			b[at] ^= 1 << (recipe[3] % 8)
 		case 1:
-			b[at] = recipe[3] % byte(min(pages, 255)) // a page that is there
+			b[at] = recipe[3] % byte(min(pages, 255)) // an existing page
 		case 2:
 			b[at]++
 		default:
@@ -105,8 +106,8 @@ func patched(good, recipe []byte) []byte {
 	return b
 }
 
-// counted ends a reader that does not end by itself: no page has to be read more than a few times.
-type counted struct {
+// limitedReader detects endless loops: no page needs to be read more than a few times.
+type limitedReader struct {
 	io.ReaderAt
 	left int
 }
@@ -114,20 +115,20 @@ type counted struct {
 var errEndless = errors.New("more reads than a file of this size can need")
 
 // ReadAt implements io.ReaderAt.
-func (c *counted) ReadAt(b []byte, at int64) (int, error) {
+func (c *limitedReader) ReadAt(b []byte, at int64) (int, error) {
 	if c.left--; c.left < 0 {
 		return 0, errEndless
 	}
 	return c.ReaderAt.ReadAt(b, at)
 }
 
-// tryPatched reads a database of which nothing is known, and holds what is accepted against bbolt. It panics where bbolt does, or the reader.
+// tryPatched walks an arbitrary database and, if it is accepted, compares the result with bbolt's. A panic in either fails the test.
 func tryPatched(t testing.TB, path string, b []byte) (accepted bool) {
 	t.Helper()
-	file := &counted{ReaderAt: bytes.NewReader(b), left: 100 + 4*len(b)/minPageSize}
+	file := &limitedReader{ReaderAt: bytes.NewReader(b), left: 100 + 4*len(b)/minPageSize}
 	entries := map[string]int{}
 	r := newReport(filepath.Dir(path))
-	defer r.tally.close()
+	defer r.keys.close()
 	_, err := walk(t.Context(), file, int64(len(b)), func(bucket, key, value []byte, at int64) error {
 		if key != nil {
 			entries[string(bucket)]++
@@ -140,7 +141,7 @@ func tryPatched(t testing.TB, path string, b []byte) (accepted bool) {
 		return false
 	}
 	require.NoError(t, os.WriteFile(path, b, 0o600))
-	requireSound(t, path)
+	requireValid(t, path)
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
@@ -155,12 +156,12 @@ func tryPatched(t testing.TB, path string, b []byte) (accepted bool) {
 	return true
 }
 
-// Whatever a database claims of itself: the reader neither panics nor reads without end, and what it accepts bbolt reads too, with as many entries.
-func TestPatchedDatabasesAreRefusedOrSound(t *testing.T) {
+// For any input, the walk neither panics nor loops, and bbolt reads the same number of entries from what it accepts.
+func TestPatchedDatabasesAreRejectedOrValid(t *testing.T) {
 	path, random := filepath.Join(t.TempDir(), "s.db"), rand.NewChaCha8([32]byte{1})
-	accepted, good := 0, etcdLike(t)
+	accepted, good := 0, sampleDatabases(t)
 	for _, b := range good {
-		require.True(t, tryPatched(t, path, b), "the databases themselves are sound")
+		require.True(t, tryPatched(t, path, b), "the unmodified databases are valid")
 	}
 	for round := range patchedRounds {
 		recipe := make([]byte, patchSize*(1+round%3))
@@ -169,12 +170,12 @@ func TestPatchedDatabasesAreRefusedOrSound(t *testing.T) {
 			accepted++
 		}
 	}
-	require.Greater(t, accepted, patchedRounds/50, "some damage is none to the structure")
+	require.Greater(t, accepted, patchedRounds/50, "some patches do not affect the structure")
 	require.Less(t, accepted, patchedRounds*3/4)
 }
 
 func FuzzPatchedDatabase(f *testing.F) {
-	good := etcdLike(f)
+	good := sampleDatabases(f)
 	f.Add([]byte{2, 0, 2, 0, 0, 0}, true)
 	f.Add([]byte{4, 3, 3, 0, 9, 0, 3, 20, 1, 5, 0, 0}, false)
 	f.Fuzz(func(t *testing.T, recipe []byte, bare bool) {

@@ -3,25 +3,26 @@ package database
 import (
 	"context"
 	"fmt"
+	"io"
 	"iter"
 	"os"
 	"path/filepath"
 )
 
-// SectorSize divides the size of every database, so what etcd appends is the remainder.
+// SectorSize divides the size of every database, so the remainder is the checksum that etcd appends.
 const SectorSize = 512
 
-// Options of Inspect.
+// Options configures Inspect.
 type Options struct {
-	// DatabaseBytes is the size without the trailing sha256; 0 means to tell by the file's size.
+	// DatabaseBytes is the size without the trailing sha256; 0 derives it from the file's size.
 	DatabaseBytes int64
-	// SpillDir takes partitions of keys of a large snapshot; empty means the file's own folder.
+	// SpillDir receives temporary files for a large snapshot. It defaults to the file's directory.
 	SpillDir string
-	// Compare is a list of keys, each once, in any order, that the live keys are compared with; nil compares nothing.
+	// Compare optionally yields unique keys, in any order, to compare with the live keys.
 	Compare iter.Seq2[[]byte, error]
 }
 
-// Inspect reads every page and every entry of a database. An error of reason ArtifactBroken names the byte that is wrong.
+// Inspect reads every page and entry of a database. An error with reason ArtifactBroken names the offset of the damage.
 func Inspect(ctx context.Context, path string, o Options) (Facts, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -35,13 +36,13 @@ func Inspect(ctx context.Context, path string, o Options) (Facts, error) {
 		o.SpillDir = filepath.Dir(path)
 	}
 	r := newReport(o.SpillDir)
-	defer r.tally.close()
+	defer r.keys.close()
 	d, err := walk(ctx, f, o.DatabaseBytes, r.entry)
 	if err != nil {
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
 	if !r.sawKeys {
-		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), broken(0, "it has no bucket %q: it is not etcd's", bucketKey))
+		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), damagedAt(0, "it has no bucket %q, so it is not an etcd database", bucketKey))
 	}
 	r.facts.DatabaseBytes = o.DatabaseBytes
 	r.facts.InUseBytes = int64(d.reachedCount) * d.meta.pageSize //nolint:gosec // below the file's size
@@ -61,11 +62,11 @@ const (
 	bucketRoles   = "authRoles"
 )
 
-// report gathers facts while the database is walked.
+// report collects facts during a walk.
 type report struct {
 	facts    Facts
 	prefixes *prefixes
-	tally    *tally
+	keys     *keyCounter
 	traits   *traits
 	nodes    nodes
 	sawKeys  bool
@@ -74,11 +75,11 @@ type report struct {
 func newReport(spillDir string) *report {
 	return &report{
 		facts:    Facts{Revision: 1, Auth: Auth{hashes: map[string][]byte{}}, Prefixes: map[string]Count{}, Roots: map[string]int64{}},
-		prefixes: newPrefixes(), tally: newTally(spillDir), traits: newTraits(), nodes: nodes{},
+		prefixes: newPrefixes(), keys: newKeyCounter(spillDir), traits: newTraits(), nodes: nodes{},
 	}
 }
 
-// entry takes what the walk meets. A key of nil announces a bucket, which may be empty.
+// entry is the visitor for walk. A nil key announces a bucket, which may be empty.
 func (r *report) entry(bucket, key, value []byte, at int64) error {
 	if key == nil {
 		r.sawKeys = r.sawKeys || string(bucket) == bucketKey
@@ -109,4 +110,26 @@ func (r *report) entry(bucket, key, value []byte, at int64) error {
 		}
 	}
 	return nil
+}
+
+// Peek reads only the members, versions and alarms, without verification. That takes about a dozen pages, so the file may be remote.
+func Peek(ctx context.Context, file io.ReaderAt, size int64) (Facts, error) {
+	size -= size % SectorSize
+	m, err := readMeta(file, size)
+	if err != nil {
+		return Facts{}, err
+	}
+	r := newReport("")
+	d := newDatabase(file, m)
+	_, err = d.tree(ctx, m.root, 0, keyRange{}, func(e element) error {
+		name := string(e.key)
+		switch name {
+		case bucketMeta, bucketCluster, bucketMembers, bucketAlarm:
+		default:
+			return nil
+		}
+		return d.bucket(ctx, e, func(inner element) error { return r.entry([]byte(name), inner.key, inner.value, inner.at) })
+	})
+	r.facts.DatabaseBytes = size
+	return r.facts, err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// What Inspect reads from the file is what the server that wrote it answers.
+// Inspect reports the same as the server that wrote the file.
 func TestInspectAgreesWithTheServer(t *testing.T) {
 	for _, version := range []string{snapshots.V36, snapshots.V35} {
 		t.Run(version, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestInspectAuth(t *testing.T) {
 		err = f.Auth.CheckPassword("root", "no-such-one")
 		require.Equal(t, backupsv1alpha1.ReasonPasswordWrong, fault.ReasonOf(err, ""))
 		require.NotContains(t, err.Error(), "no-such-one")
-		require.Equal(t, backupsv1alpha1.ReasonAuthMismatch, fault.ReasonOf(f.Auth.CheckPassword("nobody", snapshots.Password), ""))
+		require.Equal(t, backupsv1alpha1.ReasonAuthMismatch, fault.ReasonOf(f.Auth.CheckPassword("unknown", snapshots.Password), ""))
 		b, err := json.Marshal(f)
 		require.NoError(t, err)
 		require.NotContains(t, string(b), "$2a$", "hashes of passwords stay out of reports")
@@ -115,22 +115,22 @@ func TestPrefix(t *testing.T) {
 	}
 }
 
-func TestTallySpillsWithoutChangingTheCount(t *testing.T) {
+func TestSpillingDoesNotChangeCounts(t *testing.T) {
 	path := snapshots.Take(t, snapshots.V36, snapshots.Plain)
 	in, err := Inspect(t.Context(), path, Options{})
 	require.NoError(t, err)
 	for _, limit := range []int{0, 10, 350} {
 		r := newReport(t.TempDir())
-		r.tally.limit = limit
+		r.keys.limit = limit
 		f, size := openDB(t, path)
 		_, err = walk(t.Context(), f, size, r.entry)
 		require.NoError(t, err)
 		out, err := r.finish(nil)
 		require.NoError(t, err)
-		require.NotNil(t, r.tally.partitions)
+		require.NotNil(t, r.keys.partitions)
 		require.Equal(t, in.Keys, out.Keys)
 		require.Equal(t, in.Prefixes, out.Prefixes)
-		r.tally.close()
+		r.keys.close()
 	}
 }
 
@@ -144,11 +144,11 @@ func openDB(t *testing.T, path string) (*os.File, int64) {
 	return f, info.Size() - info.Size()%SectorSize
 }
 
-func TestManyPrefixesEndInTheRest(t *testing.T) {
+func TestExcessPrefixesAreCountedInRest(t *testing.T) {
 	r := newReport(t.TempDir())
 	for i := range 3 * maxPrefixes {
 		key := fmt.Appendf(nil, "/p/%d/k", i)
-		require.NoError(t, r.tally.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
+		require.NoError(t, r.keys.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
 	}
 	f, err := r.finish(nil)
 	require.NoError(t, err)
@@ -169,26 +169,28 @@ func TestCompareWithALiveList(t *testing.T) {
 		}
 	}
 	keys := []string{"flat", "/registry/pods/ns-1/p-1", "/registry/pods/ns-3/p-3", "/new/one/k", "/new/one/l", ""}
-	for _, limit := range []int{tallyLimit, 0, 361} {
+	for _, limit := range []int{counterLimit, 0, 361} {
 		r := newReport(t.TempDir())
-		r.tally.limit = limit
+		r.keys.limit = limit
 		f, size := openDB(t, path)
 		_, err := walk(t.Context(), f, size, r.entry)
 		require.NoError(t, err)
 		facts, err := r.finish(list(keys...))
 		require.NoError(t, err)
 		d := facts.Difference
-		require.Equal(t, Change{Keys: 3, Prefixes: map[string]int64{"/new/one": 2, "/registry/pods": 1}}, d.Vanish, "a key that the snapshot saw deleted vanishes too")
+		require.Equal(t, Change{
+			Keys: 3, Prefixes: map[string]int64{"/new/one": 2, "/registry/pods": 1},
+		}, d.Vanish, "includes a key that is deleted in the snapshot")
 		require.Equal(t, facts.Keys.Keys-2, d.Appear.Keys)
 		require.Zero(t, d.Appear.Prefixes[""], "flat is in both")
-		r.tally.close()
+		r.keys.close()
 	}
 	failed := func(yield func([]byte, error) bool) { yield(nil, context.DeadlineExceeded) }
 	_, err := Inspect(t.Context(), path, Options{Compare: failed})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
-func TestEntriesOfABumpAreNoKeys(t *testing.T) {
+func TestBumpEntriesAreNotKeys(t *testing.T) {
 	r := newReport(t.TempDir())
 	k := make([]byte, revisionSize)
 	binary.BigEndian.PutUint64(k, 77)

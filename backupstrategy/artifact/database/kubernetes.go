@@ -51,7 +51,7 @@ type trait struct {
 	key        EncryptionKey
 }
 
-// traits numbers the traits, so that the tally can keep the last one of each key in two bytes. Number 0 means none.
+// traits numbers the traits, so that the key counter can keep each key's last one in two bytes. Number 0 means none.
 type traits struct {
 	numbers map[trait]uint16
 	live    []bool // by number

@@ -35,9 +35,9 @@ func TestOnlyLiveKeysCountForEncryptionNodesAndLeases(t *testing.T) {
 		require.NoError(t, err)
 	}
 	path := snapshots.Of(t, s)
-	for _, limit := range []int{tallyLimit, 0} {
+	for _, limit := range []int{counterLimit, 0} {
 		r := newReport(t.TempDir())
-		r.tally.limit = limit
+		r.keys.limit = limit
 		f, size := openDB(t, path)
 		_, err = walk(ctx, f, size, r.entry)
 		require.NoError(t, err)
@@ -47,7 +47,7 @@ func TestOnlyLiveKeysCountForEncryptionNodesAndLeases(t *testing.T) {
 			}
 		})
 		require.NoError(t, err)
-		r.tally.close()
+		r.keys.close()
 		require.Equal(t, []string{"a"}, facts.Kubernetes)
 		require.Equal(t, map[string][]EncryptionKey{
 			"a": {{Name: "aescbc:v1:new", Secrets: true}, {Name: Identity, Secrets: true}, {Name: "kms:v2:cloud"}},
@@ -63,7 +63,7 @@ func TestLongKeyNamesAreNotKept(t *testing.T) {
 	r := newReport(t.TempDir())
 	long := strings.Repeat("x", 100_000)
 	for _, key := range []string{"/" + long + "/pods/a", "/a/" + long + "/b"} {
-		require.NoError(t, r.tally.put([]byte(key), keyState{prefix: r.prefixes.number([]byte(key))}))
+		require.NoError(t, r.keys.put([]byte(key), keyState{prefix: r.prefixes.number([]byte(key))}))
 	}
 	facts, err := r.finish(nil)
 	require.NoError(t, err)

@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// load reads a page of a tree into the buffer of its depth and marks it as reached.
+// load reads a page of a tree into the buffer for its depth, and records it as reached.
 func (d *database) load(id uint64, depth int) (*page, error) {
 	p, err := d.read(id, depth)
 	if err != nil {
@@ -16,10 +16,10 @@ func (d *database) load(id uint64, depth int) (*page, error) {
 	span := uint64(len(p.data)) / uint64(d.meta.pageSize) //nolint:gosec // positive
 	for i := id; i < id+span; i++ {
 		if d.reached.has(i) {
-			return nil, broken(d.offset(i), "page %d is reached twice", i)
+			return nil, damagedAt(d.offset(i), "page %d is reached twice", i)
 		}
 		if d.free.has(i) {
-			return nil, broken(d.offset(i), "page %d is in use and on the free list", i)
+			return nil, damagedAt(d.offset(i), "page %d is in use and on the free list", i)
 		}
 		d.reached.set(i)
 		d.reachedCount++
@@ -29,7 +29,7 @@ func (d *database) load(id uint64, depth int) (*page, error) {
 
 func (d *database) read(id uint64, depth int) (*page, error) {
 	if id < 2 || id >= d.meta.pages {
-		return nil, broken(0, "a page refers to page %d of %d", id, d.meta.pages)
+		return nil, damagedAt(0, "a page refers to page %d of %d", id, d.meta.pages)
 	}
 	for len(d.buffers) <= depth {
 		d.buffers = append(d.buffers, make([]byte, d.meta.pageSize))
@@ -41,11 +41,11 @@ func (d *database) read(id uint64, depth int) (*page, error) {
 	}
 	overflow := uint64(binary.LittleEndian.Uint32(buffer[12:]))
 	if got := binary.LittleEndian.Uint64(buffer); got != id {
-		return nil, broken(at, "page %d calls itself page %d", id, got)
+		return nil, damagedAt(at, "page %d has the ID %d in its header", id, got)
 	}
 	if overflow > 0 {
 		if buffer = d.grow(depth, headerOf(buffer, at), overflow); buffer == nil {
-			return nil, broken(at, "page %d says it goes on for %d more pages of %d", id, overflow, d.meta.pages)
+			return nil, damagedAt(at, "page %d claims %d overflow pages in a file of %d pages", id, overflow, d.meta.pages)
 		}
 		if err := readFull(d.file, buffer, at); err != nil {
 			return nil, err
@@ -54,8 +54,8 @@ func (d *database) read(id uint64, depth int) (*page, error) {
 	return headerOf(buffer, at), nil
 }
 
-// grow gives a buffer for a page with overflow, or nil for one that cannot be. Only a leaf of a bucket may be large, and of those only one is read at a time,
-// so a damaged file cannot make a large buffer at each depth.
+// grow returns a buffer for a page with overflow, or nil if the size is implausible. Only bucket leaves may be large, and they share one
+// buffer, so a damaged file cannot allocate a large buffer at each depth.
 func (d *database) grow(depth int, p *page, overflow uint64) []byte {
 	length := (overflow + 1) * uint64(d.meta.pageSize) //nolint:gosec // positive
 	if overflow >= d.meta.pages-p.id || length > maxSpan {
@@ -85,39 +85,39 @@ func (d *database) readFreelist() error {
 		return err
 	}
 	if p.flags != flagFreelist {
-		return broken(p.at, "the free list, page %d, has flags %#x", p.id, p.flags)
+		return damagedAt(p.at, "the free list, page %d, has flags %#x", p.id, p.flags)
 	}
 	ids, count := p.data[pageHeaderSize:], uint64(p.count) //nolint:gosec // 16 bits
 	if p.count == longFreelist {
 		count, ids = binary.LittleEndian.Uint64(ids), ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
-		return broken(p.at, "the free list says it has %d pages, more than it has room for", count)
+		return damagedAt(p.at, "the free list claims %d pages, more than it can hold", count)
 	}
 	for i := range count {
 		id := binary.LittleEndian.Uint64(ids[i*8:])
 		if id < 2 || id >= d.meta.pages || d.free.has(id) || d.reached.has(id) {
-			return broken(p.at, "the free list names page %d of %d, which cannot be free or is named twice", id, d.meta.pages)
+			return damagedAt(p.at, "the free list contains page %d of %d, which cannot be free or is listed twice", id, d.meta.pages)
 		}
 		d.free.set(id)
 	}
 	return nil
 }
 
-// checkLost finds pages that are neither in use nor free, where the file says which are free.
+// checkLost finds pages that are neither in use nor free, if the file has a free list.
 func (d *database) checkLost() error {
 	if d.meta.freelist == noFreelist {
 		return nil
 	}
 	for id := range d.meta.pages {
 		if !d.reached.has(id) && !d.free.has(id) {
-			return broken(d.offset(id), "page %d is neither in use nor free", id)
+			return damagedAt(d.offset(id), "page %d is neither in use nor free", id)
 		}
 	}
 	return nil
 }
 
-// offset of a page. An id that is out of bounds has none.
+// offset returns the position of a page in the file, or 0 if the ID is out of bounds.
 func (d *database) offset(id uint64) int64 {
 	if id >= d.meta.pages {
 		return 0
@@ -129,7 +129,7 @@ func readFull(f io.ReaderAt, b []byte, at int64) error {
 	if _, err := f.ReadAt(b, at); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read the database at byte %d: %w", at, err)
 	} else if err != nil {
-		return broken(at, "the file ends within a page")
+		return damagedAt(at, "the file ends within a page")
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ const (
 	elementSize       = 16 // of branch and leaf alike
 	bucketHeaderSize  = 16
 	metaSize          = 64
-	metaSummed        = 56 // its checksum is over what stands before it
+	metaSummed        = 56 // bytes covered by the checksum
 	flagBranch        = 0x01
 	flagLeaf          = 0x02
 	flagMeta          = 0x04
@@ -34,25 +34,25 @@ const (
 	maxPageSize       = 64 << 10
 	maxSpan           = 64 << 20 // of a leaf with its overflow; etcd refuses values far below that
 	maxSmallSpan      = 1 << 20  // of any other page
-	maxRootDepth      = 8        // of the bucket of buckets, of which etcd has a dozen
+	maxRootDepth      = 8        // of the root bucket; etcd has about a dozen buckets
 	maxDepth          = 48
 	defaultSearchSize = 1024
 )
 
-// meta is what a meta page says of the whole file.
+// meta is the content of a meta page.
 type meta struct {
 	pageSize int64
-	root     uint64 // page of the bucket of buckets
+	root     uint64 // page of the root bucket
 	freelist uint64 // or noFreelist
 	pages    uint64 // in use or free: the high-water mark
 	txid     uint64
 	raw      [metaSize]byte
 }
 
-// size is where the last page ends: in bytes, and never above the file's own size.
+// size returns the offset at which the last page ends. It never exceeds the file's size.
 func (m *meta) size() int64 { return int64(m.pages) * m.pageSize } //nolint:gosec // see readMeta
 
-// openDatabase opens a file for a change and tells how its pages lie.
+// openDatabase opens a file for writing and reads its meta page.
 func openDatabase(path string) (*os.File, meta, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0o600)
 	if err != nil {
@@ -69,12 +69,13 @@ func openDatabase(path string) (*os.File, meta, error) {
 	return f, m, nil
 }
 
-// broken is the error for damage at a byte of the file.
-func broken(at int64, format string, args ...any) error {
+// damagedAt returns the error for damage at an offset.
+func damagedAt(at int64, format string, args ...any) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "the database is damaged at byte %d: %s", at, fmt.Sprintf(format, args...))
 }
 
-// readMeta returns the younger of the two meta pages that are whole. The first stands at byte 0, the second at one page, whose size only a meta page tells.
+// readMeta returns the newer of the valid meta pages. The first is at offset 0. The second is at the page size, which only a meta page
+// records, so it is searched for if the first is invalid.
 func readMeta(f io.ReaderAt, size int64) (meta, error) {
 	var found []meta
 	first, firstErr := metaAt(f, 0)
@@ -89,7 +90,7 @@ func readMeta(f io.ReaderAt, size int64) (meta, error) {
 		}
 		second, err := metaAt(f, at)
 		if err == nil && second.pageSize != at {
-			err = broken(at, "the second meta page says that pages have %d bytes", second.pageSize)
+			err = damagedAt(at, "the second meta page has a page size of %d bytes", second.pageSize)
 		}
 		if err == nil {
 			found = append(found, second)
@@ -100,7 +101,7 @@ func readMeta(f io.ReaderAt, size int64) (meta, error) {
 		}
 	}
 	if len(found) == 0 {
-		return meta{}, broken(0, "neither of its two meta pages is whole (the first: %v)", firstErr)
+		return meta{}, damagedAt(0, "neither of its two meta pages is valid (the first: %v)", firstErr)
 	}
 	m := found[0]
 	for _, other := range found[1:] {
@@ -109,15 +110,16 @@ func readMeta(f io.ReaderAt, size int64) (meta, error) {
 		}
 	}
 	if limit := uint64(size / m.pageSize); m.pages > limit { //nolint:gosec // positive
-		return meta{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated, "the database is truncated: it ends at byte %d of %s", size, bytesOf(m.pages, m.pageSize))
+		return meta{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
+			"the database is truncated: it ends at byte %d of %s", size, formatSize(m.pages, m.pageSize))
 	}
 	if m.root < 2 || m.root >= m.pages {
-		return meta{}, broken(0, "the root is said to be page %d of %d", m.root, m.pages)
+		return meta{}, damagedAt(0, "the meta page puts the root at page %d of %d", m.root, m.pages)
 	}
 	return m, checkMetaHeaders(f, m)
 }
 
-// checkMetaHeaders holds for both meta pages, also for the one that is not used: bbolt panics on a wrong header.
+// checkMetaHeaders checks both meta pages, even the unused one, because bbolt panics on an invalid header.
 func checkMetaHeaders(f io.ReaderAt, m meta) error {
 	for id := range int64(2) {
 		at := id * m.pageSize
@@ -126,31 +128,33 @@ func checkMetaHeaders(f io.ReaderAt, m meta) error {
 			return err
 		}
 		if p := headerOf(b, at); p.id != uint64(id) || p.flags != flagMeta {
-			return broken(at, "meta page %d calls itself page %d with flags %#x", id, p.id, p.flags)
+			return damagedAt(at, "meta page %d has the ID %d and flags %#x in its header", id, p.id, p.flags)
 		}
 	}
 	return nil
 }
 
-func bytesOf(pages uint64, pageSize int64) string {
+func formatSize(pages uint64, pageSize int64) string {
 	if pages > 1<<47 {
 		return fmt.Sprintf("%d pages", pages)
 	}
 	return fmt.Sprint(pages * uint64(pageSize)) //nolint:gosec // positive
 }
 
-// metaAt reads a meta page. One whose checksum is right and the rest is not is terminal: bbolt would use it all the same, and with it another tree than is checked here.
+// metaAt reads a meta page. If its checksum is correct but its content is not, the error is terminal: bbolt would still use that page, and
+// so read a different tree than the one checked here.
 func metaAt(f io.ReaderAt, at int64) (meta, error) {
 	b := make([]byte, pageHeaderSize+metaSize)
 	if _, err := f.ReadAt(b, at); err != nil && !errors.Is(err, io.EOF) {
 		return meta{}, err
 	} else if err != nil {
-		return meta{}, errors.New("the file ends in it")
+		return meta{}, errors.New("the file ends within it")
 	}
 	le := binary.LittleEndian
 	flags, body := le.Uint16(b[8:]), b[pageHeaderSize:]
 	m := meta{
-		pageSize: int64(le.Uint32(body[8:])), root: le.Uint64(body[16:]), freelist: le.Uint64(body[32:]), pages: le.Uint64(body[40:]), txid: le.Uint64(body[48:]),
+		pageSize: int64(le.Uint32(body[8:])), root: le.Uint64(body[16:]), freelist: le.Uint64(body[32:]),
+		pages: le.Uint64(body[40:]), txid: le.Uint64(body[48:]),
 		raw: [metaSize]byte(body),
 	}
 	sum := fnv.New64a()
@@ -163,14 +167,14 @@ func metaAt(f io.ReaderAt, at int64) (meta, error) {
 	case le.Uint64(body[metaSummed:]) != sum.Sum64():
 		return meta{}, errors.New("its checksum is wrong")
 	case flags != flagMeta:
-		return meta{}, broken(at, "a meta page has flags %#x", flags)
+		return meta{}, damagedAt(at, "a meta page has flags %#x", flags)
 	case m.pageSize < minPageSize || m.pageSize > maxPageSize || m.pageSize&(m.pageSize-1) != 0:
-		return meta{}, broken(at, "a meta page says that pages have %d bytes", m.pageSize)
+		return meta{}, damagedAt(at, "a meta page has a page size of %d bytes", m.pageSize)
 	}
 	return m, nil
 }
 
-// page is one page with its overflow, and where it lies in the file. For the page of an inline bucket the offset is that of the bucket's value.
+// page is a page with its overflow, and its offset in the file. An inline bucket's page is inside the bucket's value.
 type page struct {
 	id    uint64
 	at    int64
@@ -188,25 +192,26 @@ type element struct {
 	at     int64  // of the key, in the file
 }
 
-// element reads the i-th entry, or says how it leaves the page.
+// element returns the i-th entry, or an error if it exceeds the page.
 func (p *page) element(i int) (element, error) {
 	le := binary.LittleEndian
 	start := pageHeaderSize + i*elementSize
 	if start+elementSize > len(p.data) {
-		return element{}, broken(p.at, "page %d says it has %d entries, more than it has room for", p.id, p.count)
+		return element{}, damagedAt(p.at, "page %d claims %d entries, more than it can hold", p.id, p.count)
 	}
-	row := p.data[start:]
+	buf := p.data[start:]
 	var e element
 	var pos, keySize, valueSize int64
 	if p.flags == flagBranch {
-		pos, keySize, e.child = int64(le.Uint32(row)), int64(le.Uint32(row[4:])), le.Uint64(row[8:])
+		pos, keySize, e.child = int64(le.Uint32(buf)), int64(le.Uint32(buf[4:])), le.Uint64(buf[8:])
 	} else {
-		e.bucket = le.Uint32(row)&elementIsBucket != 0
-		pos, keySize, valueSize = int64(le.Uint32(row[4:])), int64(le.Uint32(row[8:])), int64(le.Uint32(row[12:]))
+		e.bucket = le.Uint32(buf)&elementIsBucket != 0
+		pos, keySize, valueSize = int64(le.Uint32(buf[4:])), int64(le.Uint32(buf[8:])), int64(le.Uint32(buf[12:]))
 	}
 	from := int64(start) + pos
 	if from+keySize+valueSize > int64(len(p.data)) {
-		return element{}, broken(p.at+int64(start), "entry %d of page %d reaches to byte %d of a page of %d bytes", i, p.id, from+keySize+valueSize, len(p.data))
+		return element{}, damagedAt(p.at+int64(start),
+			"entry %d of page %d extends to byte %d of a page of %d bytes", i, p.id, from+keySize+valueSize, len(p.data))
 	}
 	e.at = p.at + from
 	e.key = p.data[from : from+keySize : from+keySize]
@@ -214,7 +219,7 @@ func (p *page) element(i int) (element, error) {
 	return e, nil
 }
 
-// bitmap marks pages.
+// bitmap is a set of page IDs.
 type bitmap []uint64
 
 func newBitmap(n uint64) bitmap    { return make(bitmap, n/64+1) }

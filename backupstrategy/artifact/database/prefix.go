@@ -2,11 +2,10 @@ package database
 
 import "bytes"
 
-// maxPrefixes bounds the table of a report. Keys of further prefixes are counted as the rest.
+// maxPrefixes limits the number of prefixes in a report. Further ones are counted in Facts.Rest.
 const maxPrefixes = 1000
 
-// Prefix is what a key is counted under: its first two path segments, such as /registry/pods. The last segment is the key's own name and never part of it,
-// so a flat key space is one row and not one for each key.
+// Prefix returns a key's first two path segments, such as /registry/pods, but never its last, so a flat key space has one prefix.
 func Prefix(key []byte) string {
 	rest, lead := key, 0
 	if len(rest) > 0 && rest[0] == '/' {
@@ -32,7 +31,7 @@ const maxNameBytes = 512
 // maxRoots bounds the number of first path segments.
 const maxRoots = 1000
 
-// Root is the first path segment of a key below a slash, such as registry of /registry/pods/a/b; empty for a key without one. Kamaji gives each tenant one.
+// Root returns a key's first path segment, such as registry for /registry/pods/a/b, or "". Kamaji gives each tenant its own root.
 func Root(key []byte) string {
 	if len(key) == 0 || key[0] != '/' {
 		return ""
@@ -44,17 +43,17 @@ func Root(key []byte) string {
 	return string(key[1 : 1+end])
 }
 
-// prefixes numbers the prefixes that have been met. Number 0 is the rest. A prefix beyond the limit counts as the rest of its root, as long as there is room
-// for roots, so that each root that has a key is known.
+// prefixes numbers the prefixes. A prefix beyond the limit goes to an overflow entry for its root, so that every root is still known. Once
+// there are too many roots as well, it goes to number 0.
 type prefixes struct {
-	numbers map[string]uint32
-	names   []string          // by number; empty for a rest
-	rests   map[string]uint32 // by root
-	roots   []string          // by number
+	numbers  map[string]uint32
+	names    []string          // by number; empty for an overflow entry
+	overflow map[string]uint32 // by root
+	roots    []string          // by number
 }
 
 func newPrefixes() *prefixes {
-	return &prefixes{numbers: map[string]uint32{}, names: []string{""}, rests: map[string]uint32{}, roots: []string{""}}
+	return &prefixes{numbers: map[string]uint32{}, names: []string{""}, overflow: map[string]uint32{}, roots: []string{""}}
 }
 
 func (p *prefixes) number(key []byte) uint32 {
@@ -70,20 +69,20 @@ func (p *prefixes) number(key []byte) uint32 {
 	if len(root) > maxNameBytes {
 		root = "" // counted like a key without a root, so that the list of roots still counts as complete
 	}
-	n, ok := p.rests[root]
+	n, ok := p.overflow[root]
 	switch {
 	case ok:
-	case len(p.rests) >= maxRoots:
+	case len(p.overflow) >= maxRoots:
 		return 0
 	default:
 		n = p.add("", root)
-		p.rests[root] = n
+		p.overflow[root] = n
 	}
 	return n
 }
 
-// isRest tells apart the rests from the prefix of keys without a slash, which is empty, too.
-func (p *prefixes) isRest(n uint32) bool {
+// isOverflow distinguishes overflow entries from the prefix of keys without a slash, whose name is also empty.
+func (p *prefixes) isOverflow(n uint32) bool {
 	name := p.names[n]
 	return name == "" && (n == 0 || p.numbers[name] != n)
 }

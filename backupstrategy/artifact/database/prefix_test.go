@@ -13,18 +13,18 @@ func TestRoot(t *testing.T) {
 	}
 }
 
-// However many prefixes there are, each root is known, as a control plane's survival is told by it, until there are too many roots as well.
+// Roots show which control planes survive a restore, so each is counted regardless of the number of prefixes, up to the limit on roots.
 func TestEveryRootIsCounted(t *testing.T) {
 	count := func(roots int) Facts {
 		r := newReport(t.TempDir())
 		for i := range roots {
 			for j := range 5 {
 				key := fmt.Appendf(nil, "/t%d/r%d/k", i, j)
-				require.NoError(t, r.tally.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
+				require.NoError(t, r.keys.put(key, keyState{prefix: r.prefixes.number(key), bytes: 10}))
 			}
 		}
 		for _, key := range []string{"flat", "/x"} {
-			require.NoError(t, r.tally.put([]byte(key), keyState{prefix: r.prefixes.number([]byte(key)), bytes: 1}))
+			require.NoError(t, r.keys.put([]byte(key), keyState{prefix: r.prefixes.number([]byte(key)), bytes: 1}))
 		}
 		f, err := r.finish(nil)
 		require.NoError(t, err)

@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
@@ -10,19 +11,18 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Revision is an entry of the key space: what wrote or deleted a key once.
+// Revision is one write or deletion of a key.
 type Revision struct {
 	Key     []byte // valid during the visit only
 	Main    int64
 	Deleted bool
-	Lease   int64 // that the key hangs on; 0 without one
-	// At and Size say where the entry lies in the file; see ValueAt.
+	Lease   int64 // 0 if the key has no lease
+	// At and Size locate the entry in the file; see ValueAt.
 	At   int64
 	Size int
 }
 
-// Revisions visits the key space in the order in which it was written, and checks the whole file on the way, as Inspect does. Size is the database's without the
-// trailing sha256; 0 means to tell by the file's size.
+// Revisions visits all revisions in order, and checks the file's structure as Inspect does. For size, see Options.DatabaseBytes.
 func Revisions(ctx context.Context, path string, size int64, each func(Revision) error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -36,26 +36,11 @@ func Revisions(ctx context.Context, path string, size int64, each func(Revision)
 		if key == nil || string(bucket) != bucketKey {
 			return nil
 		}
-		r := Revision{At: at + int64(len(key)), Size: len(value)}
-		var ok bool
-		if r.Main, r.Deleted, ok = parseRevision(key); !ok {
-			return broken(at, "%s is no revision of a key", short(key))
+		main, deleted, kv, err := parseEntry(key, value, at)
+		if err != nil || len(kv.key) == 0 { // a restore with a revision bump leaves an entry without a key
+			return err
 		}
-		err := fields(value, func(number protowire.Number, text []byte, n uint64) {
-			switch number {
-			case 1:
-				r.Key = text
-			case 6:
-				r.Lease = int64(n) //nolint:gosec // as etcd wrote it
-			}
-		})
-		if err != nil {
-			return broken(at, "what revision %d wrote cannot be read: %v", r.Main, err)
-		}
-		if len(r.Key) == 0 { // what a restore with a bump leaves behind
-			return nil
-		}
-		return each(r)
+		return each(Revision{Key: kv.key, Main: main, Deleted: deleted, Lease: kv.lease, At: at + int64(len(key)), Size: len(value)})
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", filepath.Base(path), err)
@@ -63,21 +48,17 @@ func Revisions(ctx context.Context, path string, size int64, each func(Revision)
 	return nil
 }
 
-// ValueAt reads the value of a revision again.
-func ValueAt(f io.ReaderAt, at int64, size int) (value []byte, err error) {
+// ValueAt reads the value of a Revision.
+func ValueAt(f io.ReaderAt, at int64, size int) ([]byte, error) {
 	entry := make([]byte, size)
 	if err := readFull(f, entry, at); err != nil {
 		return nil, err
 	}
-	err = fields(entry, func(number protowire.Number, text []byte, _ uint64) {
-		if number == 5 {
-			value = text
-		}
-	})
-	return value, err
+	kv, err := keyValue(entry)
+	return kv.value, err
 }
 
-// databaseSize leaves out what etcd appends, unless the size is known.
+// databaseSize returns the known size, or else the file's size without the trailing sha256.
 func databaseSize(f *os.File, known int64) (int64, error) {
 	if known != 0 {
 		return known, nil
@@ -87,4 +68,99 @@ func databaseSize(f *os.File, known int64) (int64, error) {
 		return 0, err
 	}
 	return info.Size() - info.Size()%SectorSize, nil
+}
+
+const (
+	revisionSize = 17 // main, an underscore, sub
+	tombstone    = 't'
+)
+
+// revision processes an entry of the key bucket: a revision, and the key and value that it wrote.
+func (r *report) revision(key, value []byte, at int64) error {
+	main, deleted, kv, err := parseEntry(key, value, at)
+	if err != nil {
+		return err
+	}
+	r.facts.Revision = max(r.facts.Revision, main)
+	r.facts.Revisions++
+	if len(kv.key) == 0 {
+		// A restore with a revision bump leaves an entry without a key.
+		return nil
+	}
+	prefix := r.prefixes.number(kv.key)
+	r.nodes.written(kv.key, deleted)
+	if deleted {
+		return r.keys.remove(kv.key, prefix)
+	}
+	s := keyState{bytes: int64(len(kv.key) + len(kv.value)), prefix: prefix, trait: r.traits.number(kv.key, kv.value)}
+	if kv.lease != 0 {
+		s.flags = stateLeased
+	}
+	return r.keys.put(kv.key, s)
+}
+
+// parseEntry decodes an entry of the key bucket that starts at this offset.
+func parseEntry(key, value []byte, at int64) (main int64, deleted bool, kv storedKey, err error) {
+	main, deleted, ok := parseRevision(key)
+	if !ok {
+		return 0, false, kv, damagedAt(at, "%s is not a valid revision", quoteKey(key))
+	}
+	if kv, err = keyValue(value); err != nil {
+		return 0, false, kv, damagedAt(at, "the value of revision %d cannot be read: %v", main, err)
+	}
+	return main, deleted, kv, nil
+}
+
+func parseRevision(b []byte) (main int64, deleted, ok bool) {
+	if len(b) != revisionSize && (len(b) != revisionSize+1 || b[revisionSize] != tombstone) || b[8] != '_' || b[0] > 0x7f {
+		return 0, false, false
+	}
+	return int64(binary.BigEndian.Uint64(b)), len(b) > revisionSize, true //nolint:gosec // the sign bit is clear
+}
+
+// storedKey is the part of a mvccpb.KeyValue that is counted.
+type storedKey struct {
+	key, value []byte
+	lease      int64
+}
+
+func keyValue(b []byte) (kv storedKey, err error) {
+	err = forEachField(b, func(number protowire.Number, text []byte, n uint64) {
+		switch number {
+		case 1:
+			kv.key = text
+		case 5:
+			kv.value = text
+		case 6:
+			kv.lease = int64(n)
+		}
+	})
+	return kv, err
+}
+
+// forEachField calls each for every field of a protobuf message, with text set for bytes and value for varints.
+func forEachField(b []byte, each func(number protowire.Number, text []byte, value uint64)) error {
+	for len(b) > 0 {
+		number, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		b = b[n:]
+		var text []byte
+		var value uint64
+		switch kind {
+		case protowire.BytesType:
+			text, n = protowire.ConsumeBytes(b)
+		case protowire.VarintType:
+			value, n = protowire.ConsumeVarint(b)
+		default:
+			n = protowire.ConsumeFieldValue(number, kind, b)
+		}
+		if n < 0 {
+			return protowire.ParseError(n)
+		}
+		each(number, text, value)
+		b = b[n:]
+	}
+	return nil
 }

@@ -14,14 +14,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// squeezeBuffer is the size of each buffer that a database is read and written through.
+// squeezeBuffer is the size of the read and write buffers.
 const squeezeBuffer = 1 << 20
 
-// Squeeze moves the pages of a database that are in use to its front, in their old order, cuts the file behind them and writes what it now has to sum as
-// well. Only the numbers of pages change, so it costs about as much as reading the file twice; rewriting entry by entry, as bbolt's own Compact does, costs
-// several times what etcdutl takes for all of a restore. It works in the file itself, as a second copy costs more than all the rest once the disk cache is
-// full. A page never moves up, so none is overwritten before it is read; a file that squeeze leaves halfway is lost, and its maker begins again.
-// The file has no free list afterwards, as etcd's own have none.
+// Squeeze removes the free pages of a database in place, keeps the order of the others, and also writes the result to sum. Like etcd's own
+// files, the result has no free list.
+//
+// Only page IDs change, so it costs about as much as reading the file twice. Rewriting each entry, as bbolt's Compact does, takes several
+// times as long as etcdutl's entire restore, and a second copy dominates the cost once the page cache is full. Pages only move towards the
+// start, so none is overwritten before it is read. If Squeeze is interrupted, the file is unusable.
 func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	f, m, err := openDatabase(path)
 	if err != nil {
@@ -29,11 +30,13 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	}
 	defer func() { _ = f.Close() }()
 	ahead := &readAhead{file: f, size: m.size(), buffer: make([]byte, 0, squeezeBuffer)}
-	c := &squeezer{database: database{file: ahead, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), reachedCount: 2}}
-	if err := c.reach(ctx); err != nil {
+	c := &squeezer{database: *newDatabase(ahead, m)}
+	c.reachedCount = 2
+	if err := c.findUsedPages(ctx); err != nil {
 		return err
 	}
-	if err := alongside(sum, func(sum io.Writer) error { return c.write(ctx, io.MultiWriter(io.NewOffsetWriter(f, 0), sum)) }); err != nil {
+	write := func(sum io.Writer) error { return c.write(ctx, io.MultiWriter(io.NewOffsetWriter(f, 0), sum)) }
+	if err := writeConcurrently(sum, write); err != nil {
 		return err
 	}
 	if err := f.Truncate(int64(c.reachedCount) * m.pageSize); err != nil { //nolint:gosec // not above the file's size
@@ -45,8 +48,8 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	return nil
 }
 
-// alongside lets a writer work in a goroutine of its own, at most one buffer behind.
-func alongside(to io.Writer, work func(io.Writer) error) error {
+// writeConcurrently passes what work writes to a writer in another goroutine, which is at most one buffer behind.
+func writeConcurrently(to io.Writer, work func(io.Writer) error) error {
 	reader, writer := io.Pipe()
 	var group errgroup.Group
 	group.Go(func() error {
@@ -57,17 +60,17 @@ func alongside(to io.Writer, work func(io.Writer) error) error {
 	return errors.Join(err, writer.Close(), group.Wait())
 }
 
-// squeezer renumbers pages: the new number of a page is the number of pages in use before it.
+// squeezer renumbers pages: a page's new ID is the number of used pages before it.
 type squeezer struct {
 	database
 	before []uint64 // pages in use before each word of reached
 }
 
-// squeezeDepth is the depth at which load allows for a leaf of any size.
+// squeezeDepth is a depth at which load accepts large leaves.
 const squeezeDepth = maxRootDepth
 
-// reach marks the pages of all trees, those of buckets within buckets included. Each page is read into the same buffer, so what it refers to is noted first.
-func (s *squeezer) reach(ctx context.Context) error {
+// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so references are copied first.
+func (s *squeezer) findUsedPages(ctx context.Context) error {
 	s.reached.set(0)
 	s.reached.set(1)
 	var below []uint64
@@ -85,7 +88,7 @@ func (s *squeezer) reach(ctx context.Context) error {
 		if err := eachReference(p, func(b []byte) { below = append(below, binary.LittleEndian.Uint64(b)) }); err != nil {
 			return err
 		}
-		// The first is read next: trees lie about in the order of their keys.
+		// Push in reverse, so that pages are read in key order, which is roughly their order in the file.
 		for i := len(below) - 1; i >= 0; i-- {
 			next = append(next, below[i])
 		}
@@ -97,18 +100,18 @@ func (s *squeezer) reach(ctx context.Context) error {
 	return nil
 }
 
-// eachReference gives the places on a page of a tree that hold the number of another page.
+// eachReference calls each for every field of a tree page that holds the ID of another page.
 func eachReference(p *page, each func(b []byte)) error {
 	if p.flags != flagBranch && p.flags != flagLeaf {
-		return broken(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", p.id, p.flags)
+		return damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", p.id, p.flags)
 	}
 	for i := range p.count {
 		if p.flags == flagBranch {
 			if _, err := p.element(i); err != nil {
 				return err
 			}
-			row := pageHeaderSize + i*elementSize
-			each(p.data[row+8 : row+elementSize])
+			buf := pageHeaderSize + i*elementSize
+			each(p.data[buf+8 : buf+elementSize])
 			continue
 		}
 		e, err := p.element(i)
@@ -117,7 +120,7 @@ func eachReference(p *page, each func(b []byte)) error {
 			return err
 		case !e.bucket:
 		case len(e.value) < bucketHeaderSize:
-			return broken(e.at, "bucket %q has a header of %d bytes", short(e.key), len(e.value))
+			return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
 		case binary.LittleEndian.Uint64(e.value) != 0: // else it is inline
 			each(e.value[:8])
 		}
@@ -125,7 +128,7 @@ func eachReference(p *page, each func(b []byte)) error {
 	return nil
 }
 
-// renumbered is the new number of a page in use.
+// renumbered returns the new ID of a used page.
 func (s *squeezer) renumbered(id uint64) uint64 {
 	word := id / 64
 	return s.before[word] + uint64(bits.OnesCount64(s.reached[word]&(1<<(id%64)-1)))
@@ -166,7 +169,7 @@ func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 	return nil
 }
 
-// writeMetas writes both meta pages, of which the first is the younger, as in a snapshot.
+// writeMetas writes both meta pages. The first is the newer one, as in a snapshot.
 func (s *squeezer) writeMetas(out io.Writer) error {
 	le := binary.LittleEndian
 	for id := range uint64(2) {
@@ -189,24 +192,24 @@ func (s *squeezer) writeMetas(out io.Writer) error {
 	return nil
 }
 
-// readAhead reads larger and larger pieces while the places that are asked for ascend, and no more than is asked for after a jump.
+// readAhead doubles its read size while offsets ascend, and resets it after a jump.
 type readAhead struct {
 	file   io.ReaderAt
 	size   int64
 	at     int64 // of the buffer in the file
 	buffer []byte
-	window int64 // size of the last piece
+	window int64 // size of the last read
 }
 
 // ReadAt implements io.ReaderAt.
 func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
-	length, most, end := int64(len(b)), int64(cap(r.buffer)), r.at+int64(len(r.buffer))
-	if length > most {
+	length, limit, end := int64(len(b)), int64(cap(r.buffer)), r.at+int64(len(r.buffer))
+	if length > limit {
 		return r.file.ReadAt(b, at)
 	}
 	if at < r.at || at+length > end {
 		if r.at <= at && at <= end+r.window {
-			r.window = min(2*r.window, most)
+			r.window = min(2*r.window, limit)
 		} else {
 			r.window = 0
 		}

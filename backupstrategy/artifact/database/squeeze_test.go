@@ -38,7 +38,7 @@ func TestSqueezeAnEmptyDatabase(t *testing.T) {
 	requireSqueezed(t, from)
 }
 
-// A database of many buffers is read ahead of where it is written.
+// In a database larger than the buffers, reads run ahead of writes.
 func TestSqueezeADatabaseOfManyBuffers(t *testing.T) {
 	from := filepath.Join(t.TempDir(), "from.db")
 	db := openBolt(t, from, false)
@@ -89,7 +89,7 @@ func requireSqueezed(t *testing.T, from string) {
 		return nil
 	}))
 	require.LessOrEqual(t, int64(len(squeezed)), inUse, "no free page is left, and no free list")
-	// It must be as good to write to.
+	// The result must be writable.
 	require.NoError(t, copied.Close())
 	copied = openBolt(t, to, false)
 	require.NoError(t, copied.Update(func(tx *bbolt.Tx) error {
@@ -113,7 +113,7 @@ func openBolt(t *testing.T, path string, readOnly bool) *bbolt.DB {
 	return db
 }
 
-// contents is a sum over all buckets, entries and sequences.
+// contents returns a checksum of all buckets, entries and sequences.
 func contents(t *testing.T, db *bbolt.DB) string {
 	t.Helper()
 	sum := sha256.New()
@@ -139,7 +139,9 @@ func addBucket(sum hash.Hash, name []byte, b *bbolt.Bucket) error {
 // makeRandom writes and deletes in several transactions, so that pages in use and free ones alternate.
 func makeRandom(t *testing.T, random *rand.Rand, path string) {
 	t.Helper()
-	options := &bbolt.Options{NoFreelistSync: random.IntN(2) == 0, NoSync: true, NoGrowSync: true, PageSize: []int{0, 1024, 16384}[random.IntN(3)]}
+	options := &bbolt.Options{
+		NoFreelistSync: random.IntN(2) == 0, NoSync: true, NoGrowSync: true, PageSize: []int{0, 1024, 16384}[random.IntN(3)],
+	}
 	db, err := bbolt.Open(path, 0o600, options)
 	require.NoError(t, err)
 	for range 1 + random.IntN(8) {
@@ -195,8 +197,8 @@ func TestSqueezeRefusals(t *testing.T) {
 	})
 }
 
-// Damage that Inspect would have found ends with an error, never with a panic or a loop.
-func TestSqueezeOfDamagedDatabasesEnds(t *testing.T) {
+// Damage that Inspect would have found never causes a panic or an endless loop.
+func TestSqueezeTerminatesOnDamagedDatabases(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "squeezed.db")
 	random := rand.New(rand.NewPCG(9, 1)) //nolint:gosec // the same each time
 	makeRandom(t, random, path)
@@ -211,7 +213,7 @@ func TestSqueezeOfDamagedDatabasesEnds(t *testing.T) {
 	}
 }
 
-// Whatever the order of places, reading ahead gives what the file has, and the end of the file as such.
+// For any order of offsets, readAhead returns the file's bytes and reports the end of the file.
 func TestReadAhead(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 1)) //nolint:gosec // the same each time
 	content := make([]byte, 40_000)

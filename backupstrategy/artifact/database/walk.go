@@ -8,34 +8,38 @@ import (
 	"io"
 )
 
-// visit is told every bucket below the root, with a key of nil, and then its entries, in order of keys. The slices are valid during the call only; at is the
-// byte of the key in the file.
-type visit func(bucket, key, value []byte, at int64) error
+// visitor is called once per bucket with a nil key, and then for its entries in key order. The slices are valid only during the call, and
+// at is the key's offset in the file.
+type visitor func(bucket, key, value []byte, at int64) error
 
-// database is a bbolt file that is being read page by page.
+// database reads a bbolt file page by page.
 type database struct {
 	file io.ReaderAt
 	meta meta
-	// reached and free are the pages that belong to a tree, and those that the free list names. A page is in exactly one of them; without a stored free list
-	// whatever no tree reaches is free.
+	// Each page is either reached from a tree or on the free list. Without a stored free list, all unreached pages are free.
 	reached, free bitmap
 	reachedCount  uint64
 	buffers       [][]byte // one for each depth
 	large         []byte   // for the one large leaf that is being read
-	limit         int      // depth that the tree at hand must not reach
+	limit         int      // depth that the current tree must not reach
 }
 
-// span is the part of the key space that a page may hold: from ≤ key < to; nil is open.
-type span struct{ from, to []byte }
+func newDatabase(file io.ReaderAt, m meta) *database {
+	return &database{file: file, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), limit: maxRootDepth}
+}
 
-// walk checks the whole structure of the file and visits its entries: meta pages, every page's header and bounds, that each page is reached once, the order
-// of keys within and across pages, and that no page is lost.
-func walk(ctx context.Context, file io.ReaderAt, size int64, v visit) (*database, error) {
+// keyRange is the range that a page may contain: from ≤ key < to. A nil bound is open.
+type keyRange struct{ from, to []byte }
+
+// walk visits all entries and checks the file's structure: meta pages, page headers and bounds, key order within and across pages, and that
+// no page is reached twice or lost.
+func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*database, error) {
 	m, err := readMeta(file, size)
 	if err != nil {
 		return nil, err
 	}
-	d := &database{file: file, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), reachedCount: 2, limit: maxRootDepth}
+	d := newDatabase(file, m)
+	d.reachedCount = 2
 	d.reached.set(0)
 	d.reached.set(1)
 	if m.freelist != noFreelist {
@@ -43,17 +47,17 @@ func walk(ctx context.Context, file io.ReaderAt, size int64, v visit) (*database
 			return nil, err
 		}
 	}
-	if _, err := d.tree(ctx, m.root, 0, span{}, d.buckets(ctx, v)); err != nil {
+	if _, err := d.tree(ctx, m.root, 0, keyRange{}, d.buckets(ctx, v)); err != nil {
 		return nil, err
 	}
 	return d, d.checkLost()
 }
 
 // buckets visits the entries of the root bucket, each of which must be a bucket.
-func (d *database) buckets(ctx context.Context, v visit) func(element) error {
+func (d *database) buckets(ctx context.Context, v visitor) func(element) error {
 	return func(e element) error {
 		if !e.bucket {
-			return broken(e.at, "the root holds %q, which is not a bucket", short(e.key))
+			return damagedAt(e.at, "the root contains %s, which is not a bucket", quoteKey(e.key))
 		}
 		name := bytes.Clone(e.key)
 		if err := v(name, nil, nil, e.at); err != nil {
@@ -61,41 +65,41 @@ func (d *database) buckets(ctx context.Context, v visit) func(element) error {
 		}
 		return d.bucket(ctx, e, func(inner element) error {
 			if inner.bucket {
-				return broken(inner.at, "bucket %q holds another bucket, %q, which etcd never writes", short(name), short(inner.key))
+				return damagedAt(inner.at, "bucket %s contains another bucket, %s, which etcd never writes", quoteKey(name), quoteKey(inner.key))
 			}
 			return v(name, inner.key, inner.value, inner.at)
 		})
 	}
 }
 
-// bucket walks the tree of a bucket, in buffers below those of the root's tree. A small bucket is inline: its one page is the entry's value.
+// bucket walks a bucket's tree, using the buffers after those of the root's tree. A small bucket's only page is inline in its value.
 func (d *database) bucket(ctx context.Context, e element, each func(element) error) error {
 	if len(e.value) < bucketHeaderSize {
-		return broken(e.at, "bucket %q has a header of %d bytes", short(e.key), len(e.value))
+		return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
 	}
 	root := binary.LittleEndian.Uint64(e.value)
 	if root != 0 {
 		d.limit = maxDepth
 		defer func() { d.limit = maxRootDepth }()
-		_, err := d.tree(ctx, root, maxRootDepth, span{}, each)
+		_, err := d.tree(ctx, root, maxRootDepth, keyRange{}, each)
 		return err
 	}
 	inline := e.value[bucketHeaderSize:]
 	if len(inline) < pageHeaderSize {
-		return broken(e.at, "bucket %q has an inline page of %d bytes", short(e.key), len(inline))
+		return damagedAt(e.at, "bucket %s has an inline page of %d bytes", quoteKey(e.key), len(inline))
 	}
 	p := headerOf(inline, e.at+int64(len(e.key))+bucketHeaderSize)
 	if p.flags != flagLeaf {
-		return broken(p.at, "the inline page of bucket %q has flags %#x", short(e.key), p.flags)
+		return damagedAt(p.at, "the inline page of bucket %s has flags %#x", quoteKey(e.key), p.flags)
 	}
-	_, err := d.leaf(p, span{}, each)
+	_, err := d.leaf(p, keyRange{}, each)
 	return err
 }
 
-// tree walks the page and what is below it, and returns the last key.
-func (d *database) tree(ctx context.Context, id uint64, depth int, within span, each func(element) error) ([]byte, error) {
+// tree walks a page and its descendants, and returns the last key.
+func (d *database) tree(ctx context.Context, id uint64, depth int, within keyRange, each func(element) error) ([]byte, error) {
 	if depth == d.limit {
-		return nil, broken(d.offset(id), "page %d lies deeper than any tree of etcd", id)
+		return nil, damagedAt(d.offset(id), "page %d is deeper than any tree that etcd writes", id)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -110,17 +114,14 @@ func (d *database) tree(ctx context.Context, id uint64, depth int, within span, 
 	case flagBranch:
 		return d.branch(ctx, p, depth, within, each)
 	}
-	return nil, broken(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", id, p.flags)
+	return nil, damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", id, p.flags)
 }
 
-func (d *database) leaf(p *page, within span, each func(element) error) (last []byte, err error) {
+func (d *database) leaf(p *page, within keyRange, each func(element) error) (last []byte, err error) {
 	last = within.from
 	for i := range p.count {
-		e, err := p.element(i)
+		e, err := p.orderedElement(i, last, within.to)
 		if err != nil {
-			return nil, err
-		}
-		if err := inOrder(p, i, e, last, within.to); err != nil {
 			return nil, err
 		}
 		last = e.key
@@ -131,20 +132,17 @@ func (d *database) leaf(p *page, within span, each func(element) error) (last []
 	return last, nil
 }
 
-func (d *database) branch(ctx context.Context, p *page, depth int, within span, each func(element) error) (last []byte, err error) {
+func (d *database) branch(ctx context.Context, p *page, depth int, within keyRange, each func(element) error) (last []byte, err error) {
 	if p.count == 0 {
-		return nil, broken(p.at, "branch page %d has no entries", p.id)
+		return nil, damagedAt(p.at, "branch page %d has no entries", p.id)
 	}
 	last = within.from
 	for i := range p.count {
-		e, err := p.element(i)
+		e, err := p.orderedElement(i, last, within.to)
 		if err != nil {
 			return nil, err
 		}
-		if err := inOrder(p, i, e, last, within.to); err != nil {
-			return nil, err
-		}
-		below := span{from: e.key, to: within.to}
+		below := keyRange{from: e.key, to: within.to}
 		if i+1 < p.count {
 			next, err := p.element(i + 1)
 			if err != nil {
@@ -156,28 +154,32 @@ func (d *database) branch(ctx context.Context, p *page, depth int, within span, 
 		if err != nil {
 			return nil, err
 		}
-		// The key lies in the buffer of the level below, which the next child overwrites.
+		// The key points into the next level's buffer, which the next child overwrites.
 		last = bytes.Clone(lastBelow)
 	}
 	return last, nil
 }
 
-// inOrder checks an entry against the one before it and the bound of the page. The first entry of a page may equal the bound that its parent names.
-func inOrder(p *page, i int, e element, before, to []byte) error {
+// orderedElement returns the i-th entry, checked against the previous key and the upper bound. The first may equal the lower bound.
+func (p *page) orderedElement(i int, before, to []byte) (element, error) {
+	e, err := p.element(i)
+	if err != nil {
+		return e, err
+	}
 	if order := bytes.Compare(before, e.key); before != nil && (order > 0 || order == 0 && i > 0) {
-		return broken(e.at, "entry %d of page %d, key %s, does not come after %s", i, p.id, short(e.key), short(before))
+		return e, damagedAt(e.at, "entry %d of page %d, key %s, does not come after %s", i, p.id, quoteKey(e.key), quoteKey(before))
 	}
 	if to != nil && bytes.Compare(e.key, to) >= 0 {
-		return broken(e.at, "entry %d of page %d, key %s, belongs behind %s in the next page", i, p.id, short(e.key), short(to))
+		return e, damagedAt(e.at, "entry %d of page %d, key %s, belongs after %s in the next page", i, p.id, quoteKey(e.key), quoteKey(to))
 	}
-	return nil
+	return e, nil
 }
 
-// short quotes the beginning of a key for a message.
-func short(key []byte) string {
-	const most = 40
-	if len(key) > most {
-		return fmt.Sprintf("%q…", key[:most])
+// quoteKey quotes the first bytes of a key for a message.
+func quoteKey(key []byte) string {
+	const limit = 40
+	if len(key) > limit {
+		return fmt.Sprintf("%q…", key[:limit])
 	}
 	return fmt.Sprintf("%q", key)
 }

@@ -26,14 +26,14 @@ func inspectBytes(t testing.TB, b []byte) (Facts, error) {
 	return Inspect(t.Context(), path, Options{DatabaseBytes: int64(len(b) - len(b)%SectorSize)})
 }
 
-// find gives the first page of a kind, with several entries, that is in use below a bucket. The root, whose entries are the buckets, may lie before or behind it.
-func find(t *testing.T, b []byte, flags uint16, least int) int {
+// findPage returns the offset of the first used page with these flags and enough entries. It skips the root, which can be anywhere.
+func findPage(t *testing.T, b []byte, flags uint16, minEntries int) int {
 	t.Helper()
 	d, err := walk(t.Context(), bytes.NewReader(b), int64(len(b)-32), func(_, _, _ []byte, _ int64) error { return nil })
 	require.NoError(t, err)
 	for at := 2 * pageSize; at < len(b)-pageSize; at += pageSize {
 		p := headerOf(b[at:at+pageSize], int64(at))
-		if d.reached.has(uint64(at/pageSize)) && p.flags == flags && p.count >= least && p.id != d.meta.root {
+		if d.reached.has(uint64(at/pageSize)) && p.flags == flags && p.count >= minEntries && p.id != d.meta.root {
 			return at
 		}
 	}
@@ -41,46 +41,53 @@ func find(t *testing.T, b []byte, flags uint16, least int) int {
 	return 0
 }
 
-// A damage to the structure that every hash of the file agrees with: the byte is named, and nothing panics.
-func TestDamagedPagesAreFoundWithTheirByte(t *testing.T) {
+// Structural damage with valid checksums is reported with its offset, and does not panic.
+func TestDamageIsReportedWithItsOffset(t *testing.T) {
 	good := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	le := binary.LittleEndian
-	branch, leaf := find(t, good, flagBranch, 3), find(t, good, flagLeaf, 6)
+	branch, leaf := findPage(t, good, flagBranch, 3), findPage(t, good, flagLeaf, 6)
 	element := func(page, i int) int { return page + pageHeaderSize + i*elementSize }
 	keyOf := func(b []byte, page, i int) int { return element(page, i) + int(le.Uint32(b[element(page, i)+4:])) }
 	cases := []struct {
-		name  string
-		harm  func(b []byte)
-		bytes []int // one of them is named; none: any
-		says  string
+		name   string
+		damage func(b []byte)
+		bytes  []int // offsets that the error must name; empty accepts any
+		want   string
 	}{
-		{"page number", func(b []byte) { b[leaf]++ }, []int{leaf}, "calls itself page"},
+		{"page number", func(b []byte) { b[leaf]++ }, []int{leaf}, "has the ID"},
 		{"page kind", func(b []byte) { b[leaf+8] = 0x40 }, []int{leaf}, "flags 0x40"},
 		{"free list in a tree", func(b []byte) { b[leaf+8] = flagFreelist }, []int{leaf}, "flags 0x10"},
-		{"number of entries", func(b []byte) { le.PutUint16(b[leaf+10:], 4000) }, nil, "leaves|entries|reaches"},
-		{"overflow", func(b []byte) { le.PutUint32(b[leaf+12:], 0xfffffff0) }, []int{leaf}, "goes on for"},
-		{"overflow over the pages behind it", func(b []byte) { le.PutUint32(b[leaf+12:], uint32((len(b)-leaf)/pageSize-1)) }, nil, "reached twice"}, // the next one may be free
-		{"position of an entry", func(b []byte) { le.PutUint32(b[element(leaf, 2)+4:], 0x7fffffff) }, []int{element(leaf, 2)}, "reaches to byte"},
-		{"length of a value", func(b []byte) { le.PutUint32(b[element(leaf, 2)+12:], 0xffffffff) }, []int{element(leaf, 2)}, "reaches to byte"},
+		{"number of entries", func(b []byte) { le.PutUint16(b[leaf+10:], 4000) }, nil, "leaves|entries|extends"},
+		{"overflow", func(b []byte) { le.PutUint32(b[leaf+12:], 0xfffffff0) }, []int{leaf}, "overflow pages"},
+		// The next page may be free, so the overflow covers all following ones.
+		{"overflow into used pages", func(b []byte) { le.PutUint32(b[leaf+12:], uint32((len(b)-leaf)/pageSize-1)) }, nil, "reached twice"},
+		{"position of an entry", func(b []byte) { le.PutUint32(b[element(leaf, 2)+4:], 0x7fffffff) }, []int{element(leaf, 2)}, "extends to byte"},
+		{"length of a value", func(b []byte) { le.PutUint32(b[element(leaf, 2)+12:], 0xffffffff) }, []int{element(leaf, 2)}, "extends to byte"},
 		{"order of keys", func(b []byte) { clear(b[keyOf(b, leaf, 3):][:8]) }, []int{keyOf(good, leaf, 3)}, "does not come after"},
-		{"key beyond the page's bound", func(b []byte) { b[keyOf(b, leaf, 4)] = 0x70 }, nil, "behind|does not come after|no revision"},
+		{
+			"key beyond the page's bound", func(b []byte) { b[keyOf(b, leaf, 4)] = 0x70 }, nil,
+			"belongs after|does not come after|not a valid revision",
+		},
 		{"child of a branch", func(b []byte) { le.PutUint64(b[element(branch, 1)+8:], 1<<40) }, nil, "refers to page"},
 		{"meta page as a child", func(b []byte) { le.PutUint64(b[element(branch, 1)+8:], 1) }, nil, "refers to page 1"},
-		{"same child twice", func(b []byte) { le.PutUint64(b[element(branch, 1)+8:], le.Uint64(b[element(branch, 0)+8:])) }, nil, "reached twice|does not come after|behind"},
+		{
+			"same child twice", func(b []byte) { le.PutUint64(b[element(branch, 1)+8:], le.Uint64(b[element(branch, 0)+8:])) },
+			nil, "reached twice|does not come after|belongs after",
+		},
 		{"a loop", func(b []byte) { le.PutUint64(b[element(branch, 1)+8:], uint64(branch/pageSize)) }, []int{branch}, "reached twice"},
 		{"both meta pages", func(b []byte) { b[20]++; b[pageSize+20]++ }, []int{0}, "meta pages"},
-		{"revision", func(b []byte) { b[keyOf(b, leaf, 2)+8] = '-' }, []int{keyOf(good, leaf, 2)}, "no revision"},
+		{"revision", func(b []byte) { b[keyOf(b, leaf, 2)+8] = '-' }, []int{keyOf(good, leaf, 2)}, "not a valid revision"},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			b := bytes.Clone(good)
-			tc.harm(b)
+			tc.damage(b)
 			b = snapshots.Retrail(b)
 			require.NotEqual(t, good, b)
 			_, err := inspectBytes(t, b)
 			require.Error(t, err)
 			require.Equal(t, backupsv1alpha1.ReasonArtifactBroken, fault.ReasonOf(err, ""), err)
-			require.Regexp(t, "damaged at byte [0-9]+: .*("+tc.says+")", err.Error())
+			require.Regexp(t, "damaged at byte [0-9]+: .*("+tc.want+")", err.Error())
 			for _, at := range tc.bytes {
 				require.ErrorContains(t, err, fmt.Sprintf("damaged at byte %d:", at))
 			}
@@ -99,13 +106,13 @@ func TestDamagedPagesAreFoundWithTheirByte(t *testing.T) {
 		require.Equal(t, backupsv1alpha1.ReasonArtifactTruncated, fault.ReasonOf(err, ""))
 		require.ErrorContains(t, err, fmt.Sprintf("ends at byte %d of %d", len(good)-32-2*pageSize, len(good)-32))
 	})
-	t.Run("not etcd's", func(t *testing.T) {
+	t.Run("not an etcd database", func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "other.db")
 		db, err := bbolt.Open(path, 0o600, nil)
 		require.NoError(t, err)
 		require.NoError(t, db.Close())
 		_, err = Inspect(t.Context(), path, Options{})
-		require.ErrorContains(t, err, "not etcd's")
+		require.ErrorContains(t, err, "not an etcd database")
 		_, err = inspectBytes(t, make([]byte, 20*pageSize))
 		require.ErrorContains(t, err, "meta pages")
 		_, err = inspectBytes(t, []byte("short"))
@@ -113,8 +120,8 @@ func TestDamagedPagesAreFoundWithTheirByte(t *testing.T) {
 	})
 }
 
-// Whatever is damaged, the walk ends with an error or accepts a file that bbolt accepts too. bbolt would end this process if it did not: it panics in a
-// goroutine of its own.
+// After any damage, the walk either fails or accepts a file that bbolt accepts too. Otherwise bbolt would crash the test, because it panics
+// in its own goroutine.
 func TestRandomDamageNeverGetsPastTheWalk(t *testing.T) {
 	good := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	rounds := 1500
@@ -140,14 +147,14 @@ func TestRandomDamageNeverGetsPastTheWalk(t *testing.T) {
 			continue
 		}
 		accepted++
-		requireSound(t, path)
+		requireValid(t, path)
 	}
-	require.Greater(t, accepted, rounds/20, "damage to values alone is no damage to the structure")
+	require.Greater(t, accepted, rounds/20, "damage to values does not affect the structure")
 	require.Less(t, accepted, rounds*19/20)
 }
 
-// requireSound is bbolt's own opinion.
-func requireSound(t testing.TB, path string) {
+// requireValid runs bbolt's own check.
+func requireValid(t testing.TB, path string) {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	require.NoError(t, err)

@@ -5,28 +5,28 @@ import (
 	"iter"
 )
 
-// Verdict is what becomes of a key when one set takes the place of another.
+// Verdict is what happens to a key when one set of keys replaces another.
 type Verdict int
 
-// The verdicts.
+// A key is created, deleted or updated.
 const (
 	Appears Verdict = iota
 	Vanishes
 	Changes
 )
 
-// Change is one key that differs.
+// Change is a key that differs between two sets.
 type Change struct {
 	Verdict
 	Key []byte // valid until the next change
-	// Then is the key in the set that is to come; it has no value where the key vanishes. Now is the same for the set that is there.
+	// Then is the entry in the desired set, and Now the one in the current set. Either is zero if its set lacks the key.
 	Then, Now Entry
 }
 
-// Same tells whether two entries of one key hold the same.
+// Same reports whether two entries for the same key are equivalent.
 type Same func(then, now Entry) (bool, error)
 
-// SameValue compares the values themselves.
+// SameValue compares values byte by byte.
 func SameValue(then, now Entry) (bool, error) {
 	a, err := then.Value()
 	if err != nil {
@@ -36,11 +36,11 @@ func SameValue(then, now Entry) (bool, error) {
 	return bytes.Equal(a, b), err
 }
 
-// Compare gives what differs between two sets of keys, each in the order of keys. A key that hangs on a lease in either of them is left out: it lives as long as
-// that lease, and nobody can bring the lease back.
+// Compare yields the differences between two sorted sets of keys. It skips keys that have a lease in either set, because such a key lives
+// only as long as its lease, and leases cannot be restored.
 func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		a, b := newSide(then), newSide(now)
+		a, b := newCursor(then), newCursor(now)
 		defer a.stop()
 		defer b.stop()
 		for {
@@ -56,8 +56,8 @@ func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, err
 	}
 }
 
-// next takes the lowest key of both sides.
-func next(then, now *side, same Same) (c Change, differs, more bool, err error) {
+// next consumes the lowest key of the two sets.
+func next(then, now *cursor, same Same) (c Change, differs, more bool, err error) {
 	a, err := then.head()
 	if err != nil {
 		return c, false, false, err
@@ -85,21 +85,21 @@ func next(then, now *side, same Same) (c Change, differs, more bool, err error) 
 	return Change{Verdict: Changes, Key: a.Key, Then: *a, Now: *b}, !equal, true, err
 }
 
-// side is one of the two sets, with the entry that comes next.
-type side struct {
-	pull  func() (Entry, error, bool) //nolint:revive // as iter.Pull2 has it
+// cursor iterates over one set, with one entry of lookahead.
+type cursor struct {
+	pull  func() (Entry, error, bool) //nolint:revive // the signature of iter.Pull2
 	stop  func()
 	entry *Entry
 }
 
-func newSide(all iter.Seq2[Entry, error]) *side {
-	s := &side{}
+func newCursor(all iter.Seq2[Entry, error]) *cursor {
+	s := &cursor{}
 	s.pull, s.stop = iter.Pull2(all)
 	return s
 }
 
-// head is the next entry, nil at the end.
-func (s *side) head() (*Entry, error) {
+// head returns the next entry, or nil at the end.
+func (s *cursor) head() (*Entry, error) {
 	if s.entry == nil {
 		e, err, more := s.pull()
 		if !more || err != nil {
@@ -110,4 +110,4 @@ func (s *side) head() (*Entry, error) {
 	return s.entry, nil
 }
 
-func (s *side) take() { s.entry = nil }
+func (s *cursor) take() { s.entry = nil }

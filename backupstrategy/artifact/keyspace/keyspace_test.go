@@ -15,22 +15,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// What a snapshot has below a prefix is what the server answers, in its order, whether the keys fit into memory or not.
-func TestASnapshotHasTheKeysOfItsServer(t *testing.T) {
+// A snapshot yields the same keys in the same order as the server, whether or not they fit into memory.
+func TestSnapshotMatchesServer(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	lease, err := s.Grant(ctx, 3600)
 	require.NoError(t, err)
-	dice := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 6000 {
-		key := fmt.Sprintf("/%s/kind/%d", []string{"a", "ab", "b"}[dice.IntN(3)], dice.IntN(2000))
-		switch dice.IntN(5) {
+		key := fmt.Sprintf("/%s/kind/%d", []string{"a", "ab", "b"}[random.IntN(3)], random.IntN(2000))
+		switch random.IntN(5) {
 		case 0:
 			_, err = s.Delete(ctx, key)
 		case 1:
 			_, err = s.Put(ctx, key, fmt.Sprint("leased ", i), clientv3.WithLease(lease.ID))
 		default:
-			_, err = s.Put(ctx, key, strings.Repeat(fmt.Sprint(i), dice.IntN(300)))
+			_, err = s.Put(ctx, key, strings.Repeat(fmt.Sprint(i), random.IntN(300)))
 		}
 		require.NoError(t, err)
 	}
@@ -57,21 +57,21 @@ func TestASnapshotHasTheKeysOfItsServer(t *testing.T) {
 			n++
 		}
 		require.Equal(t, snapshot.Keys, n)
-		if n > markEvery {
-			from := want.Kvs[markEvery+7]
-			for e, err := range snapshot.Range(append(from.Key, 0), want.Kvs[markEvery+9].Key) {
+		if n > indexInterval {
+			from := want.Kvs[indexInterval+7]
+			for e, err := range snapshot.Range(append(from.Key, 0), want.Kvs[indexInterval+9].Key) {
 				require.NoError(t, err)
-				require.Equal(t, string(want.Kvs[markEvery+8].Key), string(e.Key))
-				require.Equal(t, markEvery+8, e.Number)
+				require.Equal(t, string(want.Kvs[indexInterval+8].Key), string(e.Key))
+				require.Equal(t, indexInterval+8, e.Number)
 				n++
 			}
 			require.Equal(t, snapshot.Keys+1, n)
 		}
 		require.NoError(t, snapshot.Close())
 	}
-	whole, spilled := sorted(t, path, sorterLimit), sorted(t, path, 10_000)
-	require.NotEmpty(t, whole)
-	require.Equal(t, whole, spilled)
+	inMemory, spilled := sorted(t, path, sorterLimit), sorted(t, path, 10_000)
+	require.NotEmpty(t, inMemory)
+	require.Equal(t, inMemory, spilled)
 }
 
 func sorted(t *testing.T, path string, limit int) (rows []row) {
@@ -106,12 +106,12 @@ func TestCompare(t *testing.T) {
 	}
 	require.Equal(t, []string{fmt.Sprint("a", Appears), fmt.Sprint("b", Changes), fmt.Sprint("f", Vanishes), fmt.Sprint("h", Appears)}, got)
 	for range Compare(then, now, SameValue) {
-		break // whoever asks may stop at any time
+		break // the caller may stop early
 	}
 	for range Compare(then, entries(), SameValue) {
 		got = got[1:]
 	}
-	require.Empty(t, got, "c and d hang on leases")
+	require.Empty(t, got, "c and d have leases")
 }
 
 func TestPlaceOf(t *testing.T) {

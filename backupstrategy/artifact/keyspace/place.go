@@ -2,21 +2,23 @@ package keyspace
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 )
 
-// Place is where Kubernetes keeps an object: below the prefix of its API servers by resource, namespace and name.
+// Place is the resource and namespace of a Kubernetes object, as encoded in its key.
 type Place struct {
 	Resource  string `json:"resource"`            // such as pods, or ciliumnodes.cilium.io
-	Namespace string `json:"namespace,omitempty"` // empty for what is in none
+	Namespace string `json:"namespace,omitempty"` // empty for cluster-scoped objects
 }
 
-// renamed are the resources whose keys have another name: SpecialDefaultResourcePrefixes of the API server.
+// renamed maps key prefixes to resources whose name differs: the API server's SpecialDefaultResourcePrefixes.
 var renamed = map[string]string{
-	"controllers": "replicationcontrollers", "minions": "nodes", "ingress": "ingresses", "services/endpoints": "endpoints", "services/specs": "services",
+	"controllers": "replicationcontrollers", "minions": "nodes", "ingress": "ingresses",
+	"services/endpoints": "endpoints", "services/specs": "services",
 }
 
-// PlaceOf reads a key without the prefix of its API servers and the slash behind it. A group stands in the key of what no API server has built in.
+// PlaceOf parses a key without the API server's prefix and the following slash. Keys of resources that are not built in start with a group.
 func PlaceOf(key []byte) Place {
 	parts := strings.Split(string(key), "/")
 	resource, rest := parts[0], parts[1:]
@@ -36,30 +38,21 @@ func PlaceOf(key []byte) Place {
 	return p
 }
 
-// servers are the keys that belong to running API servers, controllers and kubelets and not to the data, below the prefix: who they are, where they answer, and
-// who of them leads. An old one would tell the others of a server that is gone, or make two of them lead.
-var servers = []string{
-	"masterleases/",     // addresses of API servers, for Service kubernetes
-	"peerserverleases/", // the same, for each other
-	"leases/",           // leaders, nodes' heartbeats, API servers' identities
-	"leasecandidates/",  // who may lead
-	"storageversions/",  // what each API server writes
+// runtimePrefixes hold the identities, addresses and leadership of running API servers, controllers and kubelets. Restoring old values
+// would advertise a server that is gone, or produce two leaders.
+var runtimePrefixes = []string{
+	"masterleases/",     // addresses of API servers, for the kubernetes Service
+	"peerserverleases/", // addresses of API servers, for their peers
+	"leases/",           // leaders, node heartbeats, API server identities
+	"leasecandidates/",  // candidates for leader election
+	"storageversions/",  // the versions that each API server writes
 }
 
-// compactionKeys are kept by API servers beside all prefixes, and below a prefix where an etcd proxy puts it there.
+// compactionKeys are written by API servers outside all prefixes, or under a prefix that an etcd proxy adds.
 var compactionKeys = []string{"compact_rev_key", "compact_rev_key_apiserver"}
 
-// OfServers tells whether a key below a prefix belongs to running servers.
+// OfServers reports whether a key, without its prefix, is runtime state of the control plane and not data.
 func OfServers(key []byte) bool {
-	for _, p := range servers {
-		if bytes.HasPrefix(key, []byte(p)) {
-			return true
-		}
-	}
-	for _, k := range compactionKeys {
-		if string(key) == k {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(runtimePrefixes, func(p string) bool { return bytes.HasPrefix(key, []byte(p)) }) ||
+		slices.ContainsFunc(compactionKeys, func(k string) bool { return string(key) == k })
 }

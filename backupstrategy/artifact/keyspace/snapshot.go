@@ -1,5 +1,5 @@
-// Package keyspace has the live keys of a snapshot in their order, and compares them with others. A snapshot keeps its keys in the order in which they were
-// written, so they are sorted into a file first; neither side of a comparison is ever held in memory.
+// Package keyspace iterates over the live keys of a snapshot in key order, and compares them with another set. A snapshot stores keys in
+// revision order, so they are first sorted into a file. Neither side of a comparison is held in memory.
 package keyspace
 
 import (
@@ -18,45 +18,45 @@ import (
 // Entry is a live key.
 type Entry struct {
 	Key []byte // valid until the next entry
-	// Leased tells that the key goes when its lease in etcd ends, as events do.
+	// Leased is true if the key expires with an etcd lease, as Kubernetes events do.
 	Leased bool
-	// Number of the key in its snapshot, from 0 on.
+	// Number is the key's zero-based position in the snapshot.
 	Number int
-	// Revision that wrote the key last.
+	// Revision is the key's last modification.
 	Revision int64
-	// Value reads what the key holds.
+	// Value reads the key's value.
 	Value func() ([]byte, error)
 }
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
-	// DatabaseBytes is the size without the trailing sha256; 0 means to tell by the file's size.
+	// DatabaseBytes is the size without the trailing sha256; 0 derives it from the file's size.
 	DatabaseBytes int64
-	// SpillDir takes the sorted keys; empty means the file's own folder.
+	// SpillDir receives the sorted keys. It defaults to the file's directory.
 	SpillDir string
-	// Prefix leaves out all other keys.
+	// Prefix selects the keys to include.
 	Prefix string
 }
 
-// Snapshot has the live keys of a database file.
+// Snapshot is a sorted view of the live keys of a database file.
 type Snapshot struct {
-	// Keys is how many there are.
+	// Keys is the number of live keys.
 	Keys int
 
 	database *os.File
 	rows     *os.File
-	marks    []mark
+	index    []indexEntry
 }
 
-// mark is where a row begins, for every so many of them.
-type mark struct {
+// indexEntry is the offset of a row. The index has one for every indexInterval rows.
+type indexEntry struct {
 	key []byte
 	at  int64
 }
 
-const markEvery = 1024
+const indexInterval = 1024
 
-// Open reads the whole file and sorts its live keys below the prefix.
+// Open reads the entire file and sorts the live keys under the prefix.
 func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = filepath.Dir(path)
@@ -73,7 +73,7 @@ func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 		return nil, err
 	}
 	s := &Snapshot{}
-	if s.rows, err = temporary(o.SpillDir); err != nil {
+	if s.rows, err = createUnlinked(o.SpillDir); err != nil {
 		return nil, err
 	}
 	if err = s.fill(b); err == nil {
@@ -92,8 +92,8 @@ func (s *Snapshot) fill(b *sorter) error {
 		if r.deleted {
 			return nil
 		}
-		if s.Keys%markEvery == 0 {
-			s.marks = append(s.marks, mark{key: r.key, at: out.at})
+		if s.Keys%indexInterval == 0 {
+			s.index = append(s.index, indexEntry{key: r.key, at: out.at})
 		}
 		s.Keys++
 		return out.write(r)
@@ -104,12 +104,12 @@ func (s *Snapshot) fill(b *sorter) error {
 	return out.flush()
 }
 
-// Range gives the keys from ≤ key < to in their order; an empty end is open.
+// Range yields the keys with from ≤ key < to in order. An empty bound is open.
 func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		start, number := int64(0), 0
-		if i := sort.Search(len(s.marks), func(i int) bool { return bytes.Compare(s.marks[i].key, from) > 0 }) - 1; i > 0 {
-			start, number = s.marks[i].at, i*markEvery
+		if i := sort.Search(len(s.index), func(i int) bool { return bytes.Compare(s.index[i].key, from) > 0 }) - 1; i > 0 {
+			start, number = s.index[i].at, i*indexInterval
 		}
 		for r, err := range readRows(s.rows, start) {
 			if err != nil {
@@ -133,7 +133,7 @@ func (s *Snapshot) entry(r row, number int) Entry {
 	}}
 }
 
-// Close lets go of the files.
+// Close closes the files.
 func (s *Snapshot) Close() error {
 	var err error
 	for _, f := range []*os.File{s.database, s.rows} {
@@ -144,8 +144,8 @@ func (s *Snapshot) Close() error {
 	return err
 }
 
-// temporary makes a file without a name, so that nothing is left behind when the process dies.
-func temporary(dir string) (*os.File, error) {
+// createUnlinked creates a temporary file without a name, so that nothing is left behind if the process dies.
+func createUnlinked(dir string) (*os.File, error) {
 	f, err := os.CreateTemp(dir, ".sorted-*")
 	if err != nil {
 		return nil, scratch.Failed(err)

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// sorterLimit is the number of bytes of keys, with what is known of them, that are held before they go to a file.
+	// sorterLimit is the memory, in bytes, that buffered rows may use before they are written to a file.
 	sorterLimit = 48 << 20
-	rowMemory   = 128 // of a key beside its bytes
+	rowMemory   = 128 // overhead per key
 	rowBuffer   = 64 << 10
-	maxKey      = 64 << 20 // etcd refuses far shorter ones
+	maxKey      = 64 << 20 // etcd rejects much shorter keys
 )
 
-// row is the last that was seen of a key.
+// row is the last state of a key, as stored in a sorted file.
 type row struct {
 	key      []byte
 	revision int64
@@ -35,28 +35,28 @@ type row struct {
 	deleted  bool
 }
 
-// sorter takes revisions in the order of their writing. What it holds goes to a sorted file whenever it is too much, so of two files the later one is right.
+// sorter is an external merge sort that spills a run whenever its buffer is full. Revisions arrive in order, so later runs win.
 type sorter struct {
-	dir   string
-	limit int
-	held  int
-	last  map[string]row
-	runs  []*os.File
+	dir      string
+	limit    int
+	buffered int
+	last     map[string]row
+	runs     []*os.File
 }
 
 func (b *sorter) add(r database.Revision) error {
 	if _, known := b.last[string(r.Key)]; !known {
-		b.held += len(r.Key) + rowMemory
+		b.buffered += len(r.Key) + rowMemory
 	}
 	b.last[string(r.Key)] = row{revision: r.Main, at: r.At, size: r.Size, leased: r.Lease != 0, deleted: r.Deleted}
-	if b.held < b.limit {
+	if b.buffered < b.limit {
 		return nil
 	}
 	return b.spill()
 }
 
 func (b *sorter) spill() error {
-	f, err := temporary(b.dir)
+	f, err := createUnlinked(b.dir)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (b *sorter) spill() error {
 			return err
 		}
 	}
-	b.last, b.held = map[string]row{}, 0
+	b.last, b.buffered = map[string]row{}, 0
 	return out.flush()
 }
 
@@ -79,14 +79,14 @@ func (b *sorter) close() {
 	}
 }
 
-// merged gives the last state of each key, in the order of keys.
+// merged calls each with the last state of every key, in key order.
 func (b *sorter) merged(each func(row) error) error {
 	if err := b.spill(); err != nil {
 		return err
 	}
-	heads := make([]*head, 0, len(b.runs))
+	heads := make([]*runCursor, 0, len(b.runs))
 	for _, f := range b.runs {
-		h := &head{}
+		h := &runCursor{}
 		h.next, h.stop = iter.Pull2(readRows(f, 0))
 		defer h.stop()
 		if err := h.advance(); err != nil {
@@ -95,13 +95,13 @@ func (b *sorter) merged(each func(row) error) error {
 		heads = append(heads, h)
 	}
 	for {
-		next := least(heads)
+		next := lowest(heads)
 		if next == nil {
 			return nil
 		}
 		r := next.row
 		for _, h := range heads {
-			if !h.over && bytes.Equal(h.row.key, r.key) {
+			if !h.done && bytes.Equal(h.row.key, r.key) {
 				if err := h.advance(); err != nil {
 					return err
 				}
@@ -113,35 +113,35 @@ func (b *sorter) merged(each func(row) error) error {
 	}
 }
 
-// least has the lowest key of all, of equal ones the latest; nil at the end.
-func least(heads []*head) (l *head) {
+// lowest returns the run with the lowest key, and the latest such run on a tie. It returns nil at the end.
+func lowest(heads []*runCursor) (l *runCursor) {
 	for _, h := range heads {
-		if !h.over && (l == nil || bytes.Compare(h.row.key, l.row.key) <= 0) {
+		if !h.done && (l == nil || bytes.Compare(h.row.key, l.row.key) <= 0) {
 			l = h
 		}
 	}
 	return l
 }
 
-// head is the next row of a sorted file.
-type head struct {
-	next func() (row, error, bool) //nolint:revive // as iter.Pull2 has it
+// runCursor holds the next row of a sorted run.
+type runCursor struct {
+	next func() (row, error, bool) //nolint:revive // the signature of iter.Pull2
 	stop func()
 	row  row
-	over bool
+	done bool
 }
 
-func (h *head) advance() error {
+func (h *runCursor) advance() error {
 	r, err, more := h.next()
-	h.row, h.over = r, !more
+	h.row, h.done = r, !more
 	return err
 }
 
-// rowWriter writes rows one after the other, and knows where it is.
+// rowWriter appends rows and tracks the offset.
 type rowWriter struct {
 	out *bufio.Writer
 	at  int64
-	one []byte
+	buf []byte
 }
 
 func newRowWriter(f *os.File) *rowWriter { return &rowWriter{out: bufio.NewWriterSize(f, rowBuffer)} }
@@ -154,12 +154,12 @@ func (w *rowWriter) write(r row) error {
 	if r.deleted {
 		flags |= 2
 	}
-	b := binary.AppendUvarint(w.one[:0], uint64(len(r.key)))
+	b := binary.AppendUvarint(w.buf[:0], uint64(len(r.key)))
 	b = append(b, r.key...)
 	for _, n := range []uint64{uint64(r.revision), uint64(r.at), uint64(r.size), flags} { //nolint:gosec // none is negative
 		b = binary.AppendUvarint(b, n)
 	}
-	w.one = b
+	w.buf = b
 	w.at += int64(len(b))
 	if _, err := w.out.Write(b); err != nil {
 		return scratch.Failed(err)
@@ -174,7 +174,7 @@ func (w *rowWriter) flush() error {
 	return nil
 }
 
-// readRows gives the rows from a place in the file on. Each has a key of its own.
+// readRows yields the rows from an offset on. Keys are not reused between rows.
 func readRows(f *os.File, from int64) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		in := bufio.NewReaderSize(io.NewSectionReader(f, from, math.MaxInt64-from), rowBuffer)
@@ -204,14 +204,14 @@ func readRow(in *bufio.Reader) (r row, err error) {
 	}
 	r.key = make([]byte, length)
 	if _, err := io.ReadFull(in, r.key); err != nil {
-		return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // it is not the end of the rows
+		return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // must not match io.EOF
 	}
 	var n [4]uint64
 	for i := range n {
 		if n[i], err = binary.ReadUvarint(in); err != nil {
-			return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // it is not the end of the rows
+			return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // must not match io.EOF
 		}
 	}
-	r.revision, r.at, r.size, r.leased, r.deleted = int64(n[0]), int64(n[1]), int(n[2]), n[3]&1 != 0, n[3]&2 != 0 //nolint:gosec // as written above
+	r.revision, r.at, r.size, r.leased, r.deleted = int64(n[0]), int64(n[1]), int(n[2]), n[3]&1 != 0, n[3]&2 != 0
 	return r, nil
 }

@@ -5,25 +5,25 @@ import (
 	"slices"
 )
 
-// maxGroups bounds a tally. Objects of further groups are counted as the rest.
+// maxGroups limits the size of a Tally. Further groups are counted in Rest.
 const maxGroups = 10_000
 
-// Group is a number of objects of one resource in one namespace.
+// Group counts the objects of one resource in one namespace.
 type Group struct {
-	// Prefix of the API servers, with its last slash; empty where only one is compared.
+	// Prefix is the API server's prefix, with a trailing slash. It is empty if only one prefix is compared.
 	Prefix string `json:"prefix,omitempty"`
 	Place
 	Counts
 }
 
-// Counts are numbers of objects.
+// Counts are the numbers of objects that are deleted (Vanish), created (Appear) and updated (Change).
 type Counts struct {
 	Vanish int64 `json:"vanish"`
 	Appear int64 `json:"appear"`
 	Change int64 `json:"change"`
 }
 
-// Sum is the number of all objects that differ.
+// Sum returns the total number of objects that differ.
 func (c Counts) Sum() int64 { return c.Vanish + c.Appear + c.Change }
 
 // Add counts one object.
@@ -38,10 +38,10 @@ func (c *Counts) Add(v Verdict) {
 	}
 }
 
-// Tally counts what differs.
+// Tally counts differences, in total and by group.
 type Tally struct {
 	Counts
-	Rest   Counts // of what is in no group
+	Rest   Counts // objects beyond the limit of groups
 	groups map[groupKey]*Counts
 }
 
@@ -69,7 +69,7 @@ func (t *Tally) Add(prefix string, key []byte, v Verdict) {
 	c.Add(v)
 }
 
-// Groups lists them by prefix, resource and namespace.
+// Groups returns the groups, sorted by prefix, resource and namespace.
 func (t *Tally) Groups() []Group {
 	all := make([]Group, 0, len(t.groups))
 	for k, c := range t.groups {

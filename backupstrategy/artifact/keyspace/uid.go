@@ -7,12 +7,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// protobufObject begins each value that an API server has written as protobuf: a runtime.Unknown, whose second field is the object.
-var protobufObject = []byte("k8s\x00")
+// protobufMagic starts each value that an API server wrote as protobuf. A runtime.Unknown follows, whose second field is the object.
+var protobufMagic = []byte("k8s\x00")
 
-// UIDOf reads the UID of a stored object; empty where it has none, or is encrypted.
+// UIDOf returns the UID of a stored object, or "" if it has none or is encrypted.
 func UIDOf(value []byte) string {
-	if unknown, ok := bytes.CutPrefix(value, protobufObject); ok {
+	if unknown, ok := bytes.CutPrefix(value, protobufMagic); ok {
 		metadata := field(field(unknown, 2), 1)
 		return string(field(metadata, 5))
 	}
@@ -27,7 +27,7 @@ func UIDOf(value []byte) string {
 	return object.Metadata.UID
 }
 
-// field gives the bytes of a field of a protobuf message; nil where it is absent or the message cannot be read.
+// field returns a field of a protobuf message, or nil if it is missing or the message is invalid.
 func field(message []byte, wanted protowire.Number) []byte {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)

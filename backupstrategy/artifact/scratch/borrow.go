@@ -8,65 +8,65 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-var errWanted = errors.New("a restore wants the folder")
+var errPreempted = errors.New("a restore needs the scratch folder")
 
-// loan is the one workspace for work that nobody waits for.
+// loan tracks the single workspace for background work.
 type loan struct {
-	end    context.CancelCauseFunc
-	repaid chan struct{}
+	cancel   context.CancelCauseFunc
+	released chan struct{}
 }
 
-// Borrow opens a workspace for work that nobody waits for: only while nobody else has one, and only until somebody wants one. Then the context that comes with it ends, and
-// the workspace is to be closed at once.
+// Borrow opens a workspace for background work. It fails if the folder is in use. As soon as another caller needs a workspace, the returned
+// context is cancelled, and the borrower must close its workspace immediately.
 func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	l := &loan{end: end, repaid: make(chan struct{})}
-	if !s.lend(l) {
+	l := &loan{cancel: end, released: make(chan struct{})}
+	if !s.startLoan(l) {
 		end(nil)
 		return nil, nil, fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch folder is in use")
 	}
-	w, err := s.make(ctx, need)
+	w, err := s.newWorkspace(ctx, need)
 	if err != nil {
-		s.take(l)
+		s.endLoan(l)
 		return nil, nil, err
 	}
 	w.loan = l
 	return ctx, w, nil
 }
 
-func (s *Folder) lend(l *loan) bool {
+func (s *Folder) startLoan(l *loan) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lent != nil || s.wanted > 0 || len(s.open) > 0 {
+	if s.lent != nil || s.opening > 0 || len(s.open) > 0 {
 		return false
 	}
 	s.lent = l
 	return true
 }
 
-// take ends a loan for good.
-func (s *Folder) take(l *loan) {
+// endLoan releases a loan and wakes up the callers that wait for it.
+func (s *Folder) endLoan(l *loan) {
 	s.mu.Lock()
 	s.lent = nil
 	s.mu.Unlock()
-	l.end(nil)
-	close(l.repaid)
+	l.cancel(nil)
+	close(l.released)
 }
 
-// reclaim ends a loan, and keeps others from borrowing until the caller has his own workspace.
+// reclaim preempts the borrower, and blocks new loans until done is called.
 func (s *Folder) reclaim(ctx context.Context) (done func(), err error) {
 	s.mu.Lock()
-	s.wanted++
+	s.opening++
 	l := s.lent
 	s.mu.Unlock()
 	done = func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.wanted--
+		s.opening--
 	}
 	if l == nil {
 		return done, nil
 	}
-	l.end(errWanted)
-	return done, await(ctx, l.repaid)
+	l.cancel(errPreempted)
+	return done, await(ctx, l.released)
 }

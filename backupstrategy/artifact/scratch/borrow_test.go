@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A restore never waits for work that nobody waits for: that gives way, and comes back when the folder is free.
-func TestWhoBorrowsGivesWay(t *testing.T) {
+// A restore preempts background work, which can run again once the folder is free.
+func TestOpenPreemptsBorrower(t *testing.T) {
 	s, err := New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	ctx, lent, err := s.Borrow(t.Context(), 10)
@@ -28,9 +28,9 @@ func TestWhoBorrowsGivesWay(t *testing.T) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(time.Minute):
-		t.Fatal("the borrower hears nothing")
+		t.Fatal("the borrower's context was not cancelled")
 	}
-	require.ErrorIs(t, context.Cause(ctx), errWanted)
+	require.ErrorIs(t, context.Cause(ctx), errPreempted)
 	select {
 	case <-opened:
 		t.Fatal("both are in the folder")
@@ -39,14 +39,14 @@ func TestWhoBorrowsGivesWay(t *testing.T) {
 	require.NoError(t, lent.Close())
 	w := <-opened
 	_, _, err = s.Borrow(t.Context(), 10)
-	require.Error(t, err, "a restore works")
+	require.Error(t, err, "a restore is using the folder")
 	require.NoError(t, w.Close())
 	_, lent, err = s.Borrow(t.Context(), 10)
 	require.NoError(t, err)
 	require.NoError(t, lent.Close())
 	_, _, err = s.Borrow(t.Context(), 1<<60)
-	require.Error(t, err, "no such room")
+	require.Error(t, err, "not enough space")
 	_, lent, err = s.Borrow(t.Context(), 10)
-	require.NoError(t, err, "what failed is not lent")
+	require.NoError(t, err, "a failed Borrow leaves no loan behind")
 	require.NoError(t, lent.Close())
 }

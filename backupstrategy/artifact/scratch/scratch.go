@@ -1,4 +1,4 @@
-// Package scratch is the folder that snapshots are unpacked in: it hands out slots and room, and cleans up after a process that died.
+// Package scratch manages the folder in which snapshots are unpacked. It allocates slots and disk space, and cleans up after a crash.
 package scratch
 
 import (
@@ -18,25 +18,25 @@ import (
 const (
 	workspacePattern = "artifact-*"
 	lockName         = "lock"
-	// spare bytes are left to whoever else writes to the volume.
-	spare = 64 << 20
+	// reserveBytes are left free for other users of the volume.
+	reserveBytes = 64 << 20
 )
 
-// Folder is the folder in which artifacts are unpacked, a bounded number at a time. Whoever waits keeps what he has, as long as nobody else needs the room.
+// Folder limits how many snapshots are unpacked at a time. A waiting workspace keeps its files unless another one needs the space.
 type Folder struct {
 	dir   string
 	limit int64
-	turns *turns
+	slots *slotQueue
 
 	mu      sync.Mutex
 	open    map[*Workspace]struct{}
-	lent    *loan         // nil while nobody borrows
-	wanted  int           // callers of Open that are about to have a workspace
-	changed chan struct{} // closed when a workspace gives up room or slot
+	lent    *loan         // nil unless borrowed
+	opening int           // calls of Open in progress
+	changed chan struct{} // closed when a workspace releases space or a slot
 }
 
-// New takes a folder into use. Limit bounds the bytes of all files, of one artifact as of all together, 0 leaves them unbounded; parallel is the number of artifacts that are worked on
-// at a time, at least 1. What a process that died has left behind is removed; a workspace that is in use, also by another process, stays.
+// New initializes a folder. The limit applies to the total size of all files; 0 means unlimited. Up to parallel workspaces, at least 1, are
+// active at a time. New removes workspaces that a dead process left behind, but none that any process still uses.
 func New(dir string, limit int64, parallel int) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, Failed(err)
@@ -48,21 +48,23 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 	for _, old := range left {
 		removeIfUnused(old)
 	}
-	return &Folder{dir: dir, limit: limit, turns: newTurns(max(parallel, 1)), open: map[*Workspace]struct{}{}, changed: make(chan struct{})}, nil
+	return &Folder{
+		dir: dir, limit: limit, slots: newSlotQueue(max(parallel, 1)), open: map[*Workspace]struct{}{}, changed: make(chan struct{}),
+	}, nil
 }
 
-// Open makes a workspace, and waits for a slot and for room for as many bytes as it needs.
+// Open creates a workspace, and waits for a slot and for the needed space.
 func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	done, err := s.reclaim(ctx)
 	defer done()
 	if err != nil {
 		return nil, err
 	}
-	return s.make(ctx, need)
+	return s.newWorkspace(ctx, need)
 }
 
-func (s *Folder) make(ctx context.Context, need int64) (*Workspace, error) {
-	if err := s.within(0, need); err != nil {
+func (s *Folder) newWorkspace(ctx context.Context, need int64) (*Workspace, error) {
+	if err := s.checkLimit(0, need); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(s.dir, workspacePattern)
@@ -77,11 +79,11 @@ func (s *Folder) make(ctx context.Context, need int64) (*Workspace, error) {
 		_ = os.RemoveAll(dir)
 		return nil, Failed(err)
 	}
-	w := &Workspace{Dir: dir, scratch: s, lock: lock, need: need, phase: pausing}
+	w := &Workspace{Dir: dir, scratch: s, lock: lock, need: need, phase: paused}
 	s.mu.Lock()
 	s.open[w] = struct{}{}
 	s.mu.Unlock()
-	if err := s.enter(ctx, w); err != nil {
+	if err := s.activate(ctx, w); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
@@ -101,27 +103,27 @@ type Workspace struct {
 	scratch *Folder
 	lock    *os.File
 
-	// These are the scratch folder's to change.
-	phase   phase
-	need    int64 // bytes that it may come to hold
-	emptied bool  // what was downloaded had to give way
-	loan    *loan // nil but for who borrows
+	// These fields are managed by the Folder.
+	phase     phase
+	need      int64 // expected maximum size
+	truncated bool  // the partial download was truncated
+	loan      *loan // nil unless borrowed
 }
 
-// Need checks again, for a step that needs more bytes than are already written. The limit is over both.
+// Need reserves space for more bytes. The limit applies to the existing files and the new bytes together.
 func (w *Workspace) Need(more int64) error {
 	w.scratch.mu.Lock()
 	defer w.scratch.mu.Unlock()
-	used, err := filesIn(w.Dir)
+	used, err := dirSize(w.Dir)
 	if err != nil {
 		return Failed(err)
 	}
 	w.need = max(w.need, used+more)
-	return w.scratch.makeRoom(w, used, more)
+	return w.scratch.ensureSpace(w, used, more)
 }
 
-// filesIn is the size of all files below a folder. Some may go while it looks: those of another workspace are not held still.
-func filesIn(dir string) (total int64, err error) {
+// dirSize returns the size of all files under a directory. Files of other workspaces may be deleted during the walk.
+func dirSize(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			var info fs.FileInfo
@@ -137,7 +139,7 @@ func filesIn(dir string) (total int64, err error) {
 	return total, err
 }
 
-// Path of a file in the workspace.
+// Path returns the path of a file in the workspace.
 func (w *Workspace) Path(name string) string { return filepath.Join(w.Dir, name) }
 
 // Close removes the workspace and frees its slot. It is safe to call more than once.
@@ -148,14 +150,14 @@ func (w *Workspace) Close() error {
 	err := os.RemoveAll(w.Dir)
 	_ = w.lock.Close()
 	w.lock = nil
-	w.scratch.leave(w, closed)
+	w.scratch.setPhase(w, closed)
 	if w.loan != nil {
-		w.scratch.take(w.loan)
+		w.scratch.endLoan(w.loan)
 	}
 	return err
 }
 
-// removeIfUnused removes a workspace whose lock nobody holds.
+// removeIfUnused removes a workspace unless it is locked.
 func removeIfUnused(dir string) {
 	lock, err := os.Open(filepath.Join(dir, lockName))
 	if errors.Is(err, os.ErrNotExist) {
@@ -171,7 +173,7 @@ func removeIfUnused(dir string) {
 	}
 }
 
-// Failed says that the volume is full where that is the cause. Trying again does not help against the rest either: the folder is ours alone.
+// Failed wraps a file system error, and recognizes a full volume. All such errors are terminal, because only this process uses the folder.
 func Failed(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall, "scratch space ran out: %w", err)

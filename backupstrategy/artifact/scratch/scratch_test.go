@@ -41,18 +41,19 @@ func TestScratch(t *testing.T) {
 	left := filepath.Join(dir, "artifact-dead")
 	require.NoError(t, os.MkdirAll(left, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(left, lockName), nil, 0o600))
-	foreign := filepath.Join(dir, "somebody-elses")
+	foreign := filepath.Join(dir, "unrelated")
 	require.NoError(t, os.MkdirAll(foreign, 0o700))
 	_, err = New(dir, 0, 1)
 	require.NoError(t, err)
-	require.NoDirExists(t, left, "what a dead process left is removed")
+	require.NoDirExists(t, left, "a dead process's workspace is removed")
 	require.DirExists(t, foreign)
 
 	blocked := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(blocked, nil, 0o600))
 	_, err = New(filepath.Join(blocked, "x"), 0, 1)
 	require.Equal(t, backupsv1alpha1.ReasonScratchUnusable, fault.ReasonOf(err, ""))
-	require.Equal(t, backupsv1alpha1.ReasonScratchTooSmall, fault.ReasonOf(Failed(&os.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC}), ""))
+	require.Equal(t, backupsv1alpha1.ReasonScratchTooSmall,
+		fault.ReasonOf(Failed(&os.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC}), ""))
 }
 
 func requireWaits(t *testing.T, s *Folder) {

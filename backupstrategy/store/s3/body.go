@@ -13,7 +13,7 @@ import (
 
 var errStalled = errors.New("the download stalled")
 
-// body is an object's content on its way. A peer that keeps the connection open and sends nothing would hold the reader for ever, so silence breaks it off.
+// body streams an object. It aborts after a period without data, because a silent peer would otherwise block the reader forever.
 type body struct {
 	store  *Store
 	key    string
@@ -24,8 +24,7 @@ type body struct {
 	timer  *time.Timer
 }
 
-//nolint:revive // the context belongs to the stream, and comes last for that reason
-func newBody(s *Store, key string, offset int64, inner io.ReadCloser, ctx context.Context, cancel context.CancelCauseFunc) *body {
+func newBody(ctx context.Context, cancel context.CancelCauseFunc, s *Store, key string, offset int64, inner io.ReadCloser) *body {
 	b := &body{store: s, key: key, at: offset, inner: inner, ctx: ctx, cancel: cancel}
 	b.timer = time.AfterFunc(s.config.Stall, func() { cancel(errStalled) })
 	b.timer.Stop()
@@ -41,12 +40,12 @@ func (b *body) Read(p []byte) (int, error) {
 	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
 	}
-	what := b.store.what(http.MethodGet, b.key)
+	what := b.store.describeRequest(http.MethodGet, b.key)
 	switch {
 	case b.ctx.Err() != nil:
 		return n, fmt.Errorf("%s: at byte %d: %w", what, b.at, b.ctx.Err())
 	case stalled:
-		return n, store.Failed(what, store.ErrUnavailable, fmt.Sprintf("no byte came for %s after byte %d", b.store.config.Stall, b.at))
+		return n, store.Failed(what, store.ErrUnavailable, fmt.Sprintf("no data received for %s after byte %d", b.store.config.Stall, b.at))
 	}
 	return n, store.Failed(what, store.ErrUnavailable, fmt.Sprintf("the connection broke after byte %d", b.at))
 }

@@ -30,14 +30,14 @@ func httpClient(c Config) *http.Client {
 				if err != nil {
 					return nil, err
 				}
-				return &impatient{Conn: conn, stall: c.Stall}, nil
+				return &writeTimeoutConn{Conn: conn, stall: c.Stall}, nil
 			}
 		})
 	return &http.Client{Transport: built.GetTransport(), CheckRedirect: sameHost}
 }
 
-// sameHost follows a redirection only where the signature still holds, which covers the host: from http to https. Anything else is an answer, whose code and host say
-// what is wrong. Followed, the request would arrive without credentials and look like a missing right.
+// sameHost follows a redirect only if the signature, which covers the host, stays valid, as from http to https. Other redirects are
+// returned as responses: following them would drop the credentials and look like a missing permission.
 func sameHost(r *http.Request, via []*http.Request) error {
 	keepsMethod := r.Response.StatusCode == http.StatusTemporaryRedirect || r.Response.StatusCode == http.StatusPermanentRedirect
 	if keepsMethod && len(via) < maxRedirects && hostHeader(r.URL) == hostHeader(via[0].URL) {
@@ -46,7 +46,7 @@ func sameHost(r *http.Request, via []*http.Request) error {
 	return http.ErrUseLastResponse
 }
 
-// hostHeader is what the signature covers of a URL's host: a default port is left out of it.
+// hostHeader returns a URL's host as it is signed, without a default port.
 func hostHeader(u *url.URL) string {
 	if port := u.Port(); port == map[string]string{"http": "80", "https": "443"}[u.Scheme] {
 		return u.Hostname()
@@ -54,29 +54,29 @@ func hostHeader(u *url.URL) string {
 	return u.Host
 }
 
-// impatient is a connection whose peer has to take what is sent. The system would wait for a peer that is gone for a quarter of an hour, and for one that only
-// stopped reading for ever.
-type impatient struct {
+// writeTimeoutConn fails a write that the peer does not accept in time. The kernel would wait about 15 minutes for a dead peer, and forever
+// for one that has stopped reading.
+type writeTimeoutConn struct {
 	net.Conn
 	stall time.Duration
 }
 
 // Write implements net.Conn.
-func (c *impatient) Write(p []byte) (int, error) {
+func (c *writeTimeoutConn) Write(p []byte) (int, error) {
 	if err := c.SetWriteDeadline(time.Now().Add(c.stall)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(p)
 }
 
-// leaveEncodingUnsigned keeps Accept-Encoding out of the signature and in the request: Google's store, and proxies that compress, change that header on its way.
+// leaveEncodingUnsigned excludes Accept-Encoding from the signature, because Google Cloud Storage and compressing proxies rewrite it.
 func leaveEncodingUnsigned(stack *middleware.Stack) error {
-	var held []string // of one request: each has a stack of its own
-	take := changing("HoldAcceptEncoding", func(r *smithyhttp.Request) {
+	var held []string // each request has its own stack
+	take := editRequest("HoldAcceptEncoding", func(r *smithyhttp.Request) {
 		held = r.Header.Values(acceptEncoding)
 		r.Header.Del(acceptEncoding)
 	})
-	put := changing("PutBackAcceptEncoding", func(r *smithyhttp.Request) {
+	put := editRequest("PutBackAcceptEncoding", func(r *smithyhttp.Request) {
 		if len(held) > 0 {
 			r.Header[acceptEncoding] = held
 		}
@@ -87,8 +87,8 @@ func leaveEncodingUnsigned(stack *middleware.Stack) error {
 	return stack.Finalize.Insert(put, "Signing", middleware.After)
 }
 
-// changing is a step of the SDK that changes a request and hands it on.
-func changing(name string, change func(*smithyhttp.Request)) middleware.FinalizeMiddleware {
+// editRequest returns an SDK middleware that modifies a request.
+func editRequest(name string, change func(*smithyhttp.Request)) middleware.FinalizeMiddleware {
 	return middleware.FinalizeMiddlewareFunc(name, func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
 		middleware.FinalizeOutput, middleware.Metadata, error,
 	) {

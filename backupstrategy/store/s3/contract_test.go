@@ -22,27 +22,27 @@ import (
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// One contract for all stores that people use. A real server is behind each; what stands in front of it behaves as some of them are known to.
+// The contract runs against a real server, behind proxies that imitate known behaviours of other stores.
 func TestContract(t *testing.T) {
 	server := serve(t)
 	for name, to := range map[string]func(*testing.T, *s3.Config){
-		"as it is": func(*testing.T, *s3.Config) {},
-		"the bucket is a part of the host's name": func(t *testing.T, c *s3.Config) {
-			front := httptest.NewServer(byHost(t, server))
+		"direct": func(*testing.T, *s3.Config) {},
+		"virtual-hosted addressing": func(t *testing.T, c *s3.Config) {
+			front := httptest.NewServer(virtualHostProxy(t, server))
 			t.Cleanup(front.Close)
 			c.Endpoint, c.ForcePathStyle = strings.Replace(front.URL, "127.0.0.1", domain, 1), false
 		},
 		// Over TLS, the SDK signs requests without their bodies.
-		"TLS by a private authority": func(t *testing.T, c *s3.Config) {
-			front := httptest.NewTLSServer(passing(t, server, func(http.ResponseWriter, *http.Request) bool { return false }))
+		"TLS with a private CA": func(t *testing.T, c *s3.Config) {
+			front := httptest.NewTLSServer(proxyHandler(t, server, func(http.ResponseWriter, *http.Request) bool { return false }))
 			t.Cleanup(front.Close)
 			c.Endpoint, c.Roots = front.URL, x509.NewCertPool()
 			c.Roots.AddCert(front.Certificate())
 		},
-		"it refuses checksums that it does not know": withoutChecksums(server),
-		// As S3 takes none of more than 5 GiB.
-		"it takes no request that is larger than a part": func(t *testing.T, c *s3.Config) {
-			c.Endpoint = behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+		"unknown checksums are rejected": withoutChecksums(server),
+		// S3 rejects requests of more than 5 GiB.
+		"requests larger than a part are rejected": func(t *testing.T, c *s3.Config) {
+			c.Endpoint = startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 				if r.ContentLength <= part {
 					return false
 				}
@@ -50,10 +50,10 @@ func TestContract(t *testing.T) {
 				return true
 			}).String()
 		},
-		"it is busy now and then": func(t *testing.T, c *s3.Config) {
-			var asked atomic.Int64
-			c.Endpoint = behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
-				if asked.Add(1)%20 != 0 {
+		"occasional throttling": func(t *testing.T, c *s3.Config) {
+			var requests atomic.Int64
+			c.Endpoint = startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+				if requests.Add(1)%20 != 0 {
 					return false
 				}
 				_, _ = io.Copy(io.Discard, r.Body)
@@ -71,8 +71,8 @@ func TestContract(t *testing.T) {
 	}
 }
 
-// byHost finds the bucket in the host's name alone. The server knows it only from paths, so each request is signed anew.
-func byHost(t *testing.T, server *envs3.Server) http.Handler {
+// virtualHostProxy takes the bucket from the host name. The server supports only path style, so each request is signed again.
+func virtualHostProxy(t *testing.T, server *envs3.Server) http.Handler {
 	t.Helper()
 	target, err := url.Parse(server.Endpoint)
 	require.NoError(t, err)
@@ -84,17 +84,18 @@ func byHost(t *testing.T, server *envs3.Server) http.Handler {
 		r.Out.URL.Path, r.Out.URL.RawPath, r.Out.Host = path, escaped, ""
 		r.Out.Header.Del("Authorization")
 		keys := aws.Credentials{AccessKeyID: server.AccessKey, SecretAccessKey: server.SecretKey}
-		if err := signer.SignHTTP(r.Out.Context(), keys, r.Out, r.In.Header.Get("X-Amz-Content-Sha256"), "s3", server.Region, time.Now()); err != nil {
+		sum := r.In.Header.Get("X-Amz-Content-Sha256")
+		if err := signer.SignHTTP(r.Out.Context(), keys, r.Out, sum, "s3", server.Region, time.Now()); err != nil {
 			t.Errorf("sign: %v", err)
 		}
 	}, ErrorLog: log.New(io.Discard, "", 0)}
 }
 
-// withoutChecksums refuses what the SDK sends by default: checksum trailers and checksum headers.
+// withoutChecksums rejects the checksum trailers and headers that the SDK sends by default.
 func withoutChecksums(server *envs3.Server) func(*testing.T, *s3.Config) {
 	return func(t *testing.T, c *s3.Config) {
 		var puts, md5s atomic.Int64
-		c.Endpoint = behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+		c.Endpoint = startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 			for name := range r.Header {
 				name = strings.ToLower(name)
 				if name == "x-amz-trailer" || name == "x-amz-sdk-checksum-algorithm" || strings.HasPrefix(name, "x-amz-checksum-") {
@@ -112,7 +113,7 @@ func withoutChecksums(server *envs3.Server) func(*testing.T, *s3.Config) {
 		}).String()
 		t.Cleanup(func() {
 			require.Positive(t, puts.Load())
-			require.Equal(t, puts.Load(), md5s.Load(), "every body carries Content-MD5, which buckets with Object Lock ask for")
+			require.Equal(t, puts.Load(), md5s.Load(), "every body has Content-MD5, which Object Lock requires")
 		})
 	}
 }

@@ -21,37 +21,35 @@ import (
 
 const maxStoreMessage = 200
 
-// malformed is the code for a header that names another region, or whose access key cannot be read.
-const malformed = "AuthorizationHeaderMalformed"
+// S3 error codes.
+const (
+	codeMalformedAuth = "AuthorizationHeaderMalformed" // the wrong region, or an unparsable access key
+	codeBadDigest     = "BadDigest"                    // the body does not match its checksum
+	codeNoSuchUpload  = "NoSuchUpload"                 // the multipart upload was completed or aborted
+)
 
-// badDigest says that a body is not the one whose sum was sent.
-const badDigest = "BadDigest"
-
-// noSuchUpload says that an upload is complete, or was cleared away.
-const noSuchUpload = "NoSuchUpload"
-
-// failure turns an error of the SDK into one of the port. The SDK's text does not get through: stores repeat keys and signatures in theirs.
-func (s *Store) failure(ctx context.Context, verb, key string, err error) error {
-	what := s.what(verb, key)
+// convertError converts an SDK error to a store error. It drops the SDK's text, because stores echo credentials and signatures.
+func (s *Store) convertError(ctx context.Context, verb, key string, err error) error {
+	what := s.describeRequest(verb, key)
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", what, ctx.Err())
 	}
 	if local := (*localError)(nil); errors.As(err, &local) {
-		return fmt.Errorf("%s: read what is to be stored: %w", what, local.error)
+		return fmt.Errorf("%s: read the data to upload: %w", what, local.error)
 	}
-	if detail, untrusted := distrust(err); untrusted {
-		return store.Failed(what, store.ErrTrust, detail+s.hostAdvice(err)+s.proxy())
+	if detail, untrusted := describeTLSError(err); untrusted {
+		return store.Failed(what, store.ErrTrust, detail+s.hostAdvice(err)+s.proxyHint())
 	}
-	status, code, message := answer(err)
+	status, code, message := parseResponse(err)
 	if status == 0 {
-		return store.Failed(what, store.ErrUnavailable, s.network(err)+s.hostAdvice(err)+s.proxy())
+		return store.Failed(what, store.ErrUnavailable, s.describeNetworkError(err)+s.hostAdvice(err)+s.proxyHint())
 	}
-	advice, sentinel := meaning(verb, status, code)
-	if told := s.told(err, sentinel); told != "" {
-		advice = told
+	advice, sentinel := classify(verb, status, code)
+	if hint := s.headerAdvice(err, sentinel); hint != "" {
+		advice = hint
 	}
-	if odd := s.oddKeys(); odd != "" && (errors.Is(sentinel, store.ErrUnauthorized) || code == malformed) {
-		advice, sentinel = odd, store.ErrUnauthorized // such a key cannot even be read from the header, which then looks like a wrong region
+	if hint := s.credentialsAdvice(); hint != "" && (errors.Is(sentinel, store.ErrUnauthorized) || code == codeMalformedAuth) {
+		advice, sentinel = hint, store.ErrUnauthorized // such a key makes the header unparsable, which looks like a wrong region
 	}
 	detail := fmt.Sprintf("status %d", status)
 	if code != "" {
@@ -64,15 +62,15 @@ func (s *Store) failure(ctx context.Context, verb, key string, err error) error 
 		detail += " (" + advice + ")"
 	}
 	if errors.Is(sentinel, store.ErrUnavailable) || errors.Is(sentinel, store.ErrRefused) {
-		detail += s.proxy()
+		detail += s.proxyHint()
 	}
 	if s.config.CredentialsFrom != "" && (errors.Is(sentinel, store.ErrUnauthorized) || errors.Is(sentinel, store.ErrForbidden)) {
-		detail += ". The credentials are those of " + s.config.CredentialsFrom
+		detail += ". The credentials come from " + s.config.CredentialsFrom
 	}
 	return store.Failed(what, sentinel, detail)
 }
 
-// hostAdvice is for a host that nobody knows, or that the certificate does not name, as the bucket was put in front of the endpoint's.
+// hostAdvice explains a host name that does not resolve or is not in the certificate, usually because the bucket was prepended to it.
 func (s *Store) hostAdvice(err error) string {
 	var (
 		unknown     *net.DNSError
@@ -90,16 +88,15 @@ func (s *Store) hostAdvice(err error) string {
 	case host == "":
 		return ""
 	case !strings.Contains(host, "."):
-		return " (a name without a dot means another host in each namespace: write the Service with its namespace, as name.namespace.svc)"
+		return " (a name without a dot resolves differently in each namespace: write the Service with its namespace, as name.namespace.svc)"
 	case strings.HasPrefix(host, front+front), host == s.host() && strings.HasPrefix(host, front):
-		return " (does the endpoint name the bucket? Leave it out there)"
+		return " (does the endpoint name the bucket? If so, remove it from the endpoint)"
 	case s.config.ForcePathStyle || !strings.HasPrefix(host, front):
 		return ""
 	}
-	return " (the bucket is a part of this host's name: set forcePathStyle to true, unless the store is meant to serve such names)"
+	return " (the bucket is part of this host name: set forcePathStyle to true, unless the store supports virtual-hosted addressing)"
 }
 
-// host is the endpoint's.
 func (s *Store) host() string {
 	endpoint, err := url.Parse(s.config.Endpoint)
 	if err != nil {
@@ -108,8 +105,8 @@ func (s *Store) host() string {
 	return endpoint.Hostname()
 }
 
-// proxy tells that one of the environment stands before the store: its answers look like the store's, and nothing else shows that it is there.
-func (s *Store) proxy() string {
+// proxyHint mentions a proxy from the environment, if there is one. Its responses cannot be distinguished from the store's.
+func (s *Store) proxyHint() string {
 	endpoint, err := url.Parse(s.config.Endpoint)
 	if err != nil {
 		return ""
@@ -118,56 +115,61 @@ func (s *Store) proxy() string {
 	if err != nil || proxy == nil {
 		return ""
 	}
-	return fmt.Sprintf("; it was asked through the proxy %s of the controller's environment: name the store in NO_PROXY if it can be reached without", proxy.Host)
+	return fmt.Sprintf("; the request used the proxy %s from the controller's environment: "+
+		"add the store to NO_PROXY if it is directly reachable", proxy.Host)
 }
 
-// told is the advice that only the headers of an answer give.
-func (s *Store) told(err, sentinel error) string {
+// headerAdvice returns advice that is based on the response headers.
+func (s *Store) headerAdvice(err, sentinel error) string {
 	var response *smithyhttp.ResponseError
 	if !errors.As(err, &response) || response.Response == nil {
 		return ""
 	}
-	region := response.Response.Header.Get("X-Amz-Bucket-Region")
+	header := response.Response.Header
+	region, location, refused := header.Get("X-Amz-Bucket-Region"), header.Get("Location"), errors.Is(sentinel, store.ErrRefused)
 	switch {
-	case errors.Is(sentinel, store.ErrRefused) && region != "" && region != s.config.Region:
-		return fmt.Sprintf("the bucket is in region %q, and the request was signed for %q: correct region, and the endpoint if it names one", s.redact(region), s.config.Region)
-	case errors.Is(sentinel, store.ErrRefused) && s.wantsHTTPS(response.Response.Header.Get("Location")):
-		return "it sends clients to https: write the endpoint with https://"
-	case errors.Is(sentinel, store.ErrRefused) && s.elsewhere(response.Response.Header.Get("Location")) != "":
-		return fmt.Sprintf("it sends the request on to %q: where that is the same store, the bucket is in another region or was made just now, so check region and endpoint; "+
-			"else something in between answers for it", s.redact(s.elsewhere(response.Response.Header.Get("Location"))))
-	case errors.Is(sentinel, store.ErrNotFound) && response.Response.Header.Get("X-Amz-Delete-Marker") == "true":
-		return "it was deleted, but the bucket keeps former versions: remove the delete marker to bring it back"
+	case refused && region != "" && region != s.config.Region:
+		return fmt.Sprintf("the bucket is in region %q, and the request was signed for %q: correct the region, and the endpoint if it names one",
+			s.redact(region), s.config.Region)
+	case refused && s.redirectsToHTTPS(location):
+		return "it redirects to https: write the endpoint with https://"
+	case refused && s.redirectHost(location) != "":
+		return fmt.Sprintf("it redirects the request to %q: if that is the same store, the bucket is in another region or was just created, "+
+			"so check region and endpoint; otherwise an intermediary is responding", s.redact(s.redirectHost(location)))
+	case errors.Is(sentinel, store.ErrNotFound) && header.Get("X-Amz-Delete-Marker") == "true":
+		return "it was deleted, but the bucket keeps previous versions: remove the delete marker to recover it"
 	}
 	return ""
 }
 
-// oddKeys says what is strange about the keys. It is no mistake by itself: a store that was set up from the same Secret takes such keys.
-func (s *Store) oddKeys() string {
-	for _, key := range []struct{ name, value string }{{"access key ID", s.config.AccessKeyID}, {"secret access key", s.config.SecretAccessKey}} {
+// credentialsAdvice describes unusual credentials. They are not always wrong: a store configured from the same Secret accepts them.
+func (s *Store) credentialsAdvice() string {
+	for _, key := range []struct{ name, value string }{
+		{"access key ID", s.config.AccessKeyID}, {"secret access key", s.config.SecretAccessKey},
+	} {
 		switch {
-		case quoted(key.value):
-			return "the " + key.name + " has quotes around its value, as kubectl create secret --from-env-file keeps them: write it without"
-		case encoded(key.value):
-			return "the " + key.name + " looks base64-encoded twice: write it as it is under stringData, or encode it once under data"
+		case isQuoted(key.value):
+			return "the " + key.name + " has quotes around its value, which kubectl create secret --from-env-file preserves: remove them"
+		case isBase64Text(key.value):
+			return "the " + key.name + " looks base64-encoded twice: write it as plain text under stringData, or encode it once under data"
 		}
 	}
 	return ""
 }
 
-func quoted(key string) bool {
+func isQuoted(key string) bool {
 	return len(key) > 1 && strings.ContainsRune(`"'`, rune(key[0])) && key[0] == key[len(key)-1]
 }
 
-// encoded tells that a key is a text in base64. What is a key by itself decodes to bytes that are none.
-func encoded(key string) bool {
+// isBase64Text reports whether a key is base64-encoded text. A real key decodes to unprintable bytes, if at all.
+func isBase64Text(key string) bool {
 	plain, err := base64.StdEncoding.DecodeString(key)
 	text := strings.TrimSpace(string(plain))
 	return err == nil && text != "" && strings.IndexFunc(text, func(r rune) bool { return r < '!' || r > '~' }) < 0
 }
 
-// wantsHTTPS tells that a redirection leads to the same host with TLS.
-func (s *Store) wantsHTTPS(location string) bool {
+// redirectsToHTTPS reports whether a redirect leads from http to https on the same host.
+func (s *Store) redirectsToHTTPS(location string) bool {
 	from, err := url.Parse(s.config.Endpoint)
 	if err != nil || from.Scheme != "http" {
 		return false
@@ -176,8 +178,8 @@ func (s *Store) wantsHTTPS(location string) bool {
 	return err == nil && to.Scheme == "https" && to.Hostname() == from.Hostname()
 }
 
-// elsewhere is the other host that a redirection leads to; empty where it leads to none.
-func (s *Store) elsewhere(location string) string {
+// redirectHost returns the host of a redirect, or "" if it is the endpoint's own.
+func (s *Store) redirectHost(location string) string {
 	to, err := url.Parse(location)
 	if err != nil || to.Hostname() == s.host() {
 		return ""
@@ -185,34 +187,34 @@ func (s *Store) elsewhere(location string) string {
 	return to.Hostname()
 }
 
-// unexplained tells whether the answer was a refusal without a body, as to HEAD, that a body would explain: it may be a redirection to another region.
-func unexplained(err error) bool {
-	status, _, _ := answer(err)
+// needsErrorBody reports whether a response to HEAD is a rejection or a redirect that only a response body would explain.
+func needsErrorBody(err error) bool {
+	status, _, _ := parseResponse(err)
 	return status >= http.StatusMultipleChoices && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 }
 
-// absent tells whether the answer means that the object is not there. A 404 of another code does not: some stores give one for an unknown access key, and an
-// ingress gives one, without any code, for a host that it does not know.
-func absent(err error) bool {
-	status, code, _ := answer(err)
-	return status == http.StatusNotFound && saysAbsent(code)
+// isNotFound reports whether the object does not exist. A 404 alone is not enough: some stores return it for an unknown access key, and an
+// ingress returns it, without an error code, for an unknown host.
+func isNotFound(err error) bool {
+	status, code, _ := parseResponse(err)
+	return status == http.StatusNotFound && isNotFoundCode(code)
 }
 
-func saysAbsent(code string) bool { return code == "NoSuchKey" || code == "NoSuchVersion" }
+func isNotFoundCode(code string) bool { return code == "NoSuchKey" || code == "NoSuchVersion" }
 
-// notS3 is the advice on an answer without an error code of S3.
-const notS3 = "the answer does not come from an S3 store: check scheme, host and port of the endpoint, and what is in between"
+// notS3 is the advice for a response without an S3 error code.
+const notS3 = "the response does not come from an S3 store: check the endpoint's scheme, host and port, and any proxy in between"
 
-// codeless tells that a body held no code of S3: the SDK makes one of the status then.
-func codeless(status int, code string) bool {
+// lacksErrorCode reports whether the body had no S3 error code, in which case the SDK derives one from the status.
+func lacksErrorCode(status int, code string) bool {
 	return code == "" || code == strings.ReplaceAll(http.StatusText(status), " ", "")
 }
 
-// localError is a failure to read what is to be stored, which is not the store's.
+// localError is a failure to read the data to upload. The store is not at fault.
 type localError struct{ error }
 
-// answer reads status, S3 error code and message of a response; status 0 means that there was none.
-func answer(err error) (status int, code, message string) {
+// parseResponse returns the status, S3 error code and message of a response. Status 0 means that there was no response.
+func parseResponse(err error) (status int, code, message string) {
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) {
 		status = response.HTTPStatusCode()
@@ -224,72 +226,78 @@ func answer(err error) (status int, code, message string) {
 	return status, code, message
 }
 
-// meaning maps an answer to a sentinel and, where the answer alone does not help, says what to do.
-func meaning(verb string, status int, code string) (advice string, sentinel error) { //nolint:revive // both are parts of one message; neither is a failure of this function
+// classify maps a response to a sentinel, and adds advice if the response does not explain itself.
+func classify(verb string, status int, code string) (advice string, sentinel error) { //nolint:revive // the error is a result
 	switch code {
 	case "NoSuchBucket":
 		return "", store.ErrBucketNotFound
 	case "SignatureDoesNotMatch":
-		return "the secret key is not the one of this access key, or something before the store, such as a proxy that writes another host or path, changes what was signed", store.ErrUnauthorized
+		return "the secret key does not belong to this access key, or a proxy changes what was signed, such as the host or path",
+			store.ErrUnauthorized
 	case "InvalidAccessKeyId", "AuthFailure", "XAdminUserNotFound":
 		return "", store.ErrUnauthorized
 	case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired":
-		return "temporary credentials do not work, as no session token is sent: give keys that last", store.ErrUnauthorized
+		return "temporary credentials are not supported, because no session token is sent: use long-lived credentials", store.ErrUnauthorized
 	case "RequestTimeTooSkewed", "RequestExpired":
-		return "the clocks of this machine and of the store differ", store.ErrUnauthorized
-	case malformed, "PermanentRedirect", "TemporaryRedirect", "IllegalLocationConstraintException":
+		return "the local clock and the store's clock differ", store.ErrUnauthorized
+	case codeMalformedAuth, "PermanentRedirect", "TemporaryRedirect", "IllegalLocationConstraintException":
 		return "check region and endpoint", store.ErrRefused
 	case "InvalidObjectState":
-		return "the object is archived: bring it back in the store first, in a storage class that can be read at once", store.ErrRefused
+		return "the object is archived: first restore it to a storage class that can be read immediately", store.ErrRefused
 	case "QuotaExceeded", "XMinioAdminBucketQuotaExceeded":
 		return "the quota of the bucket or of its user is used up", store.ErrRefused
-	case noSuchUpload:
-		return "", store.ErrUnavailable // the object can be stored anew
-	case "SlowDown", "RequestTimeout", "InternalError", "ServiceUnavailable", badDigest, "IncompleteBody", "XAmzContentSHA256Mismatch", "OperationAborted":
+	case codeNoSuchUpload:
+		return "", store.ErrUnavailable // the upload can be restarted
+	case "SlowDown", "RequestTimeout", "InternalError", "ServiceUnavailable", codeBadDigest, "IncompleteBody", "XAmzContentSHA256Mismatch",
+		"OperationAborted":
 		return "", store.ErrUnavailable
 	}
-	return byStatus(verb, status, code)
+	return classifyStatus(verb, status, code)
 }
 
-func byStatus(verb string, status int, code string) (advice string, sentinel error) { //nolint:revive // as above
+func classifyStatus(verb string, status int, code string) (advice string, sentinel error) { //nolint:revive // as above
 	switch {
 	case status < http.StatusBadRequest:
 		return "check region and endpoint", store.ErrRefused
-	case (status == http.StatusUnauthorized || status == http.StatusForbidden) && codeless(status, code):
-		return notS3, store.ErrRefused // of a firewall or a proxy, which knows nothing of the credentials
+	case (status == http.StatusUnauthorized || status == http.StatusForbidden) && lacksErrorCode(status, code):
+		return notS3, store.ErrRefused // a firewall or proxy, which does not check the credentials
 	case status == http.StatusUnauthorized:
 		return "", store.ErrUnauthorized
 	case status == http.StatusForbidden && verb == http.MethodDelete:
-		return "the credentials lack s3:DeleteObject, or s3:DeleteObjectVersion where the bucket keeps versions, or the bucket's retention keeps the object", store.ErrForbidden
+		return "the credentials lack s3:DeleteObject, or s3:DeleteObjectVersion on a versioned bucket, " +
+			"or the bucket's retention protects the object", store.ErrForbidden
 	case status == http.StatusForbidden && verb == http.MethodPut:
-		return "the credentials lack s3:PutObject, or the bucket's policy wants a header that is not sent: encrypt by the bucket's default, not by request", store.ErrForbidden
+		return "the credentials lack s3:PutObject, or the bucket policy requires a header that is not sent: " +
+			"use the bucket's default encryption instead of per-request encryption", store.ErrForbidden
 	case status == http.StatusForbidden:
-		return "the credentials lack s3:GetObject; or the object does not exist and they lack s3:ListBucket, without which S3 does not admit that", store.ErrForbidden
-	case status == http.StatusNotFound && saysAbsent(code):
+		return "the credentials lack s3:GetObject; or the object does not exist and they lack s3:ListBucket, which S3 requires to report that",
+			store.ErrForbidden
+	case status == http.StatusNotFound && isNotFoundCode(code):
 		return "", store.ErrNotFound
 	case status == http.StatusPreconditionFailed, status == http.StatusRequestedRangeNotSatisfiable:
 		return "", store.ErrChanged
 	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status >= 500 && status != http.StatusNotImplemented:
 		return "", store.ErrUnavailable
 	case status == http.StatusRequestEntityTooLarge:
-		return "what is in front of the store takes no request of this size: raise its limit to 16 MiB at least", store.ErrRefused
-	case codeless(status, code):
+		return "a proxy in front of the store rejects requests of this size: raise its limit to at least 16 MiB", store.ErrRefused
+	case lacksErrorCode(status, code):
 		return notS3, store.ErrRefused
 	}
 	return "", store.ErrRefused
 }
 
-// distrust names what is wrong with the store's certificate, if that is what failed.
-func distrust(err error) (string, bool) {
+// describeTLSError describes what is wrong with the store's certificate, or returns false for other errors.
+func describeTLSError(err error) (string, bool) {
 	var (
 		verification *tls.CertificateVerificationError
-		authority    x509.UnknownAuthorityError
+		unknownCA    x509.UnknownAuthorityError
 		host         x509.HostnameError
 		invalid      x509.CertificateInvalidError
 	)
 	switch {
-	case errors.As(err, &authority):
-		return "x509: it is signed by an authority that is not among the system's roots: the store must be publicly trusted, be reached over plain http inside the cluster, or its CA be part of the images", true
+	case errors.As(err, &unknownCA):
+		return "x509: it is signed by a CA that is not among the system roots: " +
+			"use a publicly trusted certificate, use plain http inside the cluster, or add the CA to the images", true
 	case errors.As(err, &host):
 		return host.Error(), true
 	case errors.As(err, &invalid):
@@ -297,17 +305,17 @@ func distrust(err error) (string, bool) {
 	case errors.As(err, &verification):
 		return verification.Err.Error(), true
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "the endpoint answers plain http: write http:// if that is meant", true
+		return "the endpoint serves plain http: write http:// if that is intended", true
 	}
 	return "", false
 }
 
-// network is the text of an error without an answer, such as a refused connection. That of a connection names hosts and nothing else, and is not redacted: an
-// access key such as minio is often a part of the host's name, too.
-func (s *Store) network(err error) string {
+// describeNetworkError describes an error without a response. Connection errors contain only addresses and are not redacted, because an
+// access key such as "minio" is often part of the host name.
+func (s *Store) describeNetworkError(err error) string {
 	if op := (*net.OpError)(nil); errors.As(err, &op) {
 		stable := *op
-		stable.Source = nil // a port that is new each time would make the same trouble look like another
+		stable.Source = nil // the source port changes with each attempt, which would change the message
 		return stable.Error()
 	}
 	for {
@@ -319,7 +327,7 @@ func (s *Store) network(err error) string {
 	}
 }
 
-// redact cuts a store's text to a line of bounded length without the credentials.
+// redact removes credentials and control characters from a store's message, and truncates it.
 func (s *Store) redact(text string) string {
 	for _, secret := range []string{s.config.SecretAccessKey, s.config.AccessKeyID} {
 		if secret != "" {

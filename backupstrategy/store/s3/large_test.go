@@ -17,7 +17,7 @@ import (
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// pattern is content of any size without a file: each 4 KiB begin with their number.
+// pattern generates content of any size. Each 4 KiB block starts with its number.
 type pattern struct{}
 
 // ReadAt implements io.ReaderAt.
@@ -29,12 +29,12 @@ func (pattern) ReadAt(p []byte, at int64) (int, error) {
 	return len(p), nil
 }
 
-// A store may take longer to put the parts together than a request lasts, and say yes to the request that follows.
-func TestAnUploadIsStoredOnceItCanBeRead(t *testing.T) {
-	var asked atomic.Int64
+// A store may still be assembling the parts when it acknowledges a retried completion request.
+func TestPutWaitsUntilObjectIsReadable(t *testing.T) {
+	var requests atomic.Int64
 	c := config(serve(t))
-	c.Endpoint = behind(t, &envs3.Server{Endpoint: c.Endpoint}, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Method != http.MethodHead && r.Method != http.MethodGet || asked.Add(1) > 4 {
+	c.Endpoint = startProxy(t, &envs3.Server{Endpoint: c.Endpoint}, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method != http.MethodHead && r.Method != http.MethodGet || requests.Add(1) > 4 {
 			return false
 		}
 		w.WriteHeader(http.StatusNotFound)
@@ -45,10 +45,11 @@ func TestAnUploadIsStoredOnceItCanBeRead(t *testing.T) {
 	require.NoError(t, s.Put(t.Context(), "k", storetest.Content(storetest.Noise(part+1))))
 	_, err := s.Head(t.Context(), "k")
 	require.NoError(t, err)
-	require.Greater(t, asked.Load(), int64(4))
+	require.Greater(t, requests.Load(), int64(4))
 }
 
-// The real server refuses requests of more than 5 GiB as AWS does, and a database of 8 GiB makes an object that is larger. It takes a few minutes and 12 GiB of disk:
+// Like AWS, the real server rejects requests of more than 5 GiB, and a database can have 8 GiB. This takes a few minutes and 12 GiB of
+// disk:
 //
 //	LARGE_OBJECTS=1 TMPDIR=/var/tmp go test -run TestAnObjectOfMoreThan5GiB -timeout 30m ./backupstrategy/store/s3
 func TestAnObjectOfMoreThan5GiB(t *testing.T) {
@@ -57,7 +58,7 @@ func TestAnObjectOfMoreThan5GiB(t *testing.T) {
 	}
 	const size = 5<<30 + 4096
 	c := config(serve(t))
-	c.PartSize = 0 // as the controller has it
+	c.PartSize = 0 // the controller's default
 	s := s3.New(c)
 	require.NoError(t, s.Put(t.Context(), "large.db", store.Content{Body: pattern{}, Size: size}))
 	info, err := s.Head(t.Context(), "large.db")

@@ -11,7 +11,7 @@ import (
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// The real server keeps versions and holds objects, as buckets with Object Lock do.
+// The real server supports versioning and legal holds, like a bucket with Object Lock.
 func TestALockedObjectIsHiddenUntilItsLockEnds(t *testing.T) {
 	server := serveWith(t, envs3.Options{Locks: true})
 	s, ctx := s3.New(config(server)), t.Context()
@@ -29,7 +29,7 @@ func TestALockedObjectIsHiddenUntilItsLockEnds(t *testing.T) {
 	}
 	all, err := server.Versions(ctx, "k")
 	require.NoError(t, err)
-	require.Len(t, all, 3, "both, and one marker that hides them")
+	require.Len(t, all, 3, "both versions and one delete marker")
 
 	require.NoError(t, server.Hold(ctx, "k", false))
 	require.NoError(t, store.Purge(ctx, s, "k"))

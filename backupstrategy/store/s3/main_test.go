@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// withProxy marks the process of the one test that wants a proxy in its environment.
+// withProxy is set in the child process of the test that needs a proxy in its environment.
 const withProxy = "COZY_ETCD_TEST_WITH_PROXY"
 
-// TestMain keeps the machine's network out of the tests: its proxy and its DNS, which may be slow, absent, or know every name.
+// TestMain isolates the tests from the machine's proxy and DNS, which may be slow, missing, or resolve every name.
 func TestMain(m *testing.M) {
 	if os.Getenv(withProxy) == "" {
 		for _, name := range []string{"HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy"} {
@@ -23,17 +23,17 @@ func TestMain(m *testing.M) {
 	}
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
-		go answerNames(server)
+		go serveDNS(server)
 		return client, nil
 	}}
 	os.Exit(m.Run())
 }
 
-// domain has the names that are this machine.
+// Names under domain resolve to the loopback address.
 const domain = "s3.test"
 
-// answerNames is a DNS server over one connection. It knows the names below the domain, and answers each other question with "no such name".
-func answerNames(conn net.Conn) {
+// serveDNS serves DNS on one connection. It resolves names under domain, and returns NXDOMAIN for all others.
+func serveDNS(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	for {
 		var size [2]byte
@@ -44,14 +44,14 @@ func answerNames(conn net.Conn) {
 		if _, err := io.ReadFull(conn, message); err != nil || len(message) < 17 {
 			return
 		}
-		message = answerName(message)
+		message = dnsResponse(message)
 		if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(message))), message...)); err != nil {
 			return
 		}
 	}
 }
 
-func answerName(message []byte) []byte {
+func dnsResponse(message []byte) []byte {
 	const header, typeA = 12, 1
 	end := header + bytes.IndexByte(message[header:], 0) + 1
 	var known []byte

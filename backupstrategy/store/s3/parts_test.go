@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// S3 takes no request of more than 5 GiB, no part but the last of less than 5 MiB, no more than 10,000 parts, and no object of more than 5 TiB.
+// S3's limits: 5 GiB per request, at least 5 MiB for every part but the last, 10,000 parts, and 5 TiB per object.
 func TestPartsOfLargeObjects(t *testing.T) {
 	const gib = int64(1) << 30
 	for _, object := range []int64{defaultPart + 1, 5 * gib, 5*gib + 1, 157 * gib, 5 << 40} {

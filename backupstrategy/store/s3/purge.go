@@ -13,25 +13,25 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// maxVersions bounds Purge where a store says that it deletes and does not. A key is written a few times at most.
+// maxVersions limits Purge on a store that acknowledges deletions without performing them. A key has only a few versions.
 const maxVersions = 100
 
 var _ store.Purger = (*Store)(nil)
 
-// Purge implements store.Purger. Nothing but this very key is looked at: once the current version is deleted, the one before it is the current one. Delete markers count as
-// versions, as they may hide what an earlier Delete has left. Where versions may not be deleted, the object is hidden at least, and the error says so.
+// Purge implements store.Purger. It deletes the current version of the key until none is left, including delete markers, which may hide
+// versions from an earlier Delete. If a version cannot be deleted, it hides the object and returns a HiddenError.
 func (s *Store) Purge(ctx context.Context, key string) error {
 	var hidden *store.HiddenError
 	err := s.purge(ctx, key)
 	if err == nil || errors.As(err, &hidden) {
-		s.abortOthers(ctx, key)
+		s.abortUploads(ctx, key)
 	}
 	return err
 }
 
-// abortOthers ends uploads of this very key that were cut off. Their parts take room, and no list of objects shows them. A store or a right that does not allow it keeps nothing
-// else from being removed.
-func (s *Store) abortOthers(ctx context.Context, key string) {
+// abortUploads aborts interrupted multipart uploads of the key, whose parts use space but appear in no object listing. It is best effort,
+// because the store or the permissions may not allow it.
+func (s *Store) abortUploads(ctx context.Context, key string) {
 	out, err := s.client.ListMultipartUploads(ctx, &awss3.ListMultipartUploadsInput{Bucket: &s.config.Bucket, Prefix: &key})
 	if err != nil {
 		return
@@ -45,19 +45,19 @@ func (s *Store) abortOthers(ctx context.Context, key string) {
 
 func (s *Store) purge(ctx context.Context, key string) error {
 	for range maxVersions {
-		version, hidden, err := s.current(ctx, key)
+		version, hidden, err := s.currentVersion(ctx, key)
 		switch {
 		case errors.Is(err, store.ErrNotFound):
 			return nil
 		case errors.Is(err, store.ErrForbidden):
-			return s.Delete(ctx, key) // without s3:ListBucket, that is what an absent object looks like
+			return s.Delete(ctx, key) // without s3:ListBucket, a missing object looks like this
 		case err != nil:
 			return err
 		case version == "":
 			return s.Delete(ctx, key)
 		}
 		_, err = s.client.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: &version})
-		if err == nil || absent(err) {
+		if err == nil || isNotFound(err) {
 			continue
 		}
 		if !hidden {
@@ -65,14 +65,16 @@ func (s *Store) purge(ctx context.Context, key string) error {
 				return err
 			}
 		}
-		return &store.HiddenError{Err: fmt.Errorf("the bucket keeps versions, and version %s is only hidden: %w", version, s.failure(ctx, http.MethodDelete, key, err))}
+		err = s.convertError(ctx, http.MethodDelete, key, err)
+		return &store.HiddenError{Err: fmt.Errorf("the bucket keeps versions, and version %s is only hidden: %w", version, err)}
 	}
-	return store.Failed(s.what(http.MethodDelete, key), store.ErrRefused, fmt.Sprintf("after %d versions were deleted, there is still one", maxVersions))
+	return store.Failed(s.describeRequest(http.MethodDelete, key), store.ErrRefused,
+		fmt.Sprintf("versions remain after %d were deleted", maxVersions))
 }
 
-// current tells the version that a reader would get, or the delete marker that hides all versions. It is empty where the bucket keeps none.
-func (s *Store) current(ctx context.Context, key string) (version string, hidden bool, err error) {
-	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.reading)
+// currentVersion returns the ID of the latest version or delete marker. It is empty if the bucket is not versioned.
+func (s *Store) currentVersion(ctx context.Context, key string) (version string, hidden bool, err error) {
+	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.withReadRetryer)
 	if err == nil {
 		return aws.ToString(out.VersionId), false, nil
 	}
@@ -80,19 +82,19 @@ func (s *Store) current(ctx context.Context, key string) (version string, hidden
 	if errors.As(err, &response) && response.Response != nil && response.Response.StatusCode == http.StatusNotFound {
 		marker := response.Response.Header.Get("X-Amz-Version-Id")
 		if marker == "" {
-			marker = s.marker(ctx, key)
+			marker = s.findDeleteMarker(ctx, key)
 		}
 		if marker != "" {
 			return marker, true, nil
 		}
 	}
-	_, err = s.Head(ctx, key) // which finds out what the answer means
+	_, err = s.Head(ctx, key) // Head classifies the error
 	return "", false, err
 }
 
-// marker finds the delete marker that hides an object, where the store does not tell it, as versitygw. It is empty where there is none, and where a store or a right does not allow the question.
-func (s *Store) marker(ctx context.Context, key string) string {
-	out, err := s.client.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &key}, s.reading)
+// findDeleteMarker is for stores that omit the marker from HEAD, such as versitygw. It returns "" if there is none or listing fails.
+func (s *Store) findDeleteMarker(ctx context.Context, key string) string {
+	out, err := s.client.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &key}, s.withReadRetryer)
 	if err != nil {
 		return ""
 	}

@@ -17,7 +17,9 @@ func versionedStore(t *testing.T) (*envs3.Versioned, *s3.Store) {
 	bucket := &envs3.Versioned{}
 	front := httptest.NewServer(bucket)
 	t.Cleanup(front.Close)
-	return bucket, s3.New(s3.Config{Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "a", SecretAccessKey: "s", MaxAttempts: 1})
+	return bucket, s3.New(s3.Config{
+		Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "a", SecretAccessKey: "s", MaxAttempts: 1,
+	})
 }
 
 func versions(bucket *envs3.Versioned) int {
@@ -25,7 +27,7 @@ func versions(bucket *envs3.Versioned) int {
 	return all
 }
 
-// A copy may have been stored more than once, and hidden already: nothing of it stays.
+// An object may have several versions and a delete marker. Purge removes them all.
 func TestPurgeLeavesNoVersionBehind(t *testing.T) {
 	bucket, s := versionedStore(t)
 	require.NoError(t, s.Put(t.Context(), "k", storetest.Content([]byte("first"))))
@@ -37,10 +39,10 @@ func TestPurgeLeavesNoVersionBehind(t *testing.T) {
 	require.NoError(t, store.Purge(t.Context(), s, "k"))
 	require.Zero(t, versions(bucket))
 	require.NoError(t, store.Purge(t.Context(), s, "k"), "it is gone")
-	require.Zero(t, versions(bucket), "and gets no marker for that")
+	require.Zero(t, versions(bucket), "purging a missing object adds no delete marker")
 }
 
-func TestPurgeHidesWhatItMayNotDelete(t *testing.T) {
+func TestPurgeHidesProtectedVersions(t *testing.T) {
 	bucket, s := versionedStore(t)
 	bucket.Keep = true
 	require.NoError(t, s.Put(t.Context(), "k", storetest.Content([]byte("x"))))

@@ -2,7 +2,7 @@ package s3
 
 import (
 	"context"
-	"crypto/md5" //nolint:gosec // Content-MD5 is a header of S3, not a proof against an attacker
+	"crypto/md5" //nolint:gosec // Content-MD5 is an S3 integrity header, not a security measure
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -23,32 +23,29 @@ import (
 const (
 	maxParts     = 10_000
 	abortTimeout = 30 * time.Second
-	// assembly is how long a store may take to put the parts of an object together.
-	assembly = 10 * time.Minute
+	// assemblyTimeout is how long a store may take to assemble the parts of an object.
+	assemblyTimeout = 10 * time.Minute
 )
 
-// Put implements store.Store. Parts are sections of the caller's body that are read while they are sent, so no part is held in memory. The SDK's own upload
-// managers are not used: they copy parts into buffers, have a checksum switch of their own besides the client's, and cannot send Content-MD5.
+// Put implements store.Store. It streams each part from the caller's body without buffering it. The SDK's upload managers are not used:
+// they buffer parts, have their own checksum setting, and cannot send Content-MD5.
 func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
-	var err error
 	if c.Size <= s.config.PartSize {
-		err = s.putOne(ctx, key, c)
-	} else {
-		err = s.putParts(ctx, key, c)
-	}
-	if err != nil {
-		return s.failure(ctx, http.MethodPut, key, err)
-	}
-	if c.Size <= s.config.PartSize {
+		if err := s.putOne(ctx, key, c); err != nil {
+			return s.convertError(ctx, http.MethodPut, key, err)
+		}
 		return nil
 	}
-	return s.await(ctx, key, c.Size)
+	if err := s.putParts(ctx, key, c); err != nil {
+		return s.convertError(ctx, http.MethodPut, key, err)
+	}
+	return s.waitUntilReadable(ctx, key, c.Size)
 }
 
-// await sees that what was uploaded in parts can be read. Where a store takes longer to put them together than a request lasts, that request is repeated, and versitygw says yes to the second one
-// while it is still at work on the first.
-func (s *Store) await(ctx context.Context, key string, size int64) error {
-	for end := time.Now().Add(assembly); ; {
+// waitUntilReadable waits until a multipart upload can be read. If assembly outlasts the completion request, that request is retried, and
+// versitygw acknowledges the retry while it is still working on the first.
+func (s *Store) waitUntilReadable(ctx context.Context, key string, size int64) error {
+	for end := time.Now().Add(assemblyTimeout); ; {
 		info, err := s.Head(ctx, key)
 		switch {
 		case err == nil && info.Size == size:
@@ -56,7 +53,8 @@ func (s *Store) await(ctx context.Context, key string, size int64) error {
 		case err != nil && !errors.Is(err, store.ErrNotFound):
 			return err
 		case time.Now().After(end):
-			return store.Failed(s.what(http.MethodPut, key), store.ErrUnavailable, fmt.Sprintf("it has taken all parts, and after %s the object is not there", assembly))
+			return store.Failed(s.describeRequest(http.MethodPut, key), store.ErrUnavailable,
+				fmt.Sprintf("all parts were accepted, but the object is still missing after %s", assemblyTimeout))
 		}
 		select {
 		case <-ctx.Done():
@@ -65,22 +63,24 @@ func (s *Store) await(ctx context.Context, key string, size int64) error {
 	}
 }
 
-// Takes tells whether an object could be written, without one: the sum that is sent is not that of the body, so that no store keeps it, and rights, policies and
-// quotas are looked at first. One that does not compare sums has the object removed again, so the key must be one that nobody uses.
+// Takes checks that an object could be written, without storing one. It sends a wrong checksum, which stores reject only after they have
+// checked permissions, policies and quotas. If a store ignores the checksum, the object is deleted again, so the key must be unused.
 func (s *Store) Takes(ctx context.Context, key string) error {
 	sum, err := contentMD5(strings.NewReader("another body"))
 	if err != nil {
 		return err
 	}
 	once := func(o *awss3.Options) { o.Retryer = aws.NopRetryer{} }
-	_, err = s.client.PutObject(ctx, &awss3.PutObjectInput{Bucket: &s.config.Bucket, Key: &key, Body: strings.NewReader("x"), ContentMD5: &sum}, once)
+	_, err = s.client.PutObject(ctx, &awss3.PutObjectInput{
+		Bucket: &s.config.Bucket, Key: &key, Body: strings.NewReader("x"), ContentMD5: &sum,
+	}, once)
 	if err == nil {
 		return s.Delete(ctx, key)
 	}
-	if _, code, _ := answer(err); code == badDigest {
+	if _, code, _ := parseResponse(err); code == codeBadDigest {
 		return nil
 	}
-	return s.failure(ctx, http.MethodPut, key, err)
+	return s.convertError(ctx, http.MethodPut, key, err)
 }
 
 func (s *Store) putOne(ctx context.Context, key string, c store.Content) error {
@@ -96,7 +96,9 @@ func (s *Store) putOne(ctx context.Context, key string, c store.Content) error {
 }
 
 func (s *Store) putParts(ctx context.Context, key string, c store.Content) (err error) {
-	started, err := s.client.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &s.config.Bucket, Key: &key, Metadata: c.Metadata})
+	started, err := s.client.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{
+		Bucket: &s.config.Bucket, Key: &key, Metadata: c.Metadata,
+	})
 	if err != nil {
 		return err
 	}
@@ -125,17 +127,17 @@ func (s *Store) putParts(ctx context.Context, key string, c store.Content) (err 
 	_, err = s.client.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{
 		Bucket: &s.config.Bucket, Key: &key, UploadId: started.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})
-	if _, code, _ := answer(err); code == noSuchUpload && s.holds(ctx, key, c) {
+	if _, code, _ := parseResponse(err); code == codeNoSuchUpload && s.alreadyStored(ctx, key, c) {
 		return nil
 	}
 	return err
 }
 
-// holds tells whether the content is stored already: the request that completes an upload is repeated where its answer got lost, and finds no upload any more.
-// Content without metadata cannot be told from what was there before, so metadata has to differ where content does.
-func (s *Store) holds(ctx context.Context, key string, c store.Content) bool {
+// alreadyStored reports whether the content is already stored. If the response to a completion request is lost, the retry finds no upload.
+// Only metadata distinguishes the content from an earlier object, so it must differ whenever the content does.
+func (s *Store) alreadyStored(ctx context.Context, key string, c store.Content) bool {
 	info, err := s.Head(ctx, key)
-	return err == nil && info.Size == c.Size && len(c.Metadata) > 0 && maps.Equal(info.Metadata, lower(c.Metadata))
+	return err == nil && info.Size == c.Size && len(c.Metadata) > 0 && maps.Equal(info.Metadata, lowercaseKeys(c.Metadata))
 }
 
 func (s *Store) putPart(ctx context.Context, key string, upload *string, number int32, body *io.SectionReader) (etag *string, err error) {
@@ -144,7 +146,8 @@ func (s *Store) putPart(ctx context.Context, key string, upload *string, number 
 		return nil, err
 	}
 	out, err := s.client.UploadPart(ctx, &awss3.UploadPartInput{
-		Bucket: &s.config.Bucket, Key: &key, UploadId: upload, PartNumber: &number, Body: body, ContentLength: aws.Int64(body.Size()), ContentMD5: &sum,
+		Bucket: &s.config.Bucket, Key: &key, UploadId: upload, PartNumber: &number, Body: body,
+		ContentLength: aws.Int64(body.Size()), ContentMD5: &sum,
 	})
 	if err != nil {
 		return nil, err
@@ -152,21 +155,21 @@ func (s *Store) putPart(ctx context.Context, key string, upload *string, number 
 	return out.ETag, nil
 }
 
-// abort frees the parts of an upload that failed, also when the caller's context is over: nothing else ever lists them.
+// abort frees the parts of a failed upload, even if the caller's context is done, because nothing else would clean them up.
 func (s *Store) abort(ctx context.Context, key string, upload *string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	_, _ = s.client.AbortMultipartUpload(ctx, &awss3.AbortMultipartUploadInput{Bucket: &s.config.Bucket, Key: &key, UploadId: upload})
 }
 
-// partSize grows the wanted size, in steps of 1 MiB, until the object has no more parts than S3 allows.
+// partSize increases the wanted size in steps of 1 MiB until the object fits S3's limit on the number of parts.
 func partSize(object, wanted int64) int64 {
 	const step = 1 << 20
-	least := (object + maxParts - 1) / maxParts
-	if least <= wanted {
+	minimum := (object + maxParts - 1) / maxParts
+	if minimum <= wanted {
 		return wanted
 	}
-	return (least + step - 1) / step * step
+	return (minimum + step - 1) / step * step
 }
 
 func contentMD5(body io.ReadSeeker) (string, error) {

@@ -16,18 +16,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 )
 
-// double is a store of one object that answers as a handler says.
-func double(t *testing.T, handle http.HandlerFunc) *s3.Store {
+// fakeStore returns a Store whose requests are served by the handler.
+func fakeStore(t *testing.T, handle http.HandlerFunc) *s3.Store {
 	t.Helper()
 	front := httptest.NewServer(handle)
 	t.Cleanup(front.Close)
-	return s3.New(s3.Config{Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "AKIA-me", SecretAccessKey: "hush-hush", MaxAttempts: 1})
+	return s3.New(s3.Config{
+		Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "AKIA-me", SecretAccessKey: "hush-hush", MaxAttempts: 1,
+	})
 }
 
-// SeaweedFS 3.97 to 3.99 compares another ETag with If-Match than the one that it tells.
-func TestAStoreThatRefusesItsOwnETagIsRead(t *testing.T) {
-	s := double(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("ETag", `"told"`)
+// SeaweedFS 3.97 to 3.99 compares If-Match with a different ETag than the one it returns.
+func TestGetDoesNotSendIfMatch(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"current"`)
 		if r.Header.Get("If-Match") != "" {
 			w.WriteHeader(http.StatusPreconditionFailed)
 			return
@@ -38,7 +40,7 @@ func TestAStoreThatRefusesItsOwnETagIsRead(t *testing.T) {
 		etag    string
 		offset  int64
 		content string
-	}{{`"told"`, 0, "0123456789"}, {`"told"`, 4, "456789"}, {`W/"of a proxy that compresses"`, 4, "456789"}} {
+	}{{`"current"`, 0, "0123456789"}, {`"current"`, 4, "456789"}, {`W/"compressed"`, 4, "456789"}} {
 		body, err := s.Get(t.Context(), "k", store.Range{Offset: c.offset, ETag: c.etag})
 		require.NoError(t, err)
 		content, err := io.ReadAll(body)
@@ -46,16 +48,16 @@ func TestAStoreThatRefusesItsOwnETagIsRead(t *testing.T) {
 		require.Equal(t, c.content, string(content))
 		require.NoError(t, body.Close())
 	}
-	_, err := s.Get(t.Context(), "k", store.Range{Offset: 4, ETag: `"former"`})
+	_, err := s.Get(t.Context(), "k", store.Range{Offset: 4, ETag: `"previous"`})
 	require.ErrorIs(t, err, store.ErrChanged)
-	require.ErrorContains(t, err, `its ETag was "former" and is "told"`)
+	require.ErrorContains(t, err, `its ETag was "previous" and is "current"`)
 }
 
-// C82: Google's store adds to Accept-Encoding, and proxies that compress do.
-func TestC82AcceptEncodingMayChangeOnItsWay(t *testing.T) {
-	s := double(t, func(w http.ResponseWriter, r *http.Request) {
+// Google Cloud Storage and compressing proxies rewrite Accept-Encoding.
+func TestAcceptEncodingIsNotSigned(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && r.Header.Get("Accept-Encoding") != "identity" {
-			http.Error(w, "a store may compress an answer to those who take that", http.StatusTeapot)
+			http.Error(w, "a store may compress the response if the client accepts that", http.StatusTeapot)
 			return
 		}
 		if strings.Contains(r.Header.Get("Authorization"), "accept-encoding") {
@@ -74,39 +76,39 @@ func TestC82AcceptEncodingMayChangeOnItsWay(t *testing.T) {
 }
 
 func TestASignatureThatDoesNotMatchHasTwoCauses(t *testing.T) {
-	s := double(t, func(w http.ResponseWriter, _ *http.Request) {
+	s := fakeStore(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.WriteString(w, "<Error><Code>SignatureDoesNotMatch</Code></Error>")
 	})
 	_, err := s.Head(t.Context(), "k")
 	require.ErrorIs(t, err, store.ErrUnauthorized)
-	require.ErrorContains(t, err, "the secret key is not the one of this access key")
+	require.ErrorContains(t, err, "the secret key does not belong to this access key")
 	require.ErrorContains(t, err, "changes what was signed")
 }
 
-// A request that is sent on to another host would arrive there without its signature, and the answer would be a denial.
-func TestARedirectionToAnotherHostIsTold(t *testing.T) {
+// A request that is redirected to another host would arrive without its signature and be denied.
+func TestRedirectToAnotherHostIsReported(t *testing.T) {
 	for _, status := range []int{http.StatusTemporaryRedirect, http.StatusPermanentRedirect} {
 		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusForbidden)
 			_, _ = io.WriteString(w, "<Error><Code>AccessDenied</Code></Error>")
 		}))
 		defer other.Close()
-		s := double(t, func(w http.ResponseWriter, r *http.Request) {
+		s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Location", strings.Replace(other.URL, "127.0.0.1", "localhost", 1)+r.URL.Path)
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, "<Error><Code>TemporaryRedirect</Code></Error>")
 		})
 		_, err := s.Head(t.Context(), "k")
 		require.ErrorIs(t, err, store.ErrRefused)
-		require.ErrorContains(t, err, `sends the request on to "localhost"`)
+		require.ErrorContains(t, err, `redirects the request to "localhost"`)
 		require.ErrorContains(t, err, "check region and endpoint")
 	}
 }
 
-// A redirection to the same host keeps the signature.
-func TestARedirectionOnTheSameHostIsFollowed(t *testing.T) {
-	s := double(t, func(w http.ResponseWriter, r *http.Request) {
+// A redirect to the same host keeps the signature.
+func TestRedirectOnSameHostIsFollowed(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/b/k":
 			w.Header().Set("Location", "/other")
@@ -121,8 +123,8 @@ func TestARedirectionOnTheSameHostIsFollowed(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A key that was encoded twice ends with "=", which the header that carries it cannot hold. Nothing is wrong with region and endpoint.
-func TestKeysThatWereEncodedTwiceAreNamed(t *testing.T) {
+// A key that was encoded twice ends in "=", which makes the Authorization header unparsable. The region and endpoint are not at fault.
+func TestCredentialsEncodedTwiceAreReported(t *testing.T) {
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		_, _ = io.WriteString(w, "<Error><Code>AuthorizationHeaderMalformed</Code></Error>")
@@ -130,7 +132,7 @@ func TestKeysThatWereEncodedTwiceAreNamed(t *testing.T) {
 	defer front.Close()
 	again := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	for _, c := range []struct {
-		id, secret, says string
+		id, secret, want string
 		sentinel         error
 	}{
 		{again("tenant-key"), again("tenant-secret"), "the access key ID looks base64-encoded twice", store.ErrUnauthorized},
@@ -138,11 +140,12 @@ func TestKeysThatWereEncodedTwiceAreNamed(t *testing.T) {
 		{"tenant-key", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", "check region and endpoint", store.ErrRefused},
 	} {
 		s := s3.New(s3.Config{
-			Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: c.id, SecretAccessKey: c.secret, CredentialsFrom: `Secret "keys"`, MaxAttempts: 1,
+			Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: c.id, SecretAccessKey: c.secret,
+			CredentialsFrom: `Secret "keys"`, MaxAttempts: 1,
 		})
 		_, err := s.Head(t.Context(), "k")
 		require.ErrorIs(t, err, c.sentinel)
-		require.ErrorContains(t, err, c.says)
+		require.ErrorContains(t, err, c.want)
 		if errors.Is(c.sentinel, store.ErrUnauthorized) {
 			require.ErrorContains(t, err, `Secret "keys"`)
 		}
@@ -151,8 +154,9 @@ func TestKeysThatWereEncodedTwiceAreNamed(t *testing.T) {
 	}
 }
 
-// C81: a bucket may be asked and take nothing, as where its policy wants a header that nobody sends. Only a PUT finds out, and it must leave nothing behind.
-func TestC81WhetherAStoreTakesAnObject(t *testing.T) {
+// A readable bucket may still reject writes, for example if its policy requires a header. Only a PUT shows that, and it must leave no
+// object.
+func TestTakesChecksWriteAccess(t *testing.T) {
 	server := serve(t)
 	s := s3.New(config(server))
 	require.NoError(t, s.Takes(t.Context(), "k"))
@@ -160,7 +164,7 @@ func TestC81WhetherAStoreTakesAnObject(t *testing.T) {
 	require.ErrorIs(t, err, store.ErrNotFound)
 
 	denying := config(server)
-	denying.Endpoint = behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+	denying.Endpoint = startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method != http.MethodPut {
 			return false
 		}
@@ -171,20 +175,24 @@ func TestC81WhetherAStoreTakesAnObject(t *testing.T) {
 	err = s3.New(denying).Takes(t.Context(), "k")
 	require.ErrorIs(t, err, store.ErrForbidden)
 	require.ErrorContains(t, err, "PUT s3://")
-	require.ErrorContains(t, err, "the bucket's policy wants a header that is not sent")
+	require.ErrorContains(t, err, "the bucket policy requires a header that is not sent")
 
-	careless := map[string]bool{}
-	s = double(t, func(_ http.ResponseWriter, r *http.Request) { careless[r.URL.Path] = r.Method == http.MethodPut })
+	stored := map[string]bool{}
+	s = fakeStore(t, func(_ http.ResponseWriter, r *http.Request) { stored[r.URL.Path] = r.Method == http.MethodPut })
 	require.NoError(t, s.Takes(t.Context(), "k"))
-	require.Equal(t, map[string]bool{"/b/k": false}, careless, "removed again where nobody compares sums")
+	require.Equal(t, map[string]bool{"/b/k": false}, stored, "the object is deleted if the store ignores checksums")
 }
 
-// C77: the name of a bucket is used to the letter.
-func TestC77ABucketWithAFormerName(t *testing.T) {
+// The bucket name is used verbatim.
+func TestLegacyBucketName(t *testing.T) {
 	var paths []string
-	front := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths = append(paths, r.Method+" "+r.URL.Path) }))
+	front := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		paths = append(paths, r.Method+" "+r.URL.Path)
+	}))
 	defer front.Close()
-	s := s3.New(s3.Config{Endpoint: front.URL, Bucket: "ETCD_Backups", ForcePathStyle: true, AccessKeyID: "id", SecretAccessKey: "key", MaxAttempts: 1})
+	s := s3.New(s3.Config{
+		Endpoint: front.URL, Bucket: "ETCD_Backups", ForcePathStyle: true, AccessKeyID: "id", SecretAccessKey: "key", MaxAttempts: 1,
+	})
 	_, err := s.Head(t.Context(), "k")
 	require.NoError(t, err)
 	require.NoError(t, s.Put(t.Context(), "k", store.Content{Body: strings.NewReader("x"), Size: 1}))

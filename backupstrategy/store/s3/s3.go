@@ -1,18 +1,20 @@
-// Package s3 is the S3 adapter of the object store port.
+// Package s3 implements package store for S3.
 //
-// It asks for checksums only where the operation requires one, in single and in multipart uploads: stores other than AWS refuse the trailers that the SDK
-// sends otherwise. Integrity of an upload rests on the signed sha256 of each body and on Content-MD5, which is as old as S3 itself and satisfies buckets
-// with Object Lock. Integrity of a download is the caller's: it holds the bytes against the recorded sha256, never against an ETag.
+// It sends SDK checksums only if an operation requires them, because stores other than AWS reject the SDK's default trailers. Uploads are
+// protected by the signed sha256 of each body and by Content-MD5, which every store supports and Object Lock accepts. The caller must
+// verify downloads against the recorded sha256, never against an ETag.
 //
-// Trust in the store's certificate is that of the system's roots, as in the operator's image: its S3 location has no field for a CA.
+// The store's certificate is verified against the system roots, as the operator does: its S3 location has no field for a CA.
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"strings"
 	"time"
@@ -28,19 +30,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// DefaultRegion is signed where none is given. Stores other than AWS accept any.
+// DefaultRegion is used if no region is configured. Stores other than AWS accept any region.
 const DefaultRegion = "us-east-1"
 
 const (
-	attempts       = 4
-	maxBackoff     = 5 * time.Second
-	dialTimeout    = 10 * time.Second
-	defaultStall   = time.Minute
-	defaultPart    = 16 << 20
-	defaultUploads = 4
+	defaultAttempts = 4
+	maxBackoff      = 5 * time.Second
+	dialTimeout     = 10 * time.Second
+	defaultStall    = time.Minute
+	defaultPart     = 16 << 20
+	defaultUploads  = 4
 )
 
-// Config says which bucket to talk to.
+// Config identifies a bucket and how to access it.
 type Config struct {
 	Endpoint        string // scheme://host[:port]
 	Bucket          string
@@ -48,38 +50,28 @@ type Config struct {
 	ForcePathStyle  bool
 	AccessKeyID     string
 	SecretAccessKey string
-	CredentialsFrom string // where an administrator corrects the keys, such as `Secret "x"`, for messages; may be empty
+	CredentialsFrom string // optional source of the credentials for messages, such as `Secret "x"`
 
-	Roots       *x509.CertPool // trusted instead of the system's roots; nil means those
-	PartSize    int64          // of a multipart upload; smaller objects go up in one request; 0 means 16 MiB, S3 wants at least 5 MiB
-	Stall       time.Duration  // a transfer that moves no byte for so long is broken off, and so is the wait for an answer; 0 means a minute
+	Roots       *x509.CertPool // nil means the system roots
+	PartSize    int64          // smaller objects use a single request; 0 means 16 MiB, and S3 requires at least 5 MiB
+	Stall       time.Duration  // timeout for a response, and for a transfer without progress; 0 means one minute
 	MaxAttempts int            // per request; 0 means 4
 }
 
 // Store is one bucket.
 type Store struct {
-	client *awss3.Client
-	config Config
-	reads  aws.Retryer
+	client      *awss3.Client
+	config      Config
+	readRetryer aws.Retryer
 }
 
 var _ store.Store = (*Store)(nil)
 
-// New makes the adapter. It makes no request.
+// New returns a Store. It sends no request.
 func New(c Config) *Store {
-	if c.Region == "" {
-		c.Region = DefaultRegion
-	}
-	if c.PartSize == 0 {
-		c.PartSize = defaultPart
-	}
-	if c.Stall == 0 {
-		c.Stall = defaultStall
-	}
-	if c.MaxAttempts == 0 {
-		c.MaxAttempts = attempts
-	}
-	return &Store{config: c, reads: retryer(c, retry.IsErrorRetryableFunc(silent)), client: awss3.New(awss3.Options{
+	c.Region, c.PartSize = cmp.Or(c.Region, DefaultRegion), cmp.Or(c.PartSize, defaultPart)
+	c.Stall, c.MaxAttempts = cmp.Or(c.Stall, defaultStall), cmp.Or(c.MaxAttempts, defaultAttempts)
+	return &Store{config: c, readRetryer: retryer(c, retry.IsErrorRetryableFunc(noRetryOnHeaderTimeout)), client: awss3.New(awss3.Options{
 		BaseEndpoint:               aws.String(c.Endpoint),
 		Region:                     c.Region,
 		UsePathStyle:               c.ForcePathStyle,
@@ -96,58 +88,60 @@ func New(c Config) *Store {
 func retryer(c Config, first ...retry.IsErrorRetryable) aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts, o.MaxBackoff = c.MaxAttempts, maxBackoff
-		// The budget that the SDK shares among requests would turn a longer outage into an error that names no outage.
+		// During a long outage, the SDK's shared retry budget would replace the real error with a quota error.
 		o.RateLimiter = ratelimit.None
-		o.Retryables = append(append(first, retry.IsErrorRetryableFunc(worthAnother)), o.Retryables...)
+		o.Retryables = append(append(first, retry.IsErrorRetryableFunc(isRetryable)), o.Retryables...)
 	})
 }
 
-// silent ends the attempts to read from a store that takes requests and does not answer. Who reads tries again by himself, and meanwhile lets others have their
-// turn, and says what he waits for.
-func silent(err error) aws.Ternary {
-	if status, _, _ := answer(err); status == 0 && strings.Contains(err.Error(), "timeout awaiting response headers") { // net/http exports no such error
+// noRetryOnHeaderTimeout stops retrying reads from a store that accepts requests but never responds. Callers retry on their own, and
+// meanwhile release their slot and report what they are waiting for.
+func noRetryOnHeaderTimeout(err error) aws.Ternary {
+	// net/http does not export this error.
+	if status, _, _ := parseResponse(err); status == 0 && strings.Contains(err.Error(), "timeout awaiting response headers") {
 		return aws.FalseTernary
 	}
 	return aws.UnknownTernary
 }
 
-func (s *Store) reading(o *awss3.Options) { o.Retryer = s.reads }
+func (s *Store) withReadRetryer(o *awss3.Options) { o.Retryer = s.readRetryer }
 
-// worthAnother ends the attempts at errors that a second attempt does not change, and adds those that the SDK takes for final, such as a 429 or a part that was
-// damaged on its way: to begin a large upload anew for each of them may never come to an end.
-func worthAnother(err error) aws.Ternary {
-	if _, untrusted := distrust(err); untrusted {
+// isRetryable stops retries of permanent errors, and retries some that the SDK treats as final, such as a 429 or a part damaged in transit.
+// A large upload that restarted for each of them might never finish.
+func isRetryable(err error) aws.Ternary {
+	if _, untrusted := describeTLSError(err); untrusted {
 		return aws.FalseTernary
 	}
-	status, code, _ := answer(err)
-	if code == noSuchUpload {
-		return aws.FalseTernary // no request brings it back
+	status, code, _ := parseResponse(err)
+	if code == codeNoSuchUpload {
+		return aws.FalseTernary // the upload is gone
 	}
 	if status != 0 {
-		if _, sentinel := meaning("", status, code); errors.Is(sentinel, store.ErrUnavailable) {
+		if _, sentinel := classify("", status, code); errors.Is(sentinel, store.ErrUnavailable) {
 			return aws.TrueTernary
 		}
 	}
 	return aws.UnknownTernary
 }
 
-// Head implements store.Reader. A refusal has no body that says why, so it is followed by a request for the first byte, whose refusal has one.
+// Head implements store.Reader. A rejected HEAD has no body, so Head then requests the first byte to learn the cause.
 func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
-	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.reading)
+	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.withReadRetryer)
 	if err != nil {
-		if unexplained(err) {
-			if _, why := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0")}); why != nil {
-				err = why
+		if needsErrorBody(err) {
+			if _, cause := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0")}); cause != nil {
+				err = cause
 			}
 		}
-		return store.Info{}, s.failure(ctx, http.MethodHead, key, err)
+		return store.Info{}, s.convertError(ctx, http.MethodHead, key, err)
 	}
 	if out.ETag == nil && strings.HasPrefix(aws.ToString(out.ContentType), "text/html") {
-		// A page to log in on answers whatever is asked for, and its size would make a good backup look truncated.
-		return store.Info{}, store.Failed(s.what(http.MethodHead, key), store.ErrRefused, "a web page ("+notS3+")")
+		// A login page responds to every request, and its size would make a good backup look truncated.
+		return store.Info{}, store.Failed(s.describeRequest(http.MethodHead, key), store.ErrRefused, "a web page ("+notS3+")")
 	}
 	return store.Info{
-		Size: aws.ToInt64(out.ContentLength), ETag: aws.ToString(out.ETag), Modified: aws.ToTime(out.LastModified), Metadata: lower(out.Metadata),
+		Size: aws.ToInt64(out.ContentLength), ETag: aws.ToString(out.ETag), Modified: aws.ToTime(out.LastModified),
+		Metadata: lowercaseKeys(out.Metadata),
 	}, nil
 }
 
@@ -162,24 +156,26 @@ func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadClos
 	out, err := s.get(bodyCtx, key, in)
 	if err != nil {
 		cancel(nil)
-		return nil, s.failure(ctx, http.MethodGet, key, err)
+		return nil, s.convertError(ctx, http.MethodGet, key, err)
 	}
 	if r.Offset > 0 && !strings.HasPrefix(aws.ToString(out.ContentRange), fmt.Sprintf("bytes %d-", r.Offset)) {
 		cancel(nil)
 		_ = out.Body.Close()
-		return nil, store.Failed(s.what(http.MethodGet, key), store.ErrRefused, fmt.Sprintf("it ignores the range from byte %d", r.Offset))
+		return nil, store.Failed(s.describeRequest(http.MethodGet, key), store.ErrRefused,
+			fmt.Sprintf("it ignores the range from byte %d", r.Offset))
 	}
-	if got := aws.ToString(out.ETag); differ(r.ETag, got) {
+	if got := aws.ToString(out.ETag); etagsDiffer(r.ETag, got) {
 		cancel(nil)
 		_ = out.Body.Close()
-		return nil, store.Failed(s.what(http.MethodGet, key), store.ErrChanged, fmt.Sprintf("its ETag was %s and is %s", r.ETag, s.redact(got)))
+		return nil, store.Failed(s.describeRequest(http.MethodGet, key), store.ErrChanged,
+			fmt.Sprintf("its ETag was %s and is %s", r.ETag, s.redact(got)))
 	}
-	return newBody(s, key, r.Offset, out.Body, ctx, cancel), nil
+	return newBody(ctx, cancel, s, key, r.Offset, out.Body), nil
 }
 
-// differ compares the ETag of the answer. If-Match would leave that to the store, and some compare another one there than they tell: SeaweedFS 3.97 to 3.99 refuses
-// its own for objects that came in several chunks. A weak one, as a proxy that compresses makes it, says nothing.
-func differ(wanted, got string) bool {
+// etagsDiffer compares ETags on the client. If-Match is not used, because SeaweedFS 3.97 to 3.99 rejects its own ETag for objects that were
+// uploaded in chunks. Weak ETags, which compressing proxies produce, are not compared.
+func etagsDiffer(wanted, got string) bool {
 	for _, tag := range []string{wanted, got} {
 		if tag == "" || strings.HasPrefix(tag, "W/") {
 			return false
@@ -190,29 +186,47 @@ func differ(wanted, got string) bool {
 
 func (s *Store) get(ctx context.Context, key string, in *awss3.GetObjectInput) (*awss3.GetObjectOutput, error) {
 	in.Bucket, in.Key = &s.config.Bucket, &key
-	return s.client.GetObject(ctx, in, s.reading)
+	return s.client.GetObject(ctx, in, s.withReadRetryer)
 }
 
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string) error {
 	_, err := s.client.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.config.Bucket, Key: &key})
-	if err == nil {
+	if err == nil || isNotFound(err) {
 		return nil
 	}
-	if absent(err) {
-		return nil
-	}
-	return s.failure(ctx, http.MethodDelete, key, err)
+	return s.convertError(ctx, http.MethodDelete, key, err)
 }
 
-func (s *Store) what(verb, key string) string {
+func (s *Store) describeRequest(verb, key string) string {
 	return fmt.Sprintf("%s s3://%s/%s at %s", verb, s.config.Bucket, key, s.config.Endpoint)
 }
 
-func lower(m map[string]string) map[string]string {
+func lowercaseKeys(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
 		out[strings.ToLower(k)] = v
 	}
 	return out
+}
+
+var _ store.Lister = (*Store)(nil)
+
+// List implements store.Lister.
+func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	return func(yield func(store.Listed, error) bool) {
+		pages := awss3.NewListObjectsV2Paginator(s.client, &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix})
+		for pages.HasMorePages() {
+			page, err := pages.NextPage(ctx, s.withReadRetryer)
+			if err != nil {
+				yield(store.Listed{}, s.convertError(ctx, http.MethodGet, prefix, err))
+				return
+			}
+			for _, o := range page.Contents {
+				if !yield(store.Listed{Key: aws.ToString(o.Key), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
+					return
+				}
+			}
+		}
+	}
 }

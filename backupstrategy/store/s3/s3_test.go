@@ -60,17 +60,17 @@ func config(server *envs3.Server) s3.Config {
 	}
 }
 
-// behind puts a handler between the store and the server; it returns true when it has answered itself.
-func behind(t *testing.T, server *envs3.Server, handle func(w http.ResponseWriter, r *http.Request) bool) *url.URL {
+// startProxy starts a proxy in front of the server. The handler returns true if it has written the response itself.
+func startProxy(t *testing.T, server *envs3.Server, handle func(w http.ResponseWriter, r *http.Request) bool) *url.URL {
 	t.Helper()
-	front := httptest.NewServer(passing(t, server, handle))
+	front := httptest.NewServer(proxyHandler(t, server, handle))
 	t.Cleanup(front.Close)
 	u, err := url.Parse(front.URL)
 	require.NoError(t, err)
 	return u
 }
 
-func passing(t *testing.T, server *envs3.Server, handle func(w http.ResponseWriter, r *http.Request) bool) http.Handler {
+func proxyHandler(t *testing.T, server *envs3.Server, handle func(w http.ResponseWriter, r *http.Request) bool) http.Handler {
 	t.Helper()
 	target, err := url.Parse(server.Endpoint)
 	require.NoError(t, err)
@@ -82,7 +82,7 @@ func passing(t *testing.T, server *envs3.Server, handle func(w http.ResponseWrit
 	})
 }
 
-func TestRefusalsAreNamed(t *testing.T) {
+func TestErrorsHaveSentinelReasonAndClass(t *testing.T) {
 	server := serve(t)
 	require.NoError(t, s3.New(config(server)).Put(t.Context(), "there", storetest.Content([]byte("x"))))
 	cases := []struct {
@@ -92,12 +92,27 @@ func TestRefusalsAreNamed(t *testing.T) {
 		reason   string
 		class    fault.Class
 	}{
-		{"secret", func(c *s3.Config) { c.SecretAccessKey = "wrong-secret" }, store.ErrUnauthorized, backupsv1alpha1.ReasonCredentialsRejected, fault.Terminal},
-		{"access key", func(c *s3.Config) { c.AccessKeyID = "nobody-at-all" }, store.ErrUnauthorized, backupsv1alpha1.ReasonCredentialsRejected, fault.Terminal},
+		{
+			"secret", func(c *s3.Config) { c.SecretAccessKey = "wrong-secret" }, store.ErrUnauthorized,
+			backupsv1alpha1.ReasonCredentialsRejected, fault.Terminal,
+		},
+		{
+			"access key", func(c *s3.Config) { c.AccessKeyID = "unknown-user" }, store.ErrUnauthorized,
+			backupsv1alpha1.ReasonCredentialsRejected, fault.Terminal,
+		},
 		{"bucket", func(c *s3.Config) { c.Bucket = "absent" }, store.ErrBucketNotFound, backupsv1alpha1.ReasonBucketNotFound, fault.Terminal},
-		{"scheme", func(c *s3.Config) { c.Endpoint = strings.Replace(c.Endpoint, "http:", "https:", 1) }, store.ErrTrust, backupsv1alpha1.ReasonStoreUntrusted, fault.Terminal},
-		{"nobody listens", func(c *s3.Config) { c.Endpoint = "http://127.0.0.1:1" }, store.ErrUnavailable, backupsv1alpha1.ReasonStoreUnavailable, fault.Transient},
-		{"no such host", func(c *s3.Config) { c.Endpoint = "http://absent.invalid" }, store.ErrUnavailable, backupsv1alpha1.ReasonStoreUnavailable, fault.Transient},
+		{
+			"scheme", func(c *s3.Config) { c.Endpoint = strings.Replace(c.Endpoint, "http:", "https:", 1) }, store.ErrTrust,
+			backupsv1alpha1.ReasonStoreUntrusted, fault.Terminal,
+		},
+		{
+			"connection refused", func(c *s3.Config) { c.Endpoint = "http://127.0.0.1:1" }, store.ErrUnavailable,
+			backupsv1alpha1.ReasonStoreUnavailable, fault.Transient,
+		},
+		{
+			"no such host", func(c *s3.Config) { c.Endpoint = "http://absent.invalid" }, store.ErrUnavailable,
+			backupsv1alpha1.ReasonStoreUnavailable, fault.Transient,
+		},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -136,7 +151,7 @@ func TestCredentialsWithoutListBucket(t *testing.T) {
 	proxy.ForbidListBucket(true)
 
 	_, err = s.Head(t.Context(), "there")
-	require.NoError(t, err, "what exists can be read")
+	require.NoError(t, err, "an existing object can be read")
 	_, err = s.Head(t.Context(), "absent")
 	require.ErrorIs(t, err, store.ErrForbidden)
 	require.ErrorContains(t, err, "s3:ListBucket")
@@ -186,7 +201,7 @@ func TestBrokenDownloadsAreErrors(t *testing.T) {
 	require.NoError(t, body.Close())
 
 	release := make(chan struct{})
-	front := behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+	front := startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 		w.Header().Set("Content-Length", "100000")
 		_, _ = w.Write(make([]byte, 10))
 		w.(http.Flusher).Flush()
@@ -202,12 +217,12 @@ func TestBrokenDownloadsAreErrors(t *testing.T) {
 	require.NoError(t, err)
 	_, err = io.ReadAll(body)
 	require.ErrorIs(t, err, store.ErrUnavailable)
-	require.ErrorContains(t, err, "no byte came for 3s after byte 10")
+	require.ErrorContains(t, err, "no data received for 3s after byte 10")
 	require.NoError(t, body.Close())
 }
 
-// The store, or a proxy before it, accepts the connection and then reads nothing.
-func TestAnUploadThatNobodyTakesEnds(t *testing.T) {
+// The store, or a proxy in front of it, accepts the connection and then reads nothing.
+func TestStalledUploadTimesOut(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = listener.Close() }()
@@ -222,33 +237,36 @@ func TestAnUploadThatNobodyTakesEnds(t *testing.T) {
 	require.ErrorContains(t, err, "timeout")
 }
 
-// A store that takes requests and never answers is asked once: a restore that reads holds a place that others wait for.
-func TestASilentStoreIsNotWaitedForAgainAndAgain(t *testing.T) {
-	var asked atomic.Int64
+// A store that accepts requests and never responds gets one attempt, because a reading restore holds a slot that others wait for.
+func TestReadsAreNotRetriedAfterHeaderTimeout(t *testing.T) {
+	var requests atomic.Int64
 	front := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		asked.Add(1)
+		requests.Add(1)
 		<-r.Context().Done()
 	}))
 	defer front.Close()
-	s := s3.New(s3.Config{Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "a", SecretAccessKey: "s", Stall: 200 * time.Millisecond})
+	s := s3.New(s3.Config{
+		Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "a", SecretAccessKey: "s", Stall: 200 * time.Millisecond,
+	})
 	_, err := s.Head(t.Context(), "k")
 	require.ErrorIs(t, err, store.ErrUnavailable)
 	require.ErrorContains(t, err, "timeout")
 	_, err = s.Get(t.Context(), "k", store.Range{})
 	require.ErrorIs(t, err, store.ErrUnavailable)
-	require.Eventually(t, func() bool { return asked.Load() >= 2 }, time.Minute, time.Millisecond, "a busy server reads requests that nobody waits for any more")
+	require.Eventually(t, func() bool { return requests.Load() >= 2 }, time.Minute, time.Millisecond,
+		"a busy server may read a request after the client has given up")
 	front.Close()
-	require.EqualValues(t, 2, asked.Load())
+	require.EqualValues(t, 2, requests.Load())
 }
 
-// The store puts the object together, and the connection breaks before it can say so.
-func TestAnUploadWhoseLastAnswerGotLostIsComplete(t *testing.T) {
+// The store assembles the object, but the connection breaks before the response arrives.
+func TestUploadSucceedsIfCompletionResponseIsLost(t *testing.T) {
 	server := serve(t)
 	target, err := url.Parse(server.Endpoint)
 	require.NoError(t, err)
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target); r.Out.Host = r.In.Host }}
 	var completions atomic.Int64
-	front := behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+	front := startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method != http.MethodPost || r.URL.Query().Get("uploadId") == "" {
 			return false
 		}
@@ -256,7 +274,7 @@ func TestAnUploadWhoseLastAnswerGotLostIsComplete(t *testing.T) {
 			forward.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		}
-		w.WriteHeader(http.StatusNotFound) // as S3 answers; the server here would say yes again
+		w.WriteHeader(http.StatusNotFound) // as S3 does; the test server would acknowledge it again
 		_, _ = io.WriteString(w, "<Error><Code>NoSuchUpload</Code></Error>")
 		return true
 	})
@@ -270,14 +288,14 @@ func TestAnUploadWhoseLastAnswerGotLostIsComplete(t *testing.T) {
 	completions.Store(0)
 	content.Metadata = nil
 	err = s.Put(t.Context(), "lost", content)
-	require.ErrorIs(t, err, store.ErrUnavailable, "nothing proves whose object is there: the caller stores it anew")
+	require.ErrorIs(t, err, store.ErrUnavailable, "without metadata the object cannot be identified, so the caller must upload it again")
 	require.ErrorContains(t, err, "NoSuchUpload")
 }
 
 func TestFailedUploadLeavesNoParts(t *testing.T) {
 	server := serve(t)
 	var aborted atomic.Bool
-	front := behind(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+	front := startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodDelete && r.URL.Query().Get("uploadId") != "" {
 			aborted.Store(true)
 		}
@@ -328,14 +346,15 @@ func TestUntrustedCertificateIsTerminalAndNamed(t *testing.T) {
 	require.ErrorIs(t, err, store.ErrTrust)
 	require.ErrorContains(t, err, "localhost")
 	var verification *tls.CertificateVerificationError
-	require.False(t, errors.As(err, &verification), "nothing of the SDK's error gets through")
+	require.False(t, errors.As(err, &verification), "the SDK's error is not wrapped")
 }
 
-// A store that repeats in its answer what the client signed with.
+// The store echoes the client's credentials in its response.
 func TestSecretsInAnswersAreRedacted(t *testing.T) {
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.Copy(w, bytes.NewBufferString("<Error><Code>Strange</Code><Message>AKIA-me \x1b[31m used hush-hush "+strings.Repeat("x", 5000)+"</Message></Error>"))
+		_, _ = io.Copy(w, bytes.NewBufferString("<Error><Code>Strange</Code><Message>AKIA-me \x1b[31m used hush-hush "+
+			strings.Repeat("x", 5000)+"</Message></Error>"))
 	}))
 	defer front.Close()
 	s := s3.New(s3.Config{Endpoint: front.URL, Bucket: "b", ForcePathStyle: true, AccessKeyID: "AKIA-me", SecretAccessKey: "hush-hush"})

@@ -10,20 +10,21 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing/iotest"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// Memory is a store in memory. It may be made to misbehave.
+// Memory is an in-memory store with fault injection.
 type Memory struct {
 	mu      sync.Mutex
 	objects map[string]object
 	writes  int
 
-	// BreakAfter ends every download with ErrUnavailable after so many bytes; 0 lets it through.
+	// BreakAfter fails every download with ErrUnavailable after this many bytes; 0 disables it.
 	BreakAfter int64
-	// Fail, if not nil, is asked before each call of a verb (HEAD, GET, PUT, DELETE, LIST).
+	// Fail, if set, is called before each request (HEAD, GET, PUT, DELETE, LIST), and can fail it.
 	Fail func(verb, key string) error
 }
 
@@ -37,18 +38,14 @@ var (
 	_ store.Lister = (*Memory)(nil)
 )
 
-// NewMemory is an empty store.
+// NewMemory returns an empty store.
 func NewMemory() *Memory { return &Memory{objects: map[string]object{}} }
 
-// Keys are those of all objects, in no order.
+// Keys returns the keys of all objects, unsorted.
 func (m *Memory) Keys() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	keys := make([]string, 0, len(m.objects))
-	for k := range m.objects {
-		keys = append(keys, k)
-	}
-	return keys
+	return slices.AppendSeq(make([]string, 0, len(m.objects)), maps.Keys(m.objects))
 }
 
 // List implements store.Lister.
@@ -86,14 +83,14 @@ func (m *Memory) Get(ctx context.Context, key string, r store.Range) (io.ReadClo
 	content := o.content[r.Offset:]
 	if m.BreakAfter > 0 && int64(len(content)) > m.BreakAfter {
 		broken := store.Failed("GET "+key, store.ErrUnavailable, fmt.Sprintf("the connection broke after byte %d", r.Offset+m.BreakAfter))
-		return io.NopCloser(io.MultiReader(bytes.NewReader(content[:m.BreakAfter]), failing{broken})), nil
+		return io.NopCloser(io.MultiReader(bytes.NewReader(content[:m.BreakAfter]), iotest.ErrReader(broken))), nil
 	}
 	return io.NopCloser(bytes.NewReader(content)), nil
 }
 
 // Put implements store.Store.
 func (m *Memory) Put(ctx context.Context, key string, c store.Content) error {
-	if err := m.refuse(ctx, "PUT", key); err != nil {
+	if err := m.injectedError(ctx, "PUT", key); err != nil {
 		return err
 	}
 	content := make([]byte, c.Size)
@@ -111,7 +108,7 @@ func (m *Memory) Put(ctx context.Context, key string, c store.Content) error {
 
 // Delete implements store.Store.
 func (m *Memory) Delete(ctx context.Context, key string) error {
-	if err := m.refuse(ctx, "DELETE", key); err != nil {
+	if err := m.injectedError(ctx, "DELETE", key); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -121,7 +118,7 @@ func (m *Memory) Delete(ctx context.Context, key string) error {
 }
 
 func (m *Memory) find(ctx context.Context, verb, key string) (object, error) {
-	if err := m.refuse(ctx, verb, key); err != nil {
+	if err := m.injectedError(ctx, verb, key); err != nil {
 		return object{}, err
 	}
 	m.mu.Lock()
@@ -133,7 +130,7 @@ func (m *Memory) find(ctx context.Context, verb, key string) (object, error) {
 	return o, nil
 }
 
-func (m *Memory) refuse(ctx context.Context, verb, key string) error {
+func (m *Memory) injectedError(ctx context.Context, verb, key string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s %s: %w", verb, key, err)
 	}
@@ -142,8 +139,3 @@ func (m *Memory) refuse(ctx context.Context, verb, key string) error {
 	}
 	return nil
 }
-
-type failing struct{ err error }
-
-// Read implements io.Reader.
-func (f failing) Read([]byte) (int, error) { return 0, f.err }

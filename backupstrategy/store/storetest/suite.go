@@ -1,4 +1,4 @@
-// Package storetest states what every adapter of the object store port does, and offers a store in memory for tests that need no server.
+// Package storetest provides the contract tests for store adapters, and an in-memory store.
 package storetest
 
 import (
@@ -15,26 +15,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Run holds an adapter to the contract. The bucket must be empty of keys below "storetest/". Large is a size that the adapter splits into several parts.
+// Run tests an adapter against the contract. Nothing may exist under "storetest/", and large must be a size that needs several parts.
 func Run(t *testing.T, s store.Store, large int64) {
 	t.Run("round trip", func(t *testing.T) { roundTrip(t, s, large) })
 	t.Run("absent", func(t *testing.T) { absent(t, s) })
 	t.Run("ranges", func(t *testing.T) { ranges(t, s) })
 	t.Run("another version", func(t *testing.T) { anotherVersion(t, s) })
 	t.Run("keys are taken literally", func(t *testing.T) { literalKeys(t, s) })
-	t.Run("a body that cannot be read stores nothing", func(t *testing.T) { brokenBody(t, s, large) })
+	t.Run("an unreadable body stores nothing", func(t *testing.T) { brokenBody(t, s, large) })
 	t.Run("lists", func(t *testing.T) { lists(t, s) })
 	t.Run("a cancelled context", func(t *testing.T) { cancelled(t, s) })
 }
 
-// Noise is reproducible content that nothing compresses.
+// Noise returns reproducible, incompressible content.
 func Noise(size int64) []byte {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{byte(size % 256)}).Read(b) //nolint:gosec // a seed
 	return b
 }
 
-// Content is bytes as Put takes them.
+// Content wraps bytes for Put.
 func Content(b []byte) store.Content {
 	return store.Content{Body: bytes.NewReader(b), Size: int64(len(b))}
 }
@@ -67,7 +67,7 @@ func absent(t *testing.T, s store.Store) {
 	require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	_, err = s.Get(ctx, "storetest/absent", store.Range{})
 	require.ErrorIs(t, err, store.ErrNotFound)
-	require.NoError(t, s.Delete(ctx, "storetest/absent"), "deleting is done when nothing is there")
+	require.NoError(t, s.Delete(ctx, "storetest/absent"), "deleting a missing object succeeds")
 }
 
 func ranges(t *testing.T, s store.Store) {
@@ -77,7 +77,7 @@ func ranges(t *testing.T, s store.Store) {
 		require.Equal(t, content[offset:], read(t, s, "storetest/range", store.Range{Offset: offset}))
 	}
 	_, err := s.Get(t.Context(), "storetest/range", store.Range{Offset: 10_000})
-	require.ErrorIs(t, err, store.ErrChanged, "nobody asks for bytes behind the end unless the object has become shorter")
+	require.ErrorIs(t, err, store.ErrChanged, "a read past the end means that the object has shrunk")
 }
 
 func anotherVersion(t *testing.T, s store.Store) {
@@ -101,14 +101,14 @@ func literalKeys(t *testing.T, s store.Store) {
 
 func brokenBody(t *testing.T, s store.Store, large int64) {
 	for _, size := range []int64{100, 3 * large} {
-		err := s.Put(t.Context(), "storetest/broken", store.Content{Body: broken{}, Size: size})
+		err := s.Put(t.Context(), "storetest/broken", store.Content{Body: brokenReader{}, Size: size})
 		require.ErrorIs(t, err, errBroken)
 		_, err = s.Head(t.Context(), "storetest/broken")
 		require.ErrorIs(t, err, store.ErrNotFound)
 	}
 }
 
-// lists sees that a list has every object of a prefix once, with its size, and nothing of a neighbour.
+// lists checks that a listing has each object under the prefix once, with its size, and nothing from a similar prefix.
 func lists(t *testing.T, s store.Store) {
 	lister, ok := s.(store.Lister)
 	require.True(t, ok)
@@ -152,9 +152,9 @@ func read(t *testing.T, s store.Reader, key string, r store.Range) []byte {
 	return content
 }
 
-type broken struct{}
+type brokenReader struct{}
 
 var errBroken = io.ErrNoProgress
 
 // ReadAt implements io.ReaderAt.
-func (broken) ReadAt([]byte, int64) (int, error) { return 0, errBroken }
+func (brokenReader) ReadAt([]byte, int64) (int, error) { return 0, errBroken }

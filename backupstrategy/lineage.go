@@ -19,26 +19,26 @@ func SafetyFor(b *backupsv1alpha1.Backup) string {
 
 // ControlPlanesOf returns the control planes that used the etcd when a Backup's snapshot was requested.
 // Recorded is false if the Backup does not list them, which is not the same as an empty list.
-func ControlPlanesOf(b *backupsv1alpha1.Backup) (planes []ManifestControlPlane, recorded bool) {
-	if json.Unmarshal([]byte(b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]), &planes) != nil {
+func ControlPlanesOf(b *backupsv1alpha1.Backup) (controlPlanes []ManifestControlPlane, recorded bool) {
+	if json.Unmarshal([]byte(b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]), &controlPlanes) != nil {
 		return nil, false
 	}
-	return planes, planes != nil
+	return controlPlanes, controlPlanes != nil
 }
 
 // EncodeControlPlanes returns the value of Facts.ControlPlanes. Nil means "not known" and gives the empty string.
-func EncodeControlPlanes(planes []ManifestControlPlane) string {
-	raw, err := json.Marshal(planes)
-	if err != nil || planes == nil {
+func EncodeControlPlanes(controlPlanes []ManifestControlPlane) string {
+	raw, err := json.Marshal(controlPlanes)
+	if err != nil || controlPlanes == nil {
 		return ""
 	}
 	return string(raw)
 }
 
 // HalfRestored returns the half-restored control planes of a list, as namespace/name.
-func HalfRestored(planes []ManifestControlPlane) []string {
+func HalfRestored(controlPlanes []ManifestControlPlane) []string {
 	var names []string
-	for _, p := range planes {
+	for _, p := range controlPlanes {
 		if p.HalfRestored {
 			names = append(names, p.Namespace+"/"+p.Name)
 		}

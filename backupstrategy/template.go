@@ -9,31 +9,31 @@ import (
 	"text/template/parse"
 )
 
-// A template ends by itself only where nobody wrote a loop: range counts over plain numbers, and a template may call itself. These bounds are far above what
-// an address needs.
+// Templates can loop forever: range accepts an integer, and a template can call itself. Real destinations stay far below these limits.
 const (
-	maxSteps = 1000 // turns of ranges and calls of templates, together
+	maxSteps = 1000 // range iterations plus template calls
 	maxText  = 8 << 10
 )
 
 var (
-	errTooLong = errors.New("too long")
-	errEndless = fmt.Errorf("the template takes more than %d turns of range or calls of other templates, or builds a text of more than %d bytes: write the address without a loop", maxSteps, maxText)
+	errTooLong       = errors.New("too long")
+	errTemplateLimit = fmt.Errorf("the template takes more than %d range iterations or template calls, "+
+		"or builds a string of more than %d bytes: write it without a loop", maxSteps, maxText)
 )
 
-// stepFunc is the name of the function that counts. A template that calls it only shortens its own life.
+// stepFunc is the template function that counts steps. A template that calls it only reaches the limit sooner.
 const stepFunc = "cozyEtcdStep"
 
-// dashedParameter is how people write a parameter whose name holds a dash, which text/template takes for a minus.
+// dashedParameter matches a field access to a parameter with a dash in its name, which text/template reads as a minus.
 var dashedParameter = regexp.MustCompile(`\.Parameters\.(\w+-[\w-]+)`)
 
-// parseTemplate parses a template that stops after maxSteps steps, and whose own functions build no text of more than maxText bytes.
+// parseTemplate parses a template that fails after maxSteps steps, or when a function returns more than maxText bytes.
 func parseTemplate(name, text string) (*template.Template, error) {
 	steps := 0
 	t := template.New(name).Option("missingkey=error").Funcs(template.FuncMap{
 		stepFunc: func() (string, error) {
 			if steps++; steps > maxSteps {
-				return "", errEndless
+				return "", errTemplateLimit
 			}
 			return "", nil
 		},
@@ -50,52 +50,52 @@ func parseTemplate(name, text string) (*template.Template, error) {
 	count := counter.Root.Nodes[0]
 	if t, err = t.Parse(text); err != nil {
 		if dashed := dashedParameter.FindStringSubmatch(text); dashed != nil {
-			err = fmt.Errorf("%w: write {{ index .Parameters %q }}, as a name with a dash is no field", err, dashed[1])
+			err = fmt.Errorf("%w: write {{ index .Parameters %q }}, because a field name cannot contain a dash", err, dashed[1])
 		}
 		return nil, err
 	}
 	for _, each := range t.Templates() {
 		if each.Tree != nil && each.Root != nil {
-			countIn(each.Root, count)
+			countSteps(each.Root, count)
 			each.Root.Nodes = append([]parse.Node{count}, each.Root.Nodes...)
 		}
 	}
 	return t, nil
 }
 
-// countIn puts the counter at the head of every loop below a list.
-func countIn(list *parse.ListNode, count parse.Node) {
+// countSteps inserts the counter at the start of every loop body in the list, recursively.
+func countSteps(list *parse.ListNode, count parse.Node) {
 	if list == nil {
 		return
 	}
 	for _, node := range list.Nodes {
 		switch n := node.(type) {
 		case *parse.IfNode:
-			countIn(n.List, count)
-			countIn(n.ElseList, count)
+			countSteps(n.List, count)
+			countSteps(n.ElseList, count)
 		case *parse.WithNode:
-			countIn(n.List, count)
-			countIn(n.ElseList, count)
+			countSteps(n.List, count)
+			countSteps(n.ElseList, count)
 		case *parse.RangeNode:
-			countIn(n.List, count)
-			countIn(n.ElseList, count)
+			countSteps(n.List, count)
+			countSteps(n.ElseList, count)
 			n.List.Nodes = append([]parse.Node{count}, n.List.Nodes...)
 		}
 	}
 }
 
-// bounded keeps a function of text/template from building a text without end.
+// bounded wraps a template function so that it fails on results longer than maxText.
 func bounded(f func(...any) string) func(...any) (string, error) {
 	return func(args ...any) (string, error) {
 		s := f(args...)
 		if len(s) > maxText {
-			return "", errEndless
+			return "", errTemplateLimit
 		}
 		return s, nil
 	}
 }
 
-// limitedBuilder stops a template that would render without end.
+// limitedBuilder fails writes beyond its limit.
 type limitedBuilder struct {
 	strings.Builder
 	limit int

@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
-// What stores, and what stands in front of them, answer besides what was asked for.
-func TestAnswersAreToldApart(t *testing.T) {
+// Error responses from stores and from the proxies in front of them.
+func TestResponsesAreClassified(t *testing.T) {
 	code := func(c string) string { return "<Error><Code>" + c + "</Code><Message>why</Message></Error>" }
 	cases := []struct {
 		name     string
@@ -28,23 +28,23 @@ func TestAnswersAreToldApart(t *testing.T) {
 		{"an absent object", 404, code("NoSuchKey"), store.ErrNotFound, "NoSuchKey"},
 		{"an ingress that does not know the host", 404, "default backend - 404", store.ErrRefused, "not come from an S3 store"},
 		{"a page of a web server", 404, "<html><body>no</body></html>", store.ErrRefused, "not come from an S3 store"},
-		{"a server of TLS", 400, "Client sent an HTTP request to an HTTPS server.\n", store.ErrRefused, "not come from an S3 store"},
+		{"a TLS server", 400, "Client sent an HTTP request to an HTTPS server.\n", store.ErrRefused, "not come from an S3 store"},
 		{"a proxy without a store behind it", 502, "<html>bad gateway</html>", store.ErrUnavailable, "502"},
 		{"a login page", 302, "<html>login</html>", store.ErrRefused, "check region and endpoint"},
 		{"a bucket in another region", 301, code("PermanentRedirect"), store.ErrRefused, "PermanentRedirect: why (check region and endpoint)"},
 		{"a region that is not signed", 400, code("AuthorizationHeaderMalformed"), store.ErrRefused, "check region and endpoint"},
 		{"an ingress with a limit", 413, "<html>too large</html>", store.ErrRefused, "raise its limit"},
 		{"a firewall", 403, "<html>forbidden</html>", store.ErrRefused, "not come from an S3 store"},
-		{"a proxy that wants a login", 401, "", store.ErrRefused, "not come from an S3 store"},
+		{"a proxy that requires a login", 401, "", store.ErrRefused, "not come from an S3 store"},
 		{"a denial", 403, code("AccessDenied"), store.ErrForbidden, "AccessDenied: why (the credentials lack"},
-		{"keys that need a session token", 403, code("InvalidTokenId"), store.ErrUnauthorized, "give keys that last"},
+		{"keys that need a session token", 403, code("InvalidTokenId"), store.ErrUnauthorized, "use long-lived credentials"},
 		{"an archived object", 403, code("InvalidObjectState"), store.ErrRefused, "the object is archived"},
 		{"a full bucket", 403, code("QuotaExceeded"), store.ErrRefused, "quota of the bucket"},
-		{"a key that is switched off", 400, code("KMS.DisabledException"), store.ErrRefused, "KMS.DisabledException: why"},
-		{"a body that was damaged on its way", 400, code("XAmzContentSHA256Mismatch"), store.ErrUnavailable, "XAmzContentSHA256Mismatch"},
+		{"a disabled KMS key", 400, code("KMS.DisabledException"), store.ErrRefused, "KMS.DisabledException: why"},
+		{"a body that was damaged in transit", 400, code("XAmzContentSHA256Mismatch"), store.ErrUnavailable, "XAmzContentSHA256Mismatch"},
 		{"two writes at a time", 409, code("OperationAborted"), store.ErrUnavailable, "OperationAborted"},
 		{"a full disk", 507, code("XMinioStorageFull"), store.ErrUnavailable, "507"},
-		{"an upload that was cleared away", 404, code("NoSuchUpload"), store.ErrUnavailable, "NoSuchUpload"},
+		{"an aborted upload", 404, code("NoSuchUpload"), store.ErrUnavailable, "NoSuchUpload"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -75,9 +75,11 @@ func TestAnswersAreToldApart(t *testing.T) {
 	}
 }
 
-// What only the headers tell, and the names of hosts.
-func TestTheRemedyIsNamed(t *testing.T) {
-	config := s3.Config{Endpoint: "http://absent.invalid", Bucket: "bucket", AccessKeyID: "AKIAEXAMPLE", SecretAccessKey: "hunter2", MaxAttempts: 1}
+// Advice that is derived from response headers and host names.
+func TestErrorsIncludeAdvice(t *testing.T) {
+	config := s3.Config{
+		Endpoint: "http://absent.invalid", Bucket: "bucket", AccessKeyID: "AKIAEXAMPLE", SecretAccessKey: "hunter2", MaxAttempts: 1,
+	}
 	head := func(c s3.Config) error { _, err := s3.New(c).Head(t.Context(), "k"); return err }
 	err := head(config)
 	require.ErrorIs(t, err, store.ErrUnavailable)
@@ -91,14 +93,17 @@ func TestTheRemedyIsNamed(t *testing.T) {
 	config.Endpoint, config.AccessKeyID = "http://absent", "absent"
 	err = head(config)
 	require.ErrorContains(t, err, "name.namespace.svc")
-	require.ErrorContains(t, err, "lookup absent", "a key that is also a host's name does not hide it")
+	require.ErrorContains(t, err, "lookup absent", "an access key that equals the host name is not redacted from it")
 
 	for _, c := range []struct {
 		header, value string
 		status        int
 		body, advice  string
 	}{
-		{"X-Amz-Bucket-Region", "eu-central-1", 301, "<Error><Code>PermanentRedirect</Code></Error>", `the bucket is in region "eu-central-1", and the request was signed for "us-east-1"`},
+		{
+			"X-Amz-Bucket-Region", "eu-central-1", 301, "<Error><Code>PermanentRedirect</Code></Error>",
+			`the bucket is in region "eu-central-1", and the request was signed for "us-east-1"`,
+		},
 		{"Location", "https://127.0.0.1/bucket/k", 301, "<html>moved</html>", "write the endpoint with https://"},
 		{"X-Amz-Delete-Marker", "true", 404, "<Error><Code>NoSuchKey</Code></Error>", "remove the delete marker"},
 		{"Content-Type", "text/html; charset=utf-8", 200, "<html>log in</html>", "not come from an S3 store"},
@@ -114,8 +119,8 @@ func TestTheRemedyIsNamed(t *testing.T) {
 	}
 }
 
-// Quotes are a part of the key, for a store that was set up with them too.
-func TestQuotesAroundAKeyAreNamedOnceItIsRefused(t *testing.T) {
+// Quotes are sent as part of the key, because a store may have been configured with them.
+func TestQuotedCredentialsAreReportedWhenRejected(t *testing.T) {
 	server := serve(t)
 	c := config(server)
 	for _, key := range []*string{&c.AccessKeyID, &c.SecretAccessKey} {
@@ -131,8 +136,8 @@ func TestQuotesAroundAKeyAreNamedOnceItIsRefused(t *testing.T) {
 	require.ErrorIs(t, err, store.ErrNotFound)
 }
 
-// The environment of a process is looked at once, so that the question is put to another one.
-func TestTheProxyOfTheEnvironmentIsNamed(t *testing.T) {
+// net/http reads the proxy variables once per process, so this test runs in a child process.
+func TestErrorsMentionEnvironmentProxy(t *testing.T) {
 	if os.Getenv(withProxy) == "" {
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
 		again.Env = append(os.Environ(), withProxy+"=yes", "HTTP_PROXY=http://user:hunter2@127.0.0.1:1")
@@ -140,7 +145,9 @@ func TestTheProxyOfTheEnvironmentIsNamed(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return
 	}
-	_, err := s3.New(s3.Config{Endpoint: "http://s3.example", Bucket: "b", ForcePathStyle: true, AccessKeyID: "AKIAEXAMPLE", SecretAccessKey: "s", MaxAttempts: 1}).Head(t.Context(), "k")
+	_, err := s3.New(s3.Config{
+		Endpoint: "http://s3.example", Bucket: "b", ForcePathStyle: true, AccessKeyID: "AKIAEXAMPLE", SecretAccessKey: "s", MaxAttempts: 1,
+	}).Head(t.Context(), "k")
 	require.ErrorIs(t, err, store.ErrUnavailable)
 	require.ErrorContains(t, err, "NO_PROXY")
 	require.NotContains(t, err.Error(), "hunter2")

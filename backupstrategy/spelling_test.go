@@ -57,7 +57,9 @@ func TestMisspelledRetentionRuleDisablesRetention(t *testing.T) {
 
 func TestParametersAcceptOtherSpellingsOfValues(t *testing.T) {
 	const day = 24 * time.Hour
-	rules, err := ParseRetention(map[string]string{"retention.maxAge": "30 days", "retention.othersMaxAge": "1.5D", "retention.dryRun": "Yes"}, nil)
+	rules, err := ParseRetention(map[string]string{
+		"retention.maxAge": "30 days", "retention.othersMaxAge": "1.5D", "retention.dryRun": "Yes",
+	}, nil)
 	assert.NoError(t, err)
 	assert.Equal(t, Retention{MaxAge: 30 * day, OthersMaxAge: 36 * time.Hour, DryRun: true}, rules)
 	policy, err := proving.PolicyOf(map[string]string{proving.ParameterVerifyEvery: "2w", proving.ParameterDrillEvery: "1d12h"})

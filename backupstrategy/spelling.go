@@ -16,11 +16,9 @@ import (
 // checkNames reports misspelled and misplaced annotations and parameters of a strategy and of the classes that use it.
 func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
 	problems := messages(spelling.Annotations(strategy.Annotations))
-	usesStrategy := func(row backupsv1alpha1.BackupClassStrategy) bool {
-		return IsEtcdStrategy(row.StrategyRef) && row.StrategyRef.Name == strategy.Name
-	}
+	uses := func(entry backupsv1alpha1.BackupClassStrategy) bool { return usesStrategy(entry, strategy) }
 	for i := range classes {
-		if !slices.ContainsFunc(classes[i].Spec.Strategies, usesStrategy) {
+		if !slices.ContainsFunc(classes[i].Spec.Strategies, uses) {
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(classes[i].Annotations)) {
@@ -30,23 +28,24 @@ func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Backu
 			}
 		}
 	}
-	return append(problems, eachRow(strategy, classes, func(_ strategyv1alpha1.EtcdTemplate, row backupsv1alpha1.BackupClassStrategy) error {
-		if found := messages(parameterMistakes(strategy, row)); len(found) > 0 {
+	checkParameters := func(_ strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+		if found := messages(parameterMistakes(strategy, entry)); len(found) > 0 {
 			return errors.New(strings.Join(found, "; "))
 		}
 		return nil
-	})...)
+	}
+	return append(problems, checkEntries(strategy, classes, checkParameters)...)
 }
 
 // parameterMistakes leaves out the parameters that a template reads, because those may have any name.
-func parameterMistakes(strategy *strategyv1alpha1.Etcd, row backupsv1alpha1.BackupClassStrategy) []spelling.Mistake {
+func parameterMistakes(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1.BackupClassStrategy) []spelling.Mistake {
 	templates := strategy.Annotations[AnnotationFormerDestinations]
 	if s3 := strategy.Spec.Template.Destination.S3; s3 != nil {
 		for _, f := range fieldsOf(s3, &Destination{}) {
 			templates += f.template
 		}
 	}
-	return slices.DeleteFunc(spelling.Parameters(row.Parameters), func(m spelling.Mistake) bool {
+	return slices.DeleteFunc(spelling.Parameters(entry.Parameters), func(m spelling.Mistake) bool {
 		return strings.Contains(templates, ".Parameters."+m.Name) || strings.Contains(templates, strconv.Quote(m.Name))
 	})
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// trickle is a store that sends a byte each half second, which never looks like a stall. The clock of these tests is not the machine's.
-type trickle struct {
+// slowStore sends one byte every half second, so it never appears stalled. These tests use a fake clock.
+type slowStore struct {
 	*storetest.Memory
 	mu      sync.Mutex
-	offsets []int64 // that were asked for
+	offsets []int64 // requested so far
 }
 
 // Get implements store.Reader.
-func (s *trickle) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
+func (s *slowStore) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
 	s.mu.Lock()
 	s.offsets = append(s.offsets, r.Offset)
 	s.mu.Unlock()
@@ -33,16 +33,16 @@ func (s *trickle) Get(ctx context.Context, key string, r store.Range) (io.ReadCl
 	if err != nil {
 		return nil, err
 	}
-	return &drops{ReadCloser: body, ctx: ctx}, nil
+	return &slowBody{ReadCloser: body, ctx: ctx}, nil
 }
 
-type drops struct {
+type slowBody struct {
 	io.ReadCloser
 	ctx context.Context // of the request, as in a response's body
 }
 
 // Read implements io.Reader.
-func (d *drops) Read(b []byte) (int, error) {
+func (d *slowBody) Read(b []byte) (int, error) {
 	select {
 	case <-time.After(time.Second / 2):
 		return d.ReadCloser.Read(b[:1])
@@ -58,7 +58,7 @@ func oneSlot(t *testing.T, limit int64) *scratch.Folder {
 	return s
 }
 
-// fetchIn is a restore as far as its download: it takes a slot, and lets go of it.
+// fetchIn runs the download step of a restore: it acquires a slot, fetches, and releases the slot.
 func fetchIn(ctx context.Context, s *scratch.Folder, from store.Reader, content []byte) error {
 	w, err := s.Open(ctx, int64(len(content)))
 	if err != nil {
@@ -69,10 +69,10 @@ func fetchIn(ctx context.Context, s *scratch.Folder, from store.Reader, content 
 	return err
 }
 
-func TestASlowStoreKeepsNobodyWaiting(t *testing.T) {
+func TestSlowDownloadYieldsItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		content := snapshots.Retrail(storetest.Noise(4096))
-		slow, fast := &trickle{Memory: storetest.NewMemory()}, storetest.NewMemory()
+		slow, fast := &slowStore{Memory: storetest.NewMemory()}, storetest.NewMemory()
 		put(t, slow.Memory, content)
 		put(t, fast, content)
 		s, ended := oneSlot(t, 0), make(chan error, 1)
@@ -84,20 +84,20 @@ func TestASlowStoreKeepsNobodyWaiting(t *testing.T) {
 			require.LessOrEqual(t, time.Since(begun), 30*time.Second)
 		}
 		require.NoError(t, <-ended)
-		require.Len(t, slow.offsets, 11, "it lets others work when they wait, and only then")
-		require.IsIncreasing(t, slow.offsets, "it goes on where it was")
+		require.Len(t, slow.offsets, 11, "it yields only when others are waiting")
+		require.IsIncreasing(t, slow.offsets, "it resumes where it stopped")
 	})
 }
 
-// Neither may keep what it has while the other works, and both come to an end.
-func TestTwoSlowDownloadsWithoutRoomForBothEnd(t *testing.T) {
+// Each download must discard its partial file while the other runs, and both still finish.
+func TestSlowDownloadsFinishWhenOnlyOneFits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		content := snapshots.Retrail(storetest.Noise(1024))
 		s, ended := oneSlot(t, int64(len(content))+10), make(chan error, 2)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 		defer cancel()
 		for range 2 {
-			slow := &trickle{Memory: storetest.NewMemory()}
+			slow := &slowStore{Memory: storetest.NewMemory()}
 			put(t, slow.Memory, content)
 			go func() { ended <- fetchIn(ctx, s, slow, content) }()
 		}
@@ -106,8 +106,8 @@ func TestTwoSlowDownloadsWithoutRoomForBothEnd(t *testing.T) {
 	})
 }
 
-// An upload needs its files and no slot. Who has no room beside them waits, and others go first.
-func TestWhatIsOnlyReadHoldsNoSlot(t *testing.T) {
+// An upload keeps its files but no slot. A workspace that does not fit next to them waits, and smaller ones go first.
+func TestKeepReleasesTheSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 10_000
 		content := snapshots.Retrail(storetest.Noise(4096))
@@ -120,19 +120,19 @@ func TestWhatIsOnlyReadHoldsNoSlot(t *testing.T) {
 		require.NoError(t, err)
 		uploading.Keep()
 
-		var told []bool
+		var waits []bool
 		large := make(chan *scratch.Workspace)
 		go func() {
-			w, err := s.Open(scratch.OnWaiting(t.Context(), func(waits bool) { told = append(told, waits) }), limit)
+			w, err := s.Open(scratch.OnWaiting(t.Context(), func(waiting bool) { waits = append(waits, waiting) }), limit)
 			assert.NoError(t, err)
 			large <- w
 		}()
 		synctest.Wait()
-		require.Equal(t, []bool{true}, told)
-		require.NoError(t, fetchIn(t.Context(), s, m, content), "there is room for this one")
+		require.Equal(t, []bool{true}, waits)
+		require.NoError(t, fetchIn(t.Context(), s, m, content), "this one fits")
 		require.Equal(t, content, snapshots.ReadFile(t, file.Path))
 		require.NoError(t, uploading.Close())
 		require.NoError(t, (<-large).Close())
-		require.False(t, told[len(told)-1])
+		require.False(t, waits[len(waits)-1])
 	})
 }

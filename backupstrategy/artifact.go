@@ -9,10 +9,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-var checksum = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+var checksumPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
-// Artifact checks the operator's record of a complete snapshot and returns it as a Backup holds it: the URI is exactly the place that this snapshot was
-// to be stored at, the size is above 0 and the checksum is a sha256. A record that says less proves nothing (ArtifactInvalid).
+// Artifact validates the status of a completed snapshot and returns it in a Backup's form. The URI must match the snapshot's destination,
+// the size must be positive and the checksum a sha256. Otherwise the reason is ArtifactInvalid.
 func Artifact(snapshot *etcdv1alpha2.EtcdSnapshot) (backupsv1alpha1.BackupArtifact, error) {
 	if problem := readable.Problem(snapshot); problem != "" {
 		return badArtifact("EtcdSnapshot %q: %s", snapshot.Name, problem)
@@ -23,16 +23,17 @@ func Artifact(snapshot *etcdv1alpha2.EtcdSnapshot) (backupsv1alpha1.BackupArtifa
 	}
 	a := snapshot.Status.Artifact
 	if a == nil {
-		return badArtifact("EtcdSnapshot %q is complete but has no status.artifact: nothing proves that an object was stored", snapshot.Name)
+		return badArtifact("EtcdSnapshot %q is complete but has no status.artifact, so it is unknown whether an object was stored", snapshot.Name)
 	}
 	if want := d.URI(snapshot.Name); a.URI != want {
-		return badArtifact("EtcdSnapshot %q: status.artifact.uri is %q, but the destination makes it %q", snapshot.Name, a.URI, want)
+		return badArtifact("EtcdSnapshot %q: status.artifact.uri is %q, but its destination requires %q", snapshot.Name, a.URI, want)
 	}
 	if a.SizeBytes <= 0 {
 		return badArtifact("EtcdSnapshot %q: status.artifact.sizeBytes is %d: nothing was stored", snapshot.Name, a.SizeBytes)
 	}
-	if !checksum.MatchString(a.Checksum) {
-		return badArtifact("EtcdSnapshot %q: status.artifact.checksum is %q, not sha256: and 64 hex digits: the object could never be verified", snapshot.Name, a.Checksum)
+	if !checksumPattern.MatchString(a.Checksum) {
+		return badArtifact("EtcdSnapshot %q: status.artifact.checksum is %q, not sha256: and 64 hex digits, so the object cannot be verified",
+			snapshot.Name, a.Checksum)
 	}
 	return backupsv1alpha1.BackupArtifact{URI: a.URI, SizeBytes: a.SizeBytes, Checksum: a.Checksum}, nil
 }

@@ -46,7 +46,9 @@ func completeSnapshot(t *testing.T) *etcdv1alpha2.EtcdSnapshot {
 
 func TestSnapshotName(t *testing.T) {
 	require.Equal(t, "nightly-0a1b2c3d", SnapshotName(job()))
-	for _, name := range []string{strings.Repeat("n", 253), strings.Repeat("n", 44) + "." + strings.Repeat("x", 20), strings.Repeat("n", 43) + "-.-" + "x", "a"} {
+	for _, name := range []string{
+		strings.Repeat("n", 253), strings.Repeat("n", 44) + "." + strings.Repeat("x", 20), strings.Repeat("n", 43) + "-.-" + "x", "a",
+	} {
 		j := job()
 		j.Name = name
 		got := SnapshotName(j)
@@ -56,10 +58,10 @@ func TestSnapshotName(t *testing.T) {
 	}
 }
 
-func TestC21SnapshotNameFollowsTheUID(t *testing.T) {
+func TestSnapshotNameDependsOnUID(t *testing.T) {
 	again := job()
 	again.UID = "ffffffff-4e5f-6789-abcd-ef0123456789"
-	require.NotEqual(t, SnapshotName(job()), SnapshotName(again), "a job of the same name, created later, means another object")
+	require.NotEqual(t, SnapshotName(job()), SnapshotName(again), "a later job with the same name uses another object")
 }
 
 func TestNewSnapshot(t *testing.T) {
@@ -68,33 +70,36 @@ func TestNewSnapshot(t *testing.T) {
 	require.Equal(t, "etcd", s.Spec.ClusterRef.Name)
 	require.Equal(t, "acme/etcd/", s.Spec.Destination.S3.Key)
 	require.Equal(t, "nightly", s.Labels[backupsv1alpha1.LabelBackupJobName])
-	require.Equal(t, backupsv1alpha1.LabelDriverUs, s.Labels[backupsv1alpha1.LabelDriver], "else an admission policy looks at every BackupJob of the namespace")
+	require.Equal(t, backupsv1alpha1.LabelDriverUs, s.Labels[backupsv1alpha1.LabelDriver],
+		"without it, an admission policy evaluates every BackupJob of the namespace")
 	require.Equal(t, "acme", s.Labels[backupsv1alpha1.LabelBackupJobNamespace])
 	require.Equal(t, facts(), FactsOf(s.Annotations))
 }
 
-func TestLabelsOfALongName(t *testing.T) {
+func TestOwnerLabelsOmitLongNames(t *testing.T) {
 	j := job()
 	j.Name = strings.Repeat("n", 64)
 	require.NotContains(t, OwnerLabels(j), backupsv1alpha1.LabelBackupJobName)
 }
 
-// A BackupJob's applicationRef may be edited. A Backup under another name would put one cluster's data into another.
-func TestC24TheBackupIsOfTheClusterThatWasStored(t *testing.T) {
+// A BackupJob's applicationRef can be edited. A Backup under the wrong name would restore one cluster's data into another.
+func TestBackupNamesTheClusterOfItsSnapshot(t *testing.T) {
 	edited := job()
 	edited.Spec.ApplicationRef.Name, edited.Spec.ApplicationRef.Kind = "other", "Postgres"
 	request, err := BackupOf(edited, completeSnapshot(t))
 	require.NoError(t, err)
 	require.Equal(t, "etcd", request.ApplicationRef.Name)
 	require.True(t, IsEtcdApplication(request.ApplicationRef))
-	require.Equal(t, "Postgres", edited.Spec.ApplicationRef.Kind, "the job is left as it is")
+	require.Equal(t, "Postgres", edited.Spec.ApplicationRef.Kind, "the job is not modified")
 }
 
-// The API server takes 256 KiB of annotations. A spec that does not fit must not cost the backup.
-func TestASpecThatDoesNotFitIsLeftOut(t *testing.T) {
+// The API server accepts 256 KiB of annotations. An oversized spec must not fail the backup.
+func TestOversizedSpecIsOmitted(t *testing.T) {
 	f := facts()
 	f.ClusterSpec = `"` + strings.Repeat("x", 255<<10) + `"`
-	s, err := NewSnapshot(SnapshotRequest{Job: job(), Cluster: "etcd", Strategy: "s", Parameters: parameters(), Destination: destination(), Facts: f})
+	s, err := NewSnapshot(SnapshotRequest{
+		Job: job(), Cluster: "etcd", Strategy: "s", Parameters: parameters(), Destination: destination(), Facts: f,
+	})
 	require.NoError(t, err)
 	require.NotContains(t, s.Annotations, backupsv1alpha1.MetadataClusterSpec)
 	f.ClusterSpec = ""
@@ -106,10 +111,10 @@ func TestClusterSpecKeepsUnknownFieldsAndDropsBootstrap(t *testing.T) {
 	got, err := ClusterSpec(spec)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"version":"3.6.11","future":{"a":1}}`, got)
-	require.Contains(t, spec, "bootstrap", "the caller's map is left alone")
+	require.Contains(t, spec, "bootstrap", "the caller's map is not modified")
 }
 
-func TestC18ArtifactNeedsProof(t *testing.T) {
+func TestArtifactRejectsInvalidStatus(t *testing.T) {
 	good, err := Artifact(completeSnapshot(t))
 	require.NoError(t, err)
 	require.Equal(t, int64(20512), good.SizeBytes)
@@ -118,20 +123,20 @@ func TestC18ArtifactNeedsProof(t *testing.T) {
 		edit func(*etcdv1alpha2.EtcdSnapshot)
 		want string
 	}{
-		"a no artifact":  {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact = nil }, "no status.artifact"},
-		"b size 0":       {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.SizeBytes = 0 }, "sizeBytes"},
-		"b size -1":      {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.SizeBytes = -1 }, "sizeBytes"},
-		"c no checksum":  {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = "" }, "checksum"},
-		"c md5":          {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = "md5:" + strings.Repeat("0", 64) }, "checksum"},
-		"c short":        {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = goodChecksum[:70] }, "checksum"},
-		"c long":         {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum += "0" }, "checksum"},
-		"d other bucket": {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "s3://other/acme/etcd/nightly-0a1b2c3d.db" }, "uri"},
-		"d other prefix": {func(s *etcdv1alpha2.EtcdSnapshot) {
+		"no artifact":    {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact = nil }, "no status.artifact"},
+		"size 0":         {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.SizeBytes = 0 }, "sizeBytes"},
+		"size -1":        {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.SizeBytes = -1 }, "sizeBytes"},
+		"no checksum":    {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = "" }, "checksum"},
+		"md5":            {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = "md5:" + strings.Repeat("0", 64) }, "checksum"},
+		"short checksum": {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum = goodChecksum[:70] }, "checksum"},
+		"long checksum":  {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.Checksum += "0" }, "checksum"},
+		"other bucket":   {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "s3://other/acme/etcd/nightly-0a1b2c3d.db" }, "uri"},
+		"other prefix": {func(s *etcdv1alpha2.EtcdSnapshot) {
 			s.Status.Artifact.URI = "s3://backups/acme-prod/etcd/nightly-0a1b2c3d.db"
 		}, "uri"},
-		"d other file": {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "s3://backups/acme/etcd/x.db" }, "uri"},
-		"d empty":      {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "" }, "uri"},
-		"no S3":        {func(s *etcdv1alpha2.EtcdSnapshot) { s.Spec.Destination.S3 = nil }, "destination"},
+		"other file": {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "s3://backups/acme/etcd/x.db" }, "uri"},
+		"empty URI":  {func(s *etcdv1alpha2.EtcdSnapshot) { s.Status.Artifact.URI = "" }, "uri"},
+		"no S3":      {func(s *etcdv1alpha2.EtcdSnapshot) { s.Spec.Destination.S3 = nil }, "destination"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -162,9 +167,12 @@ func TestNewBackupHasCozystackShape(t *testing.T) {
 	require.Equal(t, "plan", b.Spec.PlanRef.Name)
 	require.Equal(t, StrategyRef("s"), b.Spec.StrategyRef)
 	require.Equal(t, map[string]string{
-		"etcd.aenix.io/bucket": "backups", "etcd.aenix.io/endpoint": "https://s3.example", "etcd.aenix.io/key": "acme/etcd/", "etcd.aenix.io/region": "",
-		"etcd.aenix.io/force-path-style": "false", "etcd.aenix.io/credentials-secret-name": "creds", "etcd.aenix.io/backup-name": "nightly-0a1b2c3d",
-		"cozy-etcd.io/etcd-version": "3.6.11", "cozy-etcd.io/cluster-id": "cafe", "cozy-etcd.io/cluster-uid": "u-1", "cozy-etcd.io/revision": "42",
+		"etcd.aenix.io/bucket": "backups", "etcd.aenix.io/endpoint": "https://s3.example",
+		"etcd.aenix.io/key": "acme/etcd/", "etcd.aenix.io/region": "",
+		"etcd.aenix.io/force-path-style": "false", "etcd.aenix.io/credentials-secret-name": "creds",
+		"etcd.aenix.io/backup-name": "nightly-0a1b2c3d",
+		"cozy-etcd.io/etcd-version": "3.6.11", "cozy-etcd.io/cluster-id": "cafe", "cozy-etcd.io/cluster-uid": "u-1",
+		"cozy-etcd.io/revision":     "42",
 		"cozy-etcd.io/cluster-spec": `{"version":"3.6.11"}`,
 	}, b.Spec.DriverMetadata)
 	require.JSONEq(t, `{"kind":"EtcdBackupSnapshot","apiVersion":"backups.cozystack.io/v1alpha1",
@@ -176,7 +184,6 @@ func TestUnknownFactsLeaveNoKeys(t *testing.T) {
 	require.Empty(t, Facts{}.Metadata())
 }
 
-// What is written is what is read.
 func TestBackupRoundTrip(t *testing.T) {
 	raw, err := json.Marshal(backup(t))
 	require.NoError(t, err)
@@ -185,7 +192,8 @@ func TestBackupRoundTrip(t *testing.T) {
 	got, err := RestoreSource(&again)
 	require.NoError(t, err)
 	require.Equal(t, S3Object{
-		Endpoint: "https://s3.example", Bucket: "backups", Key: "acme/etcd/nightly-0a1b2c3d.db", CredentialsSecretName: "creds", SizeBytes: 20512, Checksum: goodChecksum,
+		Endpoint: "https://s3.example", Bucket: "backups", Key: "acme/etcd/nightly-0a1b2c3d.db",
+		CredentialsSecretName: "creds", SizeBytes: 20512, Checksum: goodChecksum,
 	}, got)
 	require.Equal(t, "s3://backups/acme/etcd/nightly-0a1b2c3d.db", got.URI())
 	require.Equal(t, got.Key, got.Location().Key)

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// tallyLimit is the number of keys that are counted in memory: about 64 MiB. More go to partitions on disk, each of which fits again.
-	tallyLimit      = 1 << 20
-	tallyPartitions = 64
-	tallyRowSize    = 32
+	// counterLimit is the number of keys that are counted in memory, about 64 MiB. More are spilled to partitions on disk.
+	counterLimit    = 1 << 20
+	partitionCount  = 64
+	stateSize       = 32
 	partitionBuffer = 32 << 10
 )
 
-// tally finds the live keys: those whose last revision is not a deletion. Revisions come in order, so what it remembers of a key is its last state. It keeps a
-// 128-bit hash in the key's place. Once it holds too many keys, it appends states to partition files by hash, and counts partition after partition.
-type tally struct {
+// keyCounter finds the live keys: those whose last revision is not a deletion. Revisions arrive in order, so it keeps only the last state
+// of each key, under a 128-bit hash. Above the limit, it appends states to partition files and counts one partition at a time.
+type keyCounter struct {
 	dir   string
 	limit int
 	seeds [2]maphash.Seed
@@ -33,7 +33,7 @@ type tally struct {
 
 type keyHash [2]uint64
 
-// keyState is the last state of a key in the snapshot, and whether the list that it is compared with has the key.
+// keyState is the last state of a key in the snapshot, and whether the compared list contains it.
 type keyState struct {
 	bytes  int64
 	prefix uint32
@@ -52,24 +52,28 @@ type partition struct {
 	writer *bufio.Writer
 }
 
-func newTally(dir string) *tally {
-	return &tally{dir: dir, limit: tallyLimit, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, state: map[keyHash]keyState{}}
+func newKeyCounter(dir string) *keyCounter {
+	return &keyCounter{
+		dir: dir, limit: counterLimit, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, state: map[keyHash]keyState{},
+	}
 }
 
-// put notes a revision that wrote the key, remove one that deleted it.
-func (t *tally) put(key []byte, s keyState) error {
+// put records a revision that wrote the key.
+func (t *keyCounter) put(key []byte, s keyState) error {
 	s.flags |= stateLive
-	return t.note(key, s)
+	return t.update(key, s)
 }
 
-func (t *tally) remove(key []byte, prefix uint32) error { return t.note(key, keyState{prefix: prefix}) }
-
-// list notes that the list has the key; after all revisions.
-func (t *tally) list(key []byte, prefix uint32) error {
-	return t.note(key, keyState{prefix: prefix, flags: stateListed})
+func (t *keyCounter) remove(key []byte, prefix uint32) error {
+	return t.update(key, keyState{prefix: prefix})
 }
 
-func (t *tally) note(key []byte, s keyState) error {
+// list records that the compared list contains the key. It must be called after all revisions.
+func (t *keyCounter) list(key []byte, prefix uint32) error {
+	return t.update(key, keyState{prefix: prefix, flags: stateListed})
+}
+
+func (t *keyCounter) update(key []byte, s keyState) error {
 	h := keyHash{maphash.Bytes(t.seeds[0], key), maphash.Bytes(t.seeds[1], key)}
 	if t.partitions != nil {
 		return t.spill(h, s)
@@ -90,8 +94,8 @@ func (t *tally) note(key []byte, s keyState) error {
 	return nil
 }
 
-// spillState writes a state as the notes that led to it: a row that says "listed" says nothing else.
-func (t *tally) spillState(h keyHash, s keyState) error {
+// spillState writes a state as separate updates, because merge treats a "listed" update as nothing but that flag.
+func (t *keyCounter) spillState(h keyHash, s keyState) error {
 	if s.flags&stateListed == 0 {
 		return t.spill(h, s)
 	}
@@ -112,8 +116,8 @@ func merge(state map[keyHash]keyState, h keyHash, s keyState) {
 	state[h] = before
 }
 
-// each calls back once for every key that was noted.
-func (t *tally) each(count func(keyState)) error {
+// each calls count once for every key.
+func (t *keyCounter) each(count func(keyState)) error {
 	for _, s := range t.state {
 		count(s)
 	}
@@ -129,41 +133,41 @@ func (t *tally) each(count func(keyState)) error {
 	return nil
 }
 
-func (t *tally) open() error {
-	for range tallyPartitions {
+func (t *keyCounter) open() error {
+	for range partitionCount {
 		f, err := os.CreateTemp(t.dir, ".keys-*")
 		if err != nil {
 			return scratch.Failed(err)
 		}
-		// The name is not needed: nothing is left behind when the process dies.
+		// Unlink the file, so that nothing is left behind if the process dies.
 		_ = os.Remove(f.Name())
 		t.partitions = append(t.partitions, &partition{file: f, writer: bufio.NewWriterSize(f, partitionBuffer)})
 	}
 	return nil
 }
 
-func (t *tally) close() {
+func (t *keyCounter) close() {
 	for _, p := range t.partitions {
 		_ = p.file.Close()
 	}
 }
 
-func (t *tally) spill(h keyHash, s keyState) error {
-	var row [tallyRowSize]byte
+func (t *keyCounter) spill(h keyHash, s keyState) error {
+	var buf [stateSize]byte
 	le := binary.LittleEndian
-	le.PutUint64(row[0:], h[0])
-	le.PutUint64(row[8:], h[1])
-	le.PutUint64(row[16:], uint64(s.bytes)) //nolint:gosec // a length
-	le.PutUint32(row[24:], s.prefix)
-	row[28] = s.flags
-	le.PutUint16(row[29:], s.trait)
-	if _, err := t.partitions[h[0]%tallyPartitions].writer.Write(row[:]); err != nil {
+	le.PutUint64(buf[0:], h[0])
+	le.PutUint64(buf[8:], h[1])
+	le.PutUint64(buf[16:], uint64(s.bytes)) //nolint:gosec // a length
+	le.PutUint32(buf[24:], s.prefix)
+	buf[28] = s.flags
+	le.PutUint16(buf[29:], s.trait)
+	if _, err := t.partitions[h[0]%partitionCount].writer.Write(buf[:]); err != nil {
 		return scratch.Failed(err)
 	}
 	return nil
 }
 
-// read gives the last state of each key of the partition.
+// read returns the last state of each key in the partition.
 func (p *partition) read() (map[keyHash]keyState, error) {
 	if err := p.writer.Flush(); err != nil {
 		return nil, scratch.Failed(err)
@@ -172,16 +176,16 @@ func (p *partition) read() (map[keyHash]keyState, error) {
 		return nil, err
 	}
 	state, in, le := map[keyHash]keyState{}, bufio.NewReaderSize(p.file, partitionBuffer), binary.LittleEndian
-	var row [tallyRowSize]byte
+	var buf [stateSize]byte
 	for {
-		_, err := io.ReadFull(in, row[:])
+		_, err := io.ReadFull(in, buf[:])
 		if errors.Is(err, io.EOF) {
 			return state, nil
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read a partition of keys: %w", err)
 		}
-		h := keyHash{le.Uint64(row[0:]), le.Uint64(row[8:])}
-		merge(state, h, keyState{bytes: int64(le.Uint64(row[16:])), prefix: le.Uint32(row[24:]), flags: row[28], trait: le.Uint16(row[29:])})
+		h := keyHash{le.Uint64(buf[0:]), le.Uint64(buf[8:])}
+		merge(state, h, keyState{bytes: int64(le.Uint64(buf[16:])), prefix: le.Uint32(buf[24:]), flags: buf[28], trait: le.Uint16(buf[29:])})
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-func TestBumpPassesEveryKnownRevision(t *testing.T) {
+func TestBumpExceedsEveryKnownRevision(t *testing.T) {
 	for name, r := range map[string]Revisions{
-		"live":              {Snapshot: 100, Live: []int64{900, 950, 949}, Quorum: true},
-		"high water":        {Snapshot: 100, Live: []int64{900}, HighWater: 5_000_000, Quorum: true},
-		"nobody answers":    {Snapshot: 100},
-		"too few answer":    {Snapshot: 100, Live: []int64{900}},
-		"snapshot is ahead": {Snapshot: 100, Live: []int64{7}, Quorum: true},
-		"very high":         {Snapshot: 1, Live: []int64{math.MaxInt64/2 + 5}},
-		"empty":             {},
+		"live":               {Snapshot: 100, Live: []int64{900, 950, 949}, Quorum: true},
+		"high water":         {Snapshot: 100, Live: []int64{900}, HighWater: 5_000_000, Quorum: true},
+		"no member responds": {Snapshot: 100},
+		"no quorum":          {Snapshot: 100, Live: []int64{900}},
+		"snapshot is ahead":  {Snapshot: 100, Live: []int64{7}, Quorum: true},
+		"very high":          {Snapshot: 1, Live: []int64{math.MaxInt64/2 + 5}},
+		"empty":              {},
 	} {
 		bump := Bump(r)
 		highest := max(r.Snapshot, r.HighWater)
@@ -44,39 +44,92 @@ func TestFit(t *testing.T) {
 		target func(*Target)
 		size   int64
 	}
-	roomy := func(t *Target) { t.QuotaBytes = 8 << 30 }
+	largeQuota := func(t *Target) { t.QuotaBytes = 8 << 30 }
 	cases := []struct {
 		name   string
 		change change
 		reason string
-		says   string
+		want   string
 	}{
 		{"fits", change{}, "", ""},
-		{"older minor", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" }}, backupsv1alpha1.ReasonVersionUnsupported, "spec.options.allowOtherMinor"},
-		{"older minor, allowed", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" }, target: func(t *Target) { t.AllowMinor = true }}, "", ""},
-		{"two minors older, allowed", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.4.0" }, target: func(t *Target) { t.AllowMinor = true }}, backupsv1alpha1.ReasonVersionUnsupported, "restore it onto 3.4 elsewhere"},
-		{"3.6 onto 3.5", change{target: func(t *Target) { t.Version, t.OperatorMinors = "3.5.35", []string{"3.5", "3.6"} }}, backupsv1alpha1.ReasonVersionUnsupported, "older etcd"},
-		{"3.6 onto 3.5, allowed", change{target: func(t *Target) { t.Version, t.OperatorMinors, t.AllowMinor = "3.5.35", []string{"3.5"}, true }}, "", ""},
-		{"3.7 onto 3.5, allowed", change{facts: func(f *database.Facts) { f.StorageVersion = "3.7.0" }, target: func(t *Target) { t.Version, t.OperatorMinors, t.AllowMinor = "3.5.35", []string{"3.5"}, true }}, backupsv1alpha1.ReasonVersionUnsupported, "one minor at a time"},
-		{"unknown version", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "" }}, backupsv1alpha1.ReasonVersionUnsupported, "does not say"},
-		{"unknown version, allowed", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "" }, target: func(t *Target) { t.AllowMinor = true }}, "", ""},
-		{"operator cannot", change{facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" }, target: func(t *Target) { t.Version = "3.5.35" }}, backupsv1alpha1.ReasonVersionUnsupported, "operator restores etcd 3.6 only"},
+		{
+			"older minor", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "spec.options.allowOtherMinor",
+		},
+		{
+			"older minor, allowed", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" }, target: func(t *Target) { t.AllowMinor = true },
+			}, "", "",
+		},
+		{
+			"two minors older, allowed", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.4.0" }, target: func(t *Target) { t.AllowMinor = true },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "restore it onto 3.4 elsewhere",
+		},
+		{
+			"3.6 onto 3.5", change{
+				target: func(t *Target) { t.Version, t.OperatorMinors = "3.5.35", []string{"3.5", "3.6"} },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "older etcd",
+		},
+		{
+			"3.6 onto 3.5, allowed", change{
+				target: func(t *Target) { t.Version, t.OperatorMinors, t.AllowMinor = "3.5.35", []string{"3.5"}, true },
+			}, "", "",
+		},
+		{
+			"3.7 onto 3.5, allowed", change{
+				facts:  func(f *database.Facts) { f.StorageVersion = "3.7.0" },
+				target: func(t *Target) { t.Version, t.OperatorMinors, t.AllowMinor = "3.5.35", []string{"3.5"}, true },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "one minor version at a time",
+		},
+		{
+			"unknown version", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "" },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "does not record",
+		},
+		{
+			"unknown version, allowed", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "" }, target: func(t *Target) { t.AllowMinor = true },
+			}, "", "",
+		},
+		{
+			"operator cannot", change{
+				facts: func(f *database.Facts) { f.StorageVersion, f.ClusterVersion = "", "3.5.0" }, target: func(t *Target) { t.Version = "3.5.35" },
+			}, backupsv1alpha1.ReasonVersionUnsupported, "operator restores etcd 3.6 only",
+		},
 		{"operator unknown", change{target: func(t *Target) { t.OperatorMinors = nil }}, backupsv1alpha1.ReasonVersionUnsupported, "operator"},
 		{"v in front", change{target: func(t *Target) { t.Version = "v3.6.11" }}, "", ""},
 		{"nonsense", change{target: func(t *Target) { t.Version = "latest" }}, backupsv1alpha1.ReasonVersionUnsupported, "latest"},
 		{"larger than the quota", change{size: 1 << 30}, backupsv1alpha1.ReasonQuotaTooSmall, "1073741824"},
-		{"as large as the default quota", change{size: 2 << 30, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 0, 8<<30 }}, backupsv1alpha1.ReasonQuotaTooSmall, "2147483648"},
-		{"volume", change{size: 2 << 30, target: roomy}, backupsv1alpha1.ReasonVolumeTooSmall, "4294967296"},
-		{"volume that the log and the file system fill up", change{size: 5000 << 20, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 8<<30, 10<<30 }}, backupsv1alpha1.ReasonVolumeTooSmall, "raise it to 11Gi"},
+		{
+			"as large as the default quota", change{
+				size: 2 << 30, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 0, 8<<30 },
+			}, backupsv1alpha1.ReasonQuotaTooSmall, "2147483648",
+		},
+		{"volume", change{size: 2 << 30, target: largeQuota}, backupsv1alpha1.ReasonVolumeTooSmall, "4294967296"},
+		{
+			"volume that the log and the file system fill up", change{
+				size: 5000 << 20, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 8<<30, 10<<30 },
+			}, backupsv1alpha1.ReasonVolumeTooSmall, "raise it to 11Gi",
+		},
 		{"volume that is just enough", change{size: 4850 << 20, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 8<<30, 10<<30 }}, "", ""},
 		{"volume unknown", change{size: 2 << 30, target: func(t *Target) { t.QuotaBytes, t.VolumeBytes = 8<<30, 0 }}, "", ""},
-		{"auth on, spec off", change{facts: func(f *database.Facts) { f.Auth.Enabled = true }}, backupsv1alpha1.ReasonAuthMismatch, "spec.auth is off"},
+		{
+			"auth on, spec off", change{
+				facts: func(f *database.Facts) { f.Auth.Enabled = true },
+			}, backupsv1alpha1.ReasonAuthMismatch, "spec.auth is off",
+		},
 		{"auth off, spec on", change{target: func(t *Target) { t.AuthEnabled = true }}, backupsv1alpha1.ReasonAuthMismatch, "spec.auth is on"},
 		{"corrupt", change{facts: func(f *database.Facts) {
 			f.Alarms = []database.Alarm{{MemberID: "a1", Type: "NOSPACE"}, {MemberID: "b2", Type: "CORRUPT"}}
 		}}, backupsv1alpha1.ReasonCorruptAlarm, "member b2"},
 		{"full", change{facts: func(f *database.Facts) { f.Alarms = []database.Alarm{{MemberID: "a1", Type: "NOSPACE"}} }}, "", ""},
-		{"auth on both", change{facts: func(f *database.Facts) { f.Auth.Enabled = true }, target: func(t *Target) { t.AuthEnabled = true }}, "", ""},
+		{
+			"auth on both", change{
+				facts: func(f *database.Facts) { f.Auth.Enabled = true }, target: func(t *Target) { t.AuthEnabled = true },
+			}, "", "",
+		},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -97,23 +150,25 @@ func TestFit(t *testing.T) {
 			}
 			require.Equal(t, tc.reason, fault.ReasonOf(err, ""))
 			require.Equal(t, fault.Terminal, fault.ClassOf(err))
-			require.ErrorContains(t, err, tc.says)
+			require.ErrorContains(t, err, tc.want)
 		})
 	}
 }
 
 // Free pages that stay in the copy count against the quota as well.
-func TestTheSizeOfACopy(t *testing.T) {
+func TestPreparedBytes(t *testing.T) {
 	const mib = 1 << 20
 	require.EqualValues(t, 1938*mib, PreparedBytes(2056*mib, 1938*mib), "118 MiB decide whether it fits a quota of 2 GiB")
 	require.EqualValues(t, 2056*mib, PreparedBytes(2056*mib, 2050*mib))
 	require.EqualValues(t, 0, PreparedBytes(0, 0))
-	require.Error(t, Fit(database.Facts{StorageVersion: "3.6.0"}, PreparedBytes(2056*mib, 2050*mib), Target{Version: "3.6.11", QuotaBytes: 2048 * mib, OperatorMinors: []string{"3.6"}}))
+	require.Error(t, Fit(database.Facts{StorageVersion: "3.6.0"}, PreparedBytes(2056*mib, 2050*mib), Target{
+		Version: "3.6.11", QuotaBytes: 2048 * mib, OperatorMinors: []string{"3.6"},
+	}))
 }
 
 func TestNextMinor(t *testing.T) {
-	require.True(t, next("3.9", "3.10"))
-	require.False(t, next("2.9", "3.10"))
+	require.True(t, isNextMinor("3.9", "3.10"))
+	require.False(t, isNextMinor("2.9", "3.10"))
 }
 
 func TestPreparedKeys(t *testing.T) {
