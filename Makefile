@@ -44,7 +44,7 @@ test-race: tools ## All Go tests with the race detector
 
 .PHONY: crash-replay
 crash-replay: tools ## Kill the controller after each of its writes, lose and refuse each; all must end as if undisturbed (CRASH_REPLAY=kill: only kill)
-	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 60m -run C62 -v ./controller/internal/...
+	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 60m -run DisturbedAtEachWrite -v ./controller/internal/...
 	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/chaos/replay
 
 .PHONY: disturb
@@ -56,7 +56,7 @@ bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… 
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 60m ./tests/bench/... ./backupstrategy/...
 
 .PHONY: flip-rows
-flip-rows: ## Negate each row of the decision tables: a test must fail for each
+flip-rows: ## Disable each rule of the decision tables in turn: a test must fail for each
 	hack/flip-rows.sh
 
 .PHONY: conformance
@@ -71,12 +71,14 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP
+CLUSTER_TEST_main := TestMainJob
+CLUSTER_TEST_getting-started := TestGettingStarted
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
 	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(if $(filter main,$(ROW)),TestMainJob,TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestMatrix)'
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestGettingStarted|TestMatrix)'
 
 ##@ Build
 .PHONY: build

@@ -69,8 +69,16 @@ func connect(t *testing.T) *cluster {
 	return c
 }
 
-// loadContext never follows current-context, which may point anywhere: the file has one context, or the caller names one.
 func loadContext(path, name string) (*rest.Config, error) {
+	file, err := loadKubeconfig(path, name)
+	if err != nil {
+		return nil, err
+	}
+	return clientcmd.NewNonInteractiveClientConfig(*file, file.CurrentContext, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
+}
+
+// loadKubeconfig overwrites current-context, which may point anywhere: the file has one context, or the caller names one.
+func loadKubeconfig(path, name string) (*clientcmdapi.Config, error) {
 	file, err := clientcmd.LoadFromFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("KUBECONFIG=%s: %w", path, err)
@@ -85,10 +93,8 @@ func loadContext(path, name string) (*rest.Config, error) {
 	if target := file.Clusters[file.Contexts[name].Cluster]; target == nil || target.Server == "" {
 		return nil, fmt.Errorf("context %q of %s names no server", name, path)
 	}
-	if err := clientcmd.ResolveLocalPaths(file); err != nil {
-		return nil, err
-	}
-	return clientcmd.NewNonInteractiveClientConfig(*file, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
+	file.CurrentContext = name
+	return file, clientcmd.ResolveLocalPaths(file)
 }
 
 func (c *cluster) serves(t *testing.T, group, kind string) bool {

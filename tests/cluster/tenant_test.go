@@ -37,15 +37,23 @@ type tenant struct {
 	values    map[string]any
 }
 
-// install creates a tenant, waits for its members, and removes it when the test ends.
-func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
+// newTenant creates an empty namespace.
+func (c *cluster) newTenant(t *testing.T) *tenant {
 	t.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}}}
 	require.NoError(t, c.Create(t.Context(), namespace))
-	tn := &tenant{cluster: c, t: t, namespace: namespace.Name, values: map[string]any{}}
-	t.Logf("namespace %s", tn.namespace)
+	t.Logf("namespace %s", namespace.Name)
+	return &tenant{cluster: c, t: t, namespace: namespace.Name, values: map[string]any{}}
+}
+
+// install creates a tenant, waits for its members, and removes it when the test ends.
+func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
+	t.Helper()
+	tn := c.newTenant(t)
 	t.Cleanup(tn.remove)
-	tn.copyCredentials()
+	if secret := tn.credentials(); secret != nil {
+		require.NoError(t, tn.Create(t.Context(), &corev1.Secret{ObjectMeta: tn.meta(secret.Name), Data: secret.Data}))
+	}
 	maps.Copy(tn.values, values)
 	if domain := setting("CLUSTER_DOMAIN", ""); domain != "" {
 		tn.values["clusterDomain"] = domain
@@ -61,16 +69,17 @@ func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
 
 func (tn *tenant) hasKamaji() bool { return tn.serves(tn.t, "kamaji.clastix.io", "DataStore") }
 
-func (tn *tenant) copyCredentials() {
+// credentials returns the Secret that CREDENTIALS names, or nil if it is unset.
+func (tn *tenant) credentials() *corev1.Secret {
 	source := setting("CREDENTIALS", "")
 	if source == "" {
-		return
+		return nil
 	}
 	namespace, name, ok := strings.Cut(source, "/")
 	require.True(tn.t, ok, "CREDENTIALS=%s: write NAMESPACE/NAME of a Secret", source)
 	secret := &corev1.Secret{}
 	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Namespace: namespace, Name: name}, secret))
-	require.NoError(tn.t, tn.Create(tn.t.Context(), &corev1.Secret{ObjectMeta: tn.meta(name), Data: secret.Data}))
+	return secret
 }
 
 // upgrade changes one value of the release.
