@@ -28,21 +28,21 @@ type delay struct {
 	reason, message string
 }
 
-// candidate returns the request to approve next, or nil. Requests of a commit come first: the wrapper creates them only when they are due.
-// A denied request changed nothing and blocks no other. A failed one blocks the later ones until it is deleted.
-func candidate(cluster *etcdv1alpha2.EtcdCluster, made []opsv1alpha1.EtcdOpsRequest, w wish) *opsv1alpha1.EtcdOpsRequest {
+// candidate returns the request to approve next, or nil. Requests from a commit come first, because the GitOps wrapper creates them only
+// when they are due. A denied request changed nothing and blocks no other. A failed one blocks the later ones until it is deleted.
+func candidate(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest, want desiredState) *opsv1alpha1.EtcdOpsRequest {
 	_, wrapped := cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]
-	for i := range made {
-		o := &made[i]
+	for i := range existing {
+		o := &existing[i]
 		if wrapped && o.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true" && o.Spec.ClusterRef.Name == cluster.Name &&
 			o.AwaitsWord() && !o.Status.Phase.Terminal() && o.DeletionTimestamp.IsZero() {
 			return o
 		}
 	}
-	if modeOf(cluster) != opsv1alpha1.ChangesAutomatic {
+	if policyOf(cluster) != opsv1alpha1.ChangesAutomatic {
 		return nil
 	}
-	for _, next := range w.requests {
+	for _, next := range want.requests {
 		switch {
 		case next.Status.Phase == opsv1alpha1.Denied:
 		case next.Status.Phase == opsv1alpha1.Failed || !next.AwaitsWord():
@@ -55,8 +55,10 @@ func candidate(cluster *etcdv1alpha2.EtcdCluster, made []opsv1alpha1.EtcdOpsRequ
 }
 
 // approve approves a request, or reports on it why it has to wait. It returns when to check again.
-func (r *Reconciler) approve(ctx context.Context, cluster *unstructured.Unstructured, next *opsv1alpha1.EtcdOpsRequest, w wish) (time.Duration, error) {
-	wait, err := r.versionDelay(ctx, next, w)
+func (r *Reconciler) approve(
+	ctx context.Context, cluster *unstructured.Unstructured, next *opsv1alpha1.EtcdOpsRequest, want desiredState,
+) (time.Duration, error) {
+	wait, err := r.versionDelay(ctx, next, want)
 	if err == nil && wait == nil {
 		wait, err = r.slotDelay(ctx, cluster, next)
 	}
@@ -77,17 +79,20 @@ func (r *Reconciler) approve(ctx context.Context, cluster *unstructured.Unstruct
 	return 0, r.Client.Patch(ctx, next, client.MergeFrom(before), client.FieldOwner(fieldManager))
 }
 
-func (r *Reconciler) setApproval(ctx context.Context, o *opsv1alpha1.EtcdOpsRequest, state metav1.ConditionStatus, reason, message string) error {
+func (r *Reconciler) setApproval(
+	ctx context.Context, o *opsv1alpha1.EtcdOpsRequest, state metav1.ConditionStatus, reason, message string,
+) error {
 	before := o.DeepCopy()
-	status.Conditions{List: &o.Status.Conditions, Generation: o.Generation}.Set(opsv1alpha1.ConditionAutoApproved, state, reason, "%s", message)
+	conditions := status.Conditions{List: &o.Status.Conditions, Generation: o.Generation}
+	conditions.Set(opsv1alpha1.ConditionAutoApproved, state, reason, "%s", message)
 	_, err := status.Patch(ctx, r.Client, before, o)
 	return err
 }
 
 // clearDelays removes the reported delay from requests that no longer wait for the controller, such as those that a user has approved.
-func (r *Reconciler) clearDelays(ctx context.Context, made []opsv1alpha1.EtcdOpsRequest, next *opsv1alpha1.EtcdOpsRequest) error {
-	for i := range made {
-		o := &made[i]
+func (r *Reconciler) clearDelays(ctx context.Context, existing []opsv1alpha1.EtcdOpsRequest, next *opsv1alpha1.EtcdOpsRequest) error {
+	for i := range existing {
+		o := &existing[i]
 		if next != nil && next.UID == o.UID || !meta.IsStatusConditionFalse(o.Status.Conditions, opsv1alpha1.ConditionAutoApproved) {
 			continue
 		}
@@ -101,30 +106,30 @@ func (r *Reconciler) clearDelays(ctx context.Context, made []opsv1alpha1.EtcdOps
 }
 
 // versionDelay holds back a request that would start members with a new minor version from which no backup can be restored.
-func (r *Reconciler) versionDelay(ctx context.Context, next *opsv1alpha1.EtcdOpsRequest, w wish) (*delay, error) {
+func (r *Reconciler) versionDelay(ctx context.Context, next *opsv1alpha1.EtcdOpsRequest, want desiredState) (*delay, error) {
 	scaling := next.Spec.HorizontalScaling
-	startsMembers := next.Spec.Type == opsv1alpha1.UpdateVersion || scaling != nil && int(scaling.Replicas) > len(w.members)
-	minor := database.MinorOf(w.version)
+	startsMembers := next.Spec.Type == opsv1alpha1.UpdateVersion || scaling != nil && int(scaling.Replicas) > len(want.members)
+	minor := database.MinorOf(want.version)
 	differs := func(m specdiff.Member) bool {
 		return m.RunningVersion() != "" && database.MinorOf(m.RunningVersion()) != minor
 	}
-	if r.RestorableMinors == nil || !startsMembers || !slices.ContainsFunc(w.members, differs) {
+	if r.RestorableMinors == nil || !startsMembers || !slices.ContainsFunc(want.members, differs) {
 		return nil, nil
 	}
 	minors, err := r.RestorableMinors(ctx)
 	if err != nil || slices.Contains(minors, minor) {
 		return nil, err
 	}
-	return &delay{deniedFor, opsv1alpha1.ReasonVersionNotRestorable, fmt.Sprintf(
+	return &delay{deniedRetry, opsv1alpha1.ReasonVersionNotRestorable, fmt.Sprintf(
 		"spec.version %s needs manual approval: the etcd-operator and this controller cannot restore backups of etcd %s (restorable: [%s]), "+
 			"and the upgrade cannot be undone. Revert spec.version, or approve the request to upgrade anyway",
-		w.version, minor, strings.Join(minors, ", "))}, nil
+		want.version, minor, strings.Join(minors, ", "))}, nil
 }
 
 // slotDelay holds back a request until its cluster gets a slot.
 func (r *Reconciler) slotDelay(ctx context.Context, cluster *unstructured.Unstructured, next *opsv1alpha1.EtcdOpsRequest) (*delay, error) {
 	waiting := func(format string, args ...any) (*delay, error) {
-		return &delay{recheckCrowd, opsv1alpha1.ReasonWaitingForSlot, "Waiting for a slot: " + fmt.Sprintf(format, args...)}, nil
+		return &delay{recheckSlot, opsv1alpha1.ReasonWaitingForSlot, "Waiting for a slot: " + fmt.Sprintf(format, args...)}, nil
 	}
 	if r.AtOnce == 0 {
 		return waiting("automatic changes are turned off (controller.maxChangingClusters is 0)")
@@ -137,8 +142,8 @@ func (r *Reconciler) slotDelay(ctx context.Context, cluster *unstructured.Unstru
 		return waiting("EtcdOpsRequest %q for the same cluster has not ended", own)
 	}
 	key := client.ObjectKeyFromObject(cluster)
-	ahead, first := r.line.join(key, since(cluster, next), busy)
-	switch complete, err := r.line.complete(ctx, r.Client); {
+	ahead, first := r.queue.join(key, editTime(cluster, next), busy)
+	switch complete, err := r.queue.hasSynced(ctx, r.Client); {
 	case err != nil:
 		return nil, err
 	case !first:
@@ -148,7 +153,7 @@ func (r *Reconciler) slotDelay(ctx context.Context, cluster *unstructured.Unstru
 	case !complete:
 		return &delay{recheck: recheckStart}, nil
 	}
-	r.line.leave(key)
+	r.queue.leave(key)
 	return nil, nil
 }
 

@@ -15,21 +15,21 @@ import (
 )
 
 func toVersion(version string) func(*etcdv1alpha2.EtcdClusterSpec) {
-	return func(s *etcdv1alpha2.EtcdClusterSpec) { alone(s); s.Version = version }
+	return func(s *etcdv1alpha2.EtcdClusterSpec) { oneReplica(s); s.Version = version }
 }
 
 // patched creates clusters with a pending patch upgrade, one after the other, and reconciles each.
 func (p *platform) patched(mode string, names ...string) {
 	for _, name := range names {
 		p.cluster(name, mode, toVersion("3.6.16"))
-		p.pass(name)
+		p.reconcileCluster(name)
 	}
 }
 
 // requestOf returns the only request of a cluster after a reconcile.
 func (p *platform) requestOf(cluster string) *opsv1alpha1.EtcdOpsRequest {
 	p.Helper()
-	p.pass(cluster)
+	p.reconcileCluster(cluster)
 	var found []*opsv1alpha1.EtcdOpsRequest
 	for _, r := range p.requests() {
 		if r.Spec.ClusterRef.Name == cluster {
@@ -64,15 +64,15 @@ func TestRequestsThatATenantApprovedTakeNoSlot(t *testing.T) {
 	require.False(t, p.requestOf("etcd").AwaitsWord())
 }
 
-func TestANamespaceGetsOneSlotAndWaitingRequestsSaySo(t *testing.T) {
+func TestANamespaceGetsOneSlotAndWaitingRequestsReportIt(t *testing.T) {
 	p := newPlatform(t)
 	p.AtOnce = 2
 	p.patched(opsv1alpha1.ChangesAutomatic, "a", "a.2", "a.3", "b", "c")
-	require.Len(t, p.going(), 2)
+	require.Len(t, p.approved(), 2)
 	require.False(t, p.requestOf("b").AwaitsWord())
 	p.requireWithheld("a.2", "WaitingForSlot", "one cluster per namespace")
 	p.requireWithheld("c", "WaitingForSlot", "at most 2 clusters")
-	require.Contains(t, p.says("c").Message, "Waiting for a slot")
+	require.Contains(t, p.condition("c").Message, "Waiting for a slot")
 
 	update(p, "c", p.requestOf("c").Name, &opsv1alpha1.EtcdOpsRequest{}, func(r *opsv1alpha1.EtcdOpsRequest) {
 		r.Annotations = map[string]string{opsv1alpha1.AnnotationApproved: "true"}
@@ -99,7 +99,7 @@ func TestARequestThatOnlyWaitsGivesUpItsSlot(t *testing.T) {
 func TestScalingFromACommitNeedsASlot(t *testing.T) {
 	p := newPlatform(t)
 	p.AtOnce = 0
-	c := p.cluster("etcd", opsv1alpha1.ChangesManual, alone)
+	c := p.cluster("etcd", opsv1alpha1.ChangesManual, oneReplica)
 	update(p, "etcd", "etcd", c, func(c *etcdv1alpha2.EtcdCluster) { c.Annotations[gitopsv1alpha1.AnnotationWrapper] = "" })
 	scaling := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
 		Namespace: c.Namespace, Name: "scale", Labels: map[string]string{opsv1alpha1.LabelEdited: c.Name},
@@ -139,9 +139,9 @@ func TestADeniedEditIsRetriedOnceItsCauseIsGone(t *testing.T) {
 			p.now = p.now.Add(time.Minute)
 			require.Equal(t, denied.UID, p.requestOf("etcd").UID)
 			c.remedy(p)
-			p.pass("etcd")
+			p.reconcileCluster("etcd")
 			require.NotEqual(t, denied.UID, p.requestOf("etcd").UID)
-			require.Len(t, p.going(), 1)
+			require.Len(t, p.approved(), 1)
 		})
 	}
 }
@@ -154,5 +154,5 @@ func TestTheChangesPolicyIsReadInAnySpelling(t *testing.T) {
 	require.Len(t, p.requests(), 2)
 	require.False(t, p.requestOf("automatic").AwaitsWord())
 	require.True(t, p.requestOf("typo").AwaitsWord())
-	require.Contains(t, p.says("typo").Message, `is "Automatc", which is treated as Manual`)
+	require.Contains(t, p.condition("typo").Message, `is "Automatc", which is treated as Manual`)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// ConditionMembersCurrent is on an EtcdCluster beside those of the operator, which leaves it alone: every member is there, and runs with what the spec says.
+// ConditionMembersCurrent on an EtcdCluster reports whether all members exist and run with the spec. The operator preserves it.
 const ConditionMembersCurrent = "MembersCurrent"
 
 // ConditionMixedVersions is on an EtcdCluster while its members run different minor versions. The admission policy
@@ -26,21 +26,21 @@ const ConditionMixedVersions = "MixedVersions"
 // ReasonUpgradeIncomplete is the reason of ConditionMixedVersions.
 const ReasonUpgradeIncomplete = "UpgradeIncomplete"
 
-// ReasonResourcesAutoscaled tells that members have other resources than the spec says, as a VerticalPodAutoscaler owns them. Where the condition is False, its reason is
-// the phase of the request that is next.
+// ReasonResourcesAutoscaled means that the members' resources differ from the spec because a VerticalPodAutoscaler owns them. When the
+// condition is False, its reason is the phase of the next request.
 const ReasonResourcesAutoscaled = "ResourcesAutoscaled"
 
-// report says on the cluster whether its spec has reached the members. Whoever waits for an upgrade, such as Flux, looks there.
-func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, w wish) error {
+// report sets the conditions of the cluster, so that tools such as Flux can wait for a rollout.
+func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, want desiredState) error {
 	after := cluster.DeepCopy()
 	conditions := status.Conditions{List: &after.Status.Conditions, Generation: cluster.Generation}
-	if w.compared {
-		state, reason, message := w.state(cluster)
+	if want.compared {
+		state, reason, message := want.state(cluster)
 		conditions.Set(ConditionMembersCurrent, state, reason, "%s", message)
 	} else {
 		meta.RemoveStatusCondition(&after.Status.Conditions, ConditionMembersCurrent)
 	}
-	if specdiff.MixedMinors(w.members) {
+	if specdiff.MixedMinors(want.members) {
 		conditions.Set(ConditionMixedVersions, metav1.ConditionTrue, ReasonUpgradeIncomplete,
 			"The members run different minor versions. spec.version can be reverted until all of them are upgraded")
 	} else {
@@ -50,9 +50,9 @@ func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	return err
 }
 
-func (w wish) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionStatus, reason, message string) {
+func (want desiredState) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionStatus, reason, message string) {
 	stale := specdiff.StaleTarget(cluster)
-	if next := w.next(); next != nil {
+	if next := want.next(); next != nil {
 		phase := cmp.Or(next.Status.Phase, opsv1alpha1.Pending)
 		message = fmt.Sprintf("EtcdOpsRequest %q, %s: %s", next.Name, next.Spec.Type, phase)
 		if phase.Terminal() {
@@ -61,19 +61,21 @@ func (w wish) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionSt
 		if c := next.ApprovalWithheld(); c != nil {
 			message = sentences(message, c.Message)
 		}
-		return metav1.ConditionFalse, string(phase), sentences(message, unknownPolicy(cluster), stale, misfit(cluster, w.members))
+		return metav1.ConditionFalse, string(phase), sentences(message, unknownPolicy(cluster), stale, versionWarning(cluster, want.members))
 	}
 	wanted := specdiff.Replicas(cluster.Spec)
-	switch present, serving := specdiff.Count(w.members); {
+	switch present, serving := specdiff.Count(want.members); {
 	case present != wanted || serving != wanted || stale != "":
 		message = fmt.Sprintf("Members: %d ready, %d present, %d desired", serving, present, wanted)
-		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, sentences(message, endedPods(w.members), stale)
+		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, sentences(message, endedPods(want.members), stale)
 	case wanted == 0:
-		return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent, "The cluster is scaled to zero. Edits are rolled out when it is scaled up"
-	case w.autoscaler != "":
-		return metav1.ConditionTrue, ReasonResourcesAutoscaled, w.autoscaler + " owns the resources of members, so spec.resources reaches only members that are made later; all else has reached them"
+		return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent,
+			"The cluster is scaled to zero. Edits are rolled out when it is scaled up"
+	case want.autoscaler != "":
+		return metav1.ConditionTrue, ReasonResourcesAutoscaled,
+			want.autoscaler + " owns the resources of members, so spec.resources applies only to new members; everything else is rolled out"
 	}
-	return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent, "every member runs with what the spec says"
+	return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent, "All members run with the current spec"
 }
 
 // sentences joins those that are not empty.
@@ -96,30 +98,30 @@ func endedPods(members []specdiff.Member) string {
 
 func unknownPolicy(cluster *etcdv1alpha2.EtcdCluster) string {
 	policy := opsv1alpha1.ChangesPolicy(cluster.Annotations[opsv1alpha1.AnnotationChanges])
-	if policy == "" || policy == modeOf(cluster) {
+	if policy == "" || policy == policyOf(cluster) {
 		return ""
 	}
 	return fmt.Sprintf("Annotation %s is %q, which is treated as Manual: use Automatic, Manual or Off", opsv1alpha1.AnnotationChanges, policy)
 }
 
-// next is the request that the members wait for. One that was denied holds up no other.
-func (w wish) next() *opsv1alpha1.EtcdOpsRequest {
-	if w.underWay != nil {
-		return w.underWay
+// next returns the request that the members are waiting for. A denied request blocks no other.
+func (want desiredState) next() *opsv1alpha1.EtcdOpsRequest {
+	if want.inProgress != nil {
+		return want.inProgress
 	}
-	for _, request := range w.requests {
+	for _, request := range want.requests {
 		if request.Status.Phase != opsv1alpha1.Denied {
 			return request
 		}
 	}
-	if len(w.requests) > 0 {
-		return w.requests[0]
+	if len(want.requests) > 0 {
+		return want.requests[0]
 	}
 	return nil
 }
 
-// misfit warns if a member that is created now could not join the others. The admission policy may be missing, or newer than the edit.
-func misfit(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string {
+// versionWarning warns if a member created now could not join the others. The admission policy may be missing, or newer than the edit.
+func versionWarning(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string {
 	why := specdiff.Misfit(members, cluster.Spec.Version)
 	if target := cluster.Status.Observed; why == "" && target != nil {
 		why = specdiff.Misfit(members, target.Version)
@@ -127,5 +129,5 @@ func misfit(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string
 	if why == "" {
 		return ""
 	}
-	return "Scaling or a lost member would now bring " + why
+	return "Scaling or a lost member would now start " + why
 }

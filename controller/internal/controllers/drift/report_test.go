@@ -16,28 +16,28 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// says is the condition of a cluster after a pass.
-func (p *platform) says(name string) *metav1.Condition {
+// condition reconciles a cluster and returns its MembersCurrent condition.
+func (p *platform) condition(name string) *metav1.Condition {
 	p.Helper()
-	p.pass(name)
+	p.reconcileCluster(name)
 	c := &etcdv1alpha2.EtcdCluster{}
 	require.NoError(p, p.Get(p.Context(), keyOf(name), c))
-	require.NotNil(p, meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable), "what the operator says stays")
+	require.NotNil(p, meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable), "the operator's condition is kept")
 	return meta.FindStatusCondition(c.Status.Conditions, ConditionMembersCurrent)
 }
 
-func alone(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Replicas = ptr.To[int32](1) }
+func oneReplica(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Replicas = ptr.To[int32](1) }
 
-func TestTheClusterSaysWhetherItsSpecHasArrived(t *testing.T) {
+func TestTheClusterReportsWhetherItsSpecIsRolledOut(t *testing.T) {
 	p := newPlatform(t)
 	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) {
-		alone(s)
+		oneReplica(s)
 		s.Version = "3.6.16"
 	})
-	require.Equal(t, "Pending", p.says("etcd").Reason)
-	one := p.going()[0]
+	require.Equal(t, "Pending", p.condition("etcd").Reason)
+	one := p.approved()[0]
 	p.end(one, opsv1alpha1.Failed)
-	failed := p.says("etcd")
+	failed := p.condition("etcd")
 	require.Equal(t, "Failed", failed.Reason)
 	require.Contains(t, failed.Message, one.Name)
 
@@ -48,23 +48,23 @@ func TestTheClusterSaysWhetherItsSpecHasArrived(t *testing.T) {
 	one = p.requests()[0]
 	one.Status.StartedAt = &metav1.Time{Time: p.now}
 	p.end(one, opsv1alpha1.Progressing)
-	require.Equal(t, "Progressing", p.says("etcd").Reason, "it still looks whether the members are well")
+	require.Equal(t, "Progressing", p.condition("etcd").Reason, "it still waits for healthy members")
 	p.end(p.requests()[0], opsv1alpha1.Successful)
-	require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+	require.Equal(t, metav1.ConditionTrue, p.condition("etcd").Status)
 	before := p.writes
-	p.pass("etcd")
+	p.reconcileCluster("etcd")
 	require.Equal(t, before, p.writes)
 
 	p.cluster("more", "", func(*etcdv1alpha2.EtcdClusterSpec) {})
-	require.Equal(t, "WaitingForMember", p.says("more").Reason)
-	p.cluster("off", opsv1alpha1.ChangesOff, alone)
-	require.Nil(t, p.says("off"))
+	require.Equal(t, "WaitingForMember", p.condition("more").Reason)
+	p.cluster("off", opsv1alpha1.ChangesOff, oneReplica)
+	require.Nil(t, p.condition("off"))
 }
 
 func TestTheClusterNamesItsAutoscaler(t *testing.T) {
 	p := newPlatform(t)
 	more := func(s *etcdv1alpha2.EtcdClusterSpec) {
-		alone(s)
+		oneReplica(s)
 		s.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
 	}
 	for name, mode := range map[string]string{"initial": "Initial", "off": "Off"} {
@@ -78,21 +78,21 @@ func TestTheClusterNamesItsAutoscaler(t *testing.T) {
 		vpa.SetName("vpa-" + name)
 		require.NoError(t, p.Create(t.Context(), vpa))
 	}
-	scaled := p.says("initial")
+	scaled := p.condition("initial")
 	require.Equal(t, ReasonResourcesAutoscaled, scaled.Reason)
 	require.Equal(t, metav1.ConditionTrue, scaled.Status)
 	require.Contains(t, scaled.Message, `VerticalPodAutoscaler "vpa-initial" (mode Initial) owns the resources`)
 	require.Empty(t, p.requests())
-	require.Equal(t, metav1.ConditionFalse, p.says("off").Status)
+	require.Equal(t, metav1.ConditionFalse, p.condition("off").Status)
 	require.Len(t, p.requests(), 1)
 }
 
 func TestTheClusterWarnsOfAVersionThatWouldNotFit(t *testing.T) {
 	p := newPlatform(t)
 	p.cluster("far", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.8.0" })
-	require.Contains(t, p.says("far").Message, "Scaling or a lost member would now bring etcd 3.8.0, which does not fit 3.6.11")
+	require.Contains(t, p.condition("far").Message, "Scaling or a lost member would now start etcd 3.8.0, which does not fit 3.6.11")
 	p.cluster("near", "", func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.7.0" })
-	require.NotContains(t, p.says("near").Message, "does not fit")
+	require.NotContains(t, p.condition("near").Message, "does not fit")
 }
 
 func TestMembersCurrentFollowsTheMembers(t *testing.T) {
@@ -112,22 +112,24 @@ func TestMembersCurrentFollowsTheMembers(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			p := newPlatform(t)
-			p.cluster("etcd", "", alone)
-			require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+			p.cluster("etcd", "", oneReplica)
+			require.Equal(t, metav1.ConditionTrue, p.condition("etcd").Status)
 			disturb(p)
-			require.Equal(t, metav1.ConditionFalse, p.says("etcd").Status)
-			require.Contains(t, p.says("etcd").Message, want)
+			require.Equal(t, metav1.ConditionFalse, p.condition("etcd").Status)
+			require.Contains(t, p.condition("etcd").Message, want)
 		})
 	}
 }
 
 func TestAClusterScaledToZeroIsCurrentAndGetsNoRequests(t *testing.T) {
 	p := newPlatform(t)
-	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) { s.Replicas, s.Version = ptr.To[int32](0), "3.6.16" })
-	require.Equal(t, metav1.ConditionFalse, p.says("etcd").Status, "the member still runs")
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) {
+		s.Replicas, s.Version = ptr.To[int32](0), "3.6.16"
+	})
+	require.Equal(t, metav1.ConditionFalse, p.condition("etcd").Status, "the member still runs")
 	update(p, "etcd", "etcd-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) { m.Spec.Dormant = true })
 	require.NoError(t, p.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "etcd", Name: "etcd-a"}}))
-	require.Equal(t, metav1.ConditionTrue, p.says("etcd").Status)
+	require.Equal(t, metav1.ConditionTrue, p.condition("etcd").Status)
 	require.Empty(t, p.requests())
 }
 
@@ -137,12 +139,12 @@ func TestAnIncompleteUpgradeIsReportedAndCanBeReverted(t *testing.T) {
 	upgraded := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-b"}}
 	upgraded.Spec.Version, upgraded.Spec.Resources = "3.7.0", c.Spec.Resources
 	p.addMember(c, upgraded)
-	require.NotContains(t, p.says("etcd").Message, "does not fit")
+	require.NotContains(t, p.condition("etcd").Message, "does not fit")
 	require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
 	require.True(t, meta.IsStatusConditionTrue(c.Status.Conditions, "MixedVersions"))
 
 	update(p, "etcd", "etcd-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) { m.Status.Version = "3.7.0" })
-	require.Contains(t, p.says("etcd").Message, "does not fit")
+	require.Contains(t, p.condition("etcd").Message, "does not fit")
 	require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
 	require.Nil(t, meta.FindStatusCondition(c.Status.Conditions, "MixedVersions"))
 }

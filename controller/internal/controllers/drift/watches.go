@@ -41,17 +41,17 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(clusterChanged)).
 		Watches(&etcdv1alpha2.EtcdMember{}, byLabel, builder.WithPredicates(memberChanged)).
 		WatchesMetadata(&corev1.Pod{}, byLabel).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, handler.EnqueueRequestsFromMapFunc(r.wakenBy), builder.WithPredicates(requestChanged)).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, handler.EnqueueRequestsFromMapFunc(r.affectedClusters), builder.WithPredicates(requestChanged)).
 		WatchesRawSource(r.autoscalerSource(mgr))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
 
-// changed passes the updates that change one of the values that are taken from an object.
+// changed accepts only the updates that change one of the selected values.
 func changed[O client.Object](values func(O) []any) predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		was, ok := e.ObjectOld.(O)
-		is, ok2 := e.ObjectNew.(O)
-		return !ok || !ok2 || !equality.Semantic.DeepEqual(values(was), values(is))
+		before, ok := e.ObjectOld.(O)
+		after, ok2 := e.ObjectNew.(O)
+		return !ok || !ok2 || !equality.Semantic.DeepEqual(values(before), values(after))
 	}}
 }
 
@@ -61,27 +61,29 @@ var (
 		return []any{c.GetGeneration(), c.GetAnnotations(), members.ClusterID(c), observed}
 	})
 	memberChanged = changed(func(m *etcdv1alpha2.EtcdMember) []any {
-		return []any{m.Generation, m.Status.IsVoter, m.Status.Version, meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)}
+		return []any{
+			m.Generation, m.Status.IsVoter, m.Status.Version, meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
+		}
 	})
 	requestChanged = changed(func(r *opsv1alpha1.EtcdOpsRequest) []any {
 		return []any{r.Status.Phase, r.AwaitsWord(), r.ApprovalWithheld()}
 	})
 )
 
-// wakenBy returns the cluster of a request and, if the request has ended, the clusters that may get its slot.
-func (r *Reconciler) wakenBy(_ context.Context, o client.Object) []reconcile.Request {
+// affectedClusters returns the cluster of a request and, if the request has ended, the clusters that may get its slot.
+func (r *Reconciler) affectedClusters(_ context.Context, o client.Object) []reconcile.Request {
 	request, ok := o.(*opsv1alpha1.EtcdOpsRequest)
 	if !ok || request.Labels[opsv1alpha1.LabelEdited] == "" && !request.Status.Phase.Terminal() {
 		return nil
 	}
-	var woken []reconcile.Request
+	var clusters []reconcile.Request
 	if request.Status.Phase.Terminal() {
-		woken = r.line.first(2 * r.AtOnce) // up to AtOnce of these are in namespaces that already hold a slot
+		clusters = r.queue.first(2 * r.AtOnce) // up to AtOnce of these are in namespaces that already hold a slot
 	}
 	if name := request.Spec.ClusterRef.Name; len(validation.IsDNS1123Subdomain(name)) == 0 {
-		woken = append(woken, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: request.Namespace, Name: name}})
+		clusters = append(clusters, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: request.Namespace, Name: name}})
 	}
-	return woken
+	return clusters
 }
 
 // autoscalerSource defers the watch on VerticalPodAutoscalers until the first one is found, because their CRD may never be installed.
@@ -90,15 +92,15 @@ func (r *Reconciler) autoscalerSource(mgr ctrl.Manager) source.Source {
 		kind := &metav1.PartialObjectMetadata{}
 		kind.SetGroupVersionKind(specdiff.AutoscalerKind)
 		r.watchAutoscalers = sync.OnceValue(func() error {
-			enqueue := handler.EnqueueRequestsFromMapFunc(r.clustersBeside)
+			enqueue := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
 			return source.Kind[client.Object](mgr.GetCache(), kind, enqueue, predicate.GenerationChangedPredicate{}).Start(ctx, queue)
 		})
 		return nil
 	})
 }
 
-// clustersBeside returns the clusters in the namespace of an object.
-func (r *Reconciler) clustersBeside(ctx context.Context, o client.Object) (requests []reconcile.Request) {
+// clustersInNamespace returns the clusters in the namespace of an object.
+func (r *Reconciler) clustersInNamespace(ctx context.Context, o client.Object) (requests []reconcile.Request) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
 	if r.Client.List(ctx, list, client.InNamespace(o.GetNamespace())) != nil {

@@ -1,4 +1,4 @@
-// Package defrag has members defragmented by the schedule that their EtcdCluster carries, where that is worth it.
+// Package defrag defragments members on the schedule in their EtcdCluster's annotations, if there is enough space to reclaim.
 package defrag
 
 import (
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -28,7 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Reconciler makes a Defragment request at each turn of a cluster whose members have enough to give back.
+// Reconciler creates a Defragment request at each tick for a cluster that needs one.
 type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
@@ -36,59 +35,60 @@ type Reconciler struct {
 	Events events.EventRecorder
 	Now    func() time.Time
 
-	done map[types.NamespacedName]time.Time // the tick that a cluster was looked at for
+	lastTick map[types.NamespacedName]time.Time // the last tick for which each cluster was checked
 }
 
 const (
 	fieldManager = "cozy-etcd-ops"
-	// labelScheduled is on the requests, with the name of the EtcdCluster.
+	// labelScheduled is set on the requests. Its value is the name of the EtcdCluster.
 	labelScheduled = "cozy-etcd.io/scheduled"
-	// ReasonScheduleInvalid is that of an event on an EtcdCluster whose annotations cannot be read.
+	// ReasonScheduleInvalid is the reason of the event for invalid annotations.
 	ReasonScheduleInvalid = "ScheduleInvalid"
 )
 
-// SetupWithManager watches EtcdClusters for their annotations. One worker does, as a turn is a few questions.
+// SetupWithManager watches the annotations of EtcdClusters. One worker is enough, because a check takes only a few calls.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	b := ctrl.NewControllerManagedBy(mgr).Named("upkeep").For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.AnnotationChangedPredicate{}))
+	b := ctrl.NewControllerManagedBy(mgr).Named("upkeep").
+		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.AnnotationChangedPredicate{}))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
 
-// Reconcile waits for the next turn of a cluster, and looks at its members then.
+// Reconcile checks a cluster's members if a tick is due, and requeues for the next one.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if r.done == nil {
-		r.done = map[types.NamespacedName]time.Time{}
+	if r.lastTick == nil {
+		r.lastTick = map[types.NamespacedName]time.Time{}
 	}
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, req.NamespacedName, cluster); err != nil {
-		delete(r.done, req.NamespacedName)
+		delete(r.lastTick, req.NamespacedName)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	rule, err := ruleOf(cluster.GetAnnotations())
+	policy, err := policyOf(cluster.GetAnnotations())
 	if err != nil {
 		r.Events.Eventf(cluster, nil, corev1.EventTypeWarning, ReasonScheduleInvalid, "Defragment", "%s", statemachine.Note(err.Error()))
 	}
-	if rule == nil || cluster.GetDeletionTimestamp() != nil {
+	if policy == nil || cluster.GetDeletionTimestamp() != nil {
 		return ctrl.Result{}, nil
 	}
 	now := r.Now()
-	tick, next := rule.due(now, cluster.GetUID())
-	if tick.After(r.done[req.NamespacedName]) {
-		if err := r.look(ctx, cluster, rule, tick); err != nil {
+	tick, next := policy.due(now, cluster.GetUID())
+	if tick.After(r.lastTick[req.NamespacedName]) {
+		if err := r.check(ctx, cluster, policy, tick); err != nil {
 			return ctrl.Result{}, err
 		}
-		r.done[req.NamespacedName] = tick
+		r.lastTick[req.NamespacedName] = tick
 	}
 	return ctrl.Result{RequeueAfter: max(0, next.Sub(now))}, nil
 }
 
-// look makes the request of one tick if a member has enough to give back. It has the name of the tick: whoever looks again makes no second one.
-func (r *Reconciler) look(ctx context.Context, cluster *unstructured.Unstructured, rule *rule, tick time.Time) error {
+// check creates the request for one tick if a member needs it. The request is named after the tick, so a repeat creates no second one.
+func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructured, policy *policy, tick time.Time) error {
 	c, err := etcdv1alpha2.ClusterOf(cluster)
 	if err != nil || c.Status.ClusterID == "" || etcdv1alpha2.Parked(cluster) {
 		return err
 	}
-	made := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := r.Reader.List(ctx, made, client.InNamespace(c.Namespace), client.MatchingLabels{labelScheduled: c.Name}); err != nil {
+	existing := &opsv1alpha1.EtcdOpsRequestList{}
+	if err := r.Reader.List(ctx, existing, client.InNamespace(c.Namespace), client.MatchingLabels{labelScheduled: c.Name}); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	request := &opsv1alpha1.EtcdOpsRequest{
@@ -98,28 +98,27 @@ func (r *Reconciler) look(ctx context.Context, cluster *unstructured.Unstructure
 		},
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: c.Name}, Type: opsv1alpha1.Defragment},
 	}
-	for i := range made.Items {
-		if o := &made.Items[i]; o.Name == request.Name || !o.Status.Phase.Terminal() {
+	for i := range existing.Items {
+		if o := &existing.Items[i]; o.Name == request.Name || !o.Status.Phase.Terminal() {
 			return nil
 		}
 	}
-	if worth, err := r.worth(ctx, cluster, c, rule); err != nil || !worth {
+	if needed, err := r.needsDefrag(ctx, cluster, c, policy); err != nil || !needed {
 		return err
 	}
-	for i := range made.Items { // the last one is enough to read
-		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &made.Items[i])); err != nil {
+	for i := range existing.Items { // keep only the latest request
+		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &existing.Items[i])); err != nil {
 			return err
 		}
 	}
-	if err := r.Client.Create(ctx, request, client.FieldOwner(fieldManager)); err != nil && !apierrors.IsAlreadyExists(err) {
-		return err
-	}
-	return nil
+	return client.IgnoreAlreadyExists(r.Client.Create(ctx, request, client.FieldOwner(fieldManager)))
 }
 
-// worth asks the members for their files, and judges each by the quota that it runs with. Members that do not answer are ignored,
-// unless none answers.
-func (r *Reconciler) worth(ctx context.Context, whole *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, rule *rule) (bool, error) {
+// needsDefrag compares each member's database size with the quota that it runs with. Members that do not respond are ignored, unless none
+// does.
+func (r *Reconciler) needsDefrag(
+	ctx context.Context, raw *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
+) (bool, error) {
 	found, err := specdiff.Members(ctx, r.Reader, cluster)
 	if err != nil {
 		return false, err
@@ -129,10 +128,10 @@ func (r *Reconciler) worth(ctx context.Context, whole *unstructured.Unstructured
 		hosts[i] = m.Host()
 	}
 	var errs []error
-	for i, answer := range r.Ask.AskRevisions(ctx, whole, hosts) {
+	for i, answer := range r.Ask.AskRevisions(ctx, raw, hosts) {
 		if answer.Error != "" {
-			errs = append(errs, fmt.Errorf("ask member %s: %s", hosts[i], answer.Error))
-		} else if rule.worth(etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}, found[i].RunningQuota()) {
+			errs = append(errs, fmt.Errorf("query member %s: %s", hosts[i], answer.Error))
+		} else if policy.needsDefrag(etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}, found[i].RunningQuota()) {
 			return true, nil
 		}
 	}

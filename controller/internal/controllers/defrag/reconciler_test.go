@@ -28,22 +28,24 @@ func schedule(text string) map[string]string {
 	return map[string]string{gitopsv1alpha1.AnnotationDefragment: text}
 }
 
-func TestMistakesAreNamed(t *testing.T) {
+func TestInvalidAnnotationsAreNamedInErrors(t *testing.T) {
 	for value, want := range map[string]string{
 		"60 * * * *": "annotation cozy-etcd.io/defragment", "0 0 * * * *": "leave the seconds out", "CRON_TZ=Mars 0 * * * *": "is no time zone",
 	} {
-		_, err := ruleOf(schedule(value))
+		_, err := policyOf(schedule(value))
 		require.ErrorContains(t, err, want)
 	}
-	for name, bad := range map[string][]string{gitopsv1alpha1.AnnotationDefragmentFree: {"much", "-1Gi", "0"}, gitopsv1alpha1.AnnotationDefragmentFull: {"0", "101", "half"}} {
+	for name, bad := range map[string][]string{
+		gitopsv1alpha1.AnnotationDefragmentFree: {"much", "-1Gi", "0"}, gitopsv1alpha1.AnnotationDefragmentFull: {"0", "101", "half"},
+	} {
 		for _, value := range bad {
 			annotations := schedule("@hourly")
 			annotations[name] = value
-			_, err := ruleOf(annotations)
+			_, err := policyOf(annotations)
 			require.ErrorContains(t, err, "annotation "+name+`: "`+value)
 		}
 	}
-	none, err := ruleOf(nil)
+	none, err := policyOf(nil)
 	require.NoError(t, err)
 	require.Nil(t, none)
 }
@@ -51,35 +53,35 @@ func TestMistakesAreNamed(t *testing.T) {
 func TestThresholdsAreReadInAnySpelling(t *testing.T) {
 	annotations := schedule("@hourly")
 	annotations[gitopsv1alpha1.AnnotationDefragmentFree], annotations[gitopsv1alpha1.AnnotationDefragmentFull] = "100 MiB", " 70 % "
-	r, err := ruleOf(annotations)
+	r, err := policyOf(annotations)
 	require.NoError(t, err)
-	require.Equal(t, []int64{100 << 20, 70}, []int64{r.free, r.full})
+	require.Equal(t, []int64{100 << 20, 70}, []int64{r.minFreeBytes, r.fullPercent})
 }
 
-func TestWhatIsWorthIt(t *testing.T) {
-	r, err := ruleOf(schedule("@hourly"))
+func TestNeedsDefrag(t *testing.T) {
+	r, err := policyOf(schedule("@hourly"))
 	require.NoError(t, err)
 	for _, c := range []struct {
 		size, used int64 // MiB
-		worth      bool
+		needed     bool
 	}{{1000, 100, true}, {1000, 900, false}, {1000, 800, true}, {1700, 1600, true}, {1700, 1650, false}, {100, 10, false}} {
-		require.Equal(t, c.worth, r.worth(etcd.Status{DBSize: c.size << 20, DBInUse: c.used << 20}, 2<<30), "%+v", c)
+		require.Equal(t, c.needed, r.needsDefrag(etcd.Status{DBSize: c.size << 20, DBInUse: c.used << 20}, 2<<30), "%+v", c)
 	}
 }
 
-// Each cluster has one turn for each tick, and not all have it at once.
-func TestTurns(t *testing.T) {
-	r, err := ruleOf(schedule("0 * * * *"))
+// Each cluster starts once per tick, and not all at the same time.
+func TestStartTimesAreJittered(t *testing.T) {
+	r, err := policyOf(schedule("0 * * * *"))
 	require.NoError(t, err)
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	turns := map[time.Time]bool{}
+	starts := map[time.Time]bool{}
 	for _, uid := range []types.UID{"a", "b", "c", "d"} {
 		var ticks []time.Time
 		for now, end := noon.Add(time.Second), noon.Add(5*time.Hour); now.Before(end); {
 			tick, next := r.due(now, uid)
 			if !tick.IsZero() {
 				ticks = append(ticks, tick)
-				turns[now] = true
+				starts[now] = true
 			}
 			require.True(t, next.After(now))
 			now = next
@@ -89,38 +91,43 @@ func TestTurns(t *testing.T) {
 			require.Equal(t, ticks[i].Add(time.Hour), tick)
 		}
 	}
-	require.Greater(t, len(turns), 16, "they have turns of their own")
+	require.Greater(t, len(starts), 16, "clusters start at different times")
 }
 
-// double answers in place of members.
-type double struct {
+// fakeEtcd responds for all members.
+type fakeEtcd struct {
 	etcd.Dialer // nil: methods that the fake does not override must not be called
 	etcd.Reader
 	status etcd.Status
 	err    error
 }
 
-func (d *double) Dial(etcd.Target) (etcd.Reader, error)       { return d, nil }
-func (d *double) Status(context.Context) (etcd.Status, error) { return d.status, d.err }
-func (d *double) Close() error                                { return nil }
+func (d *fakeEtcd) Dial(etcd.Target) (etcd.Reader, error)       { return d, nil }
+func (d *fakeEtcd) Status(context.Context) (etcd.Status, error) { return d.status, d.err }
+func (d *fakeEtcd) Close() error                                { return nil }
 
 func TestOneRequestForATick(t *testing.T) {
 	scheme := runtime.NewScheme()
 	require.NoError(t, errors.Join(corev1.AddToScheme(scheme), etcdv1alpha2.AddToScheme(scheme), opsv1alpha1.AddToScheme(scheme)))
-	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "u", Annotations: schedule("0 * * * *")}}
+	c := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "u", Annotations: schedule("0 * * * *")},
+	}
 	c.Status.ClusterID = "1"
 	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "tenant", Name: "etcd-a", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 	}}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c, m).WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}).Build()
-	now, etcds := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), &double{}
+	now, etcds := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), &fakeEtcd{}
 	plain := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	start := func() *Reconciler {
-		return &Reconciler{Client: api, Reader: api, Ask: &members.Asker{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1), Now: func() time.Time { return now }}
+		return &Reconciler{
+			Client: api, Reader: api, Ask: &members.Asker{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1),
+			Now: func() time.Time { return now },
+		}
 	}
 	r := start()
-	pass := func() error {
+	reconcile := func() error {
 		result, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: "etcd"}})
 		if err == nil {
 			require.Positive(t, result.RequeueAfter)
@@ -134,29 +141,29 @@ func TestOneRequestForATick(t *testing.T) {
 		return list.Items
 	}
 	for range 3 {
-		require.NoError(t, pass())
+		require.NoError(t, reconcile())
 	}
-	require.Empty(t, requests(), "there is nothing to give back")
+	require.Empty(t, requests(), "there is nothing to reclaim")
 
-	etcds.err = errors.New("away")
-	require.ErrorContains(t, pass(), "away")
+	etcds.err = errors.New("unavailable")
+	require.ErrorContains(t, reconcile(), "unavailable")
 	etcds.err, etcds.status = nil, etcd.Status{DBSize: 1 << 30, DBInUse: 1 << 20}
 	at := now
-	require.NoError(t, pass())
+	require.NoError(t, reconcile())
 	first := requests()
 	require.Len(t, first, 1)
 	require.Equal(t, opsv1alpha1.Defragment, first[0].Spec.Type)
-	require.False(t, first[0].AwaitsWord(), "the schedule is the word")
+	require.False(t, first[0].AwaitsWord(), "the schedule counts as approval")
 
 	first[0].Status.Phase = opsv1alpha1.Successful
 	require.NoError(t, api.Status().Update(t.Context(), &first[0]))
 	r, now = start(), at
-	require.NoError(t, pass())
-	require.Equal(t, first[0].Name, requests()[0].Name, "another controller makes none for the same tick")
-	require.NoError(t, pass())
+	require.NoError(t, reconcile())
+	require.Equal(t, first[0].Name, requests()[0].Name, "another controller creates none for the same tick")
+	require.NoError(t, reconcile())
 	next := requests()
-	require.Len(t, next, 1, "the former one goes")
+	require.Len(t, next, 1, "the previous one is deleted")
 	require.NotEqual(t, first[0].Name, next[0].Name)
-	require.NoError(t, pass())
+	require.NoError(t, reconcile())
 	require.Equal(t, next[0].Name, requests()[0].Name, "it has not ended")
 }

@@ -27,14 +27,14 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// platform is a double of an API server that holds light objects: clusters whose requests the test itself brings to their end.
+// platform is a fake API server with minimal objects. The test itself ends the requests.
 type platform struct {
 	*testing.T
 	client.Client
 	*Reconciler
 	writes int
 	now    time.Time
-	edited map[string]time.Time // when somebody wrote to the spec of a cluster last
+	edited map[string]time.Time // the last write to each cluster's spec
 }
 
 func newPlatform(t *testing.T) *platform {
@@ -47,7 +47,8 @@ func newPlatform(t *testing.T) *platform {
 	scheme.AddKnownTypeWithName(vpa.WithKind("VerticalPodAutoscaler"), &unstructured.Unstructured{})
 	scheme.AddKnownTypeWithName(vpa.WithKind("VerticalPodAutoscalerList"), &unstructured.UnstructuredList{})
 	uid := 0
-	p.Client = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}, &etcdv1alpha2.EtcdCluster{}).WithInterceptorFuncs(interceptor.Funcs{
+	p.Client = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{},
+		&etcdv1alpha2.EtcdCluster{}).WithInterceptorFuncs(interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			uid++
 			p.writes++
@@ -88,13 +89,19 @@ func keyOf(cluster string) types.NamespacedName {
 	return types.NamespacedName{Namespace: namespaceOf(cluster), Name: cluster}
 }
 
-// cluster has one member that was made from had, and wants what edit says by now.
+// cluster creates a cluster with one member, and an edit of its spec that has not reached that member.
 func (p *platform) cluster(name, mode string, edit func(*etcdv1alpha2.EtcdClusterSpec)) *etcdv1alpha2.EtcdCluster {
-	c := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespaceOf(name), Name: name, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: mode}}}
+	c := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespaceOf(name), Name: name, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: mode},
+		},
+	}
 	c.Spec.Version = "3.6.11"
 	c.Spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}
 	c.Status.ClusterID = "1"
-	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy})
+	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy,
+	})
 	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name + "-a"}}
 	m.Spec.Version, m.Spec.Resources = c.Spec.Version, c.Spec.Resources
 	edit(&c.Spec)
@@ -126,7 +133,7 @@ func update[O client.Object](p *platform, cluster, name string, o O, edit func(O
 	require.NoError(p, client.IgnoreNotFound(p.Status().Update(p.Context(), edited))) // the fake has no such subresource for members
 }
 
-func (p *platform) pass(name string) {
+func (p *platform) reconcileCluster(name string) {
 	_, err := p.Reconcile(p.Context(), ctrl.Request{NamespacedName: keyOf(name)})
 	require.NoError(p, err)
 }
@@ -137,14 +144,14 @@ func (p *platform) requests() []opsv1alpha1.EtcdOpsRequest {
 	return list.Items
 }
 
-// going are the requests that somebody has said go to, and that have not ended.
-func (p *platform) going() (going []opsv1alpha1.EtcdOpsRequest) {
+// approved returns the approved requests that have not ended.
+func (p *platform) approved() (active []opsv1alpha1.EtcdOpsRequest) {
 	for _, r := range p.requests() {
 		if !r.AwaitsWord() && !r.Status.Phase.Terminal() {
-			going = append(going, r)
+			active = append(active, r)
 		}
 	}
-	return going
+	return active
 }
 
 func (p *platform) end(r opsv1alpha1.EtcdOpsRequest, phase opsv1alpha1.Phase) {
@@ -152,7 +159,7 @@ func (p *platform) end(r opsv1alpha1.EtcdOpsRequest, phase opsv1alpha1.Phase) {
 	require.NoError(p, p.Status().Update(p.Context(), &r))
 }
 
-func everything(spec *etcdv1alpha2.EtcdClusterSpec) {
+func editAll(spec *etcdv1alpha2.EtcdClusterSpec) {
 	spec.Version = "3.6.16"
 	spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
 	spec.Options = &etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](1 << 30)}
@@ -160,46 +167,46 @@ func everything(spec *etcdv1alpha2.EtcdClusterSpec) {
 
 func TestEditsAreProposedAndWithdrawn(t *testing.T) {
 	p := newPlatform(t)
-	c := p.cluster("etcd", "", everything)
-	p.pass("etcd")
+	c := p.cluster("etcd", "", editAll)
+	p.reconcileCluster("etcd")
 	require.Len(t, p.requests(), 3)
-	require.Empty(t, p.going(), "nobody has said go")
+	require.Empty(t, p.approved(), "none is approved")
 	require.NoError(t, p.Get(t.Context(), client.ObjectKeyFromObject(c), c))
 	c.Spec.Version = "3.6.11"
 	require.NoError(t, p.Update(t.Context(), c))
-	p.pass("etcd")
-	require.Len(t, p.requests(), 2, "the version was taken back")
+	p.reconcileCluster("etcd")
+	require.Len(t, p.requests(), 2, "the version was reverted")
 	require.NoError(t, p.Get(t.Context(), client.ObjectKeyFromObject(c), c))
 	c.Annotations[opsv1alpha1.AnnotationChanges] = opsv1alpha1.ChangesOff
 	require.NoError(t, p.Update(t.Context(), c))
-	p.pass("etcd")
+	p.reconcileCluster("etcd")
 	require.Empty(t, p.requests())
 }
 
-// One that was denied holds up nobody and is tried again later; one that has failed holds up what comes after it.
-func TestEditsGoInOrder(t *testing.T) {
+// A denied request blocks no other and is retried later. A failed one blocks those after it.
+func TestEditsAreApprovedInOrder(t *testing.T) {
 	p := newPlatform(t)
-	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, everything)
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, editAll)
 	next := func(what opsv1alpha1.Type) opsv1alpha1.EtcdOpsRequest {
 		t.Helper()
-		p.pass("etcd")
-		p.pass("etcd")
-		going := p.going()
-		require.Len(t, going, 1)
-		require.Equal(t, what, going[0].Spec.Type)
-		return going[0]
+		p.reconcileCluster("etcd")
+		p.reconcileCluster("etcd")
+		active := p.approved()
+		require.Len(t, active, 1)
+		require.Equal(t, what, active[0].Spec.Type)
+		return active[0]
 	}
 	p.end(next(opsv1alpha1.VerticalScaling), opsv1alpha1.Denied)
 	p.end(next(opsv1alpha1.Reconfigure), opsv1alpha1.Failed)
-	p.pass("etcd")
-	require.Empty(t, p.going(), "the version waits until somebody has looked at what failed")
-	p.now = p.now.Add(deniedFor)
-	p.pass("etcd")
+	p.reconcileCluster("etcd")
+	require.Empty(t, p.approved(), "the version waits until a user has handled the failed request")
+	p.now = p.now.Add(deniedRetry)
+	p.reconcileCluster("etcd")
 	next(opsv1alpha1.VerticalScaling)
 }
 
-// On the day of the installation a platform is full of old edits. They go a few at a time, and the newest first, in whatever order the clusters are looked at.
-func TestOldEditsGoLast(t *testing.T) {
+// At installation, many clusters have old edits. They are approved a few at a time, newest first, in whatever order they are reconciled.
+func TestOldEditsAreApprovedLast(t *testing.T) {
 	p := newPlatform(t)
 	const clusters = 30
 	var newestFirst []string
@@ -210,48 +217,51 @@ func TestOldEditsGoLast(t *testing.T) {
 		p.cluster(name, opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.6.16" })
 	}
 	for i := range clusters {
-		p.pass(fmt.Sprintf("etcd-%02d", i))
+		p.reconcileCluster(fmt.Sprintf("etcd-%02d", i))
 	}
-	for _, next := range p.line.first(p.AtOnce) { // they look again by themselves
-		p.pass(next.Name)
+	for _, next := range p.queue.first(p.AtOnce) { // their requeue
+		p.reconcileCluster(next.Name)
 	}
-	var went []string
-	for going := p.going(); len(going) > 0; going = p.going() {
-		require.LessOrEqual(t, len(going), p.AtOnce)
-		for _, r := range going {
-			if !slices.Contains(went, r.Spec.ClusterRef.Name) {
-				went = append(went, r.Spec.ClusterRef.Name)
+	var order []string
+	for active := p.approved(); len(active) > 0; active = p.approved() {
+		require.LessOrEqual(t, len(active), p.AtOnce)
+		for _, r := range active {
+			if !slices.Contains(order, r.Spec.ClusterRef.Name) {
+				order = append(order, r.Spec.ClusterRef.Name)
 			}
 		}
-		one := going[0]
+		one := active[0]
 		m := &etcdv1alpha2.EtcdMember{}
 		require.NoError(t, p.Get(t.Context(), types.NamespacedName{Namespace: one.Namespace, Name: one.Spec.ClusterRef.Name + "-a"}, m))
 		m.Spec.Version = "3.6.16"
 		require.NoError(t, p.Update(t.Context(), m))
 		p.end(one, opsv1alpha1.Successful)
 		one.Status.Phase = opsv1alpha1.Successful
-		for _, woken := range p.wakenBy(t.Context(), &one) {
-			p.pass(woken.Name)
+		for _, clusters := range p.affectedClusters(t.Context(), &one) {
+			p.reconcileCluster(clusters.Name)
 		}
 	}
-	require.ElementsMatch(t, newestFirst[:p.AtOnce], went[:p.AtOnce])
-	require.Equal(t, newestFirst[p.AtOnce:], went[p.AtOnce:])
+	require.ElementsMatch(t, newestFirst[:p.AtOnce], order[:p.AtOnce])
+	require.Equal(t, newestFirst[p.AtOnce:], order[p.AtOnce:])
 }
 
-// Where a change of the release has touched all clusters, what was proposed before is older all the same.
+// An upgrade that touches all clusters does not make the edits that were proposed earlier any newer.
 func TestAnEditIsAsOldAsItsProposal(t *testing.T) {
 	u := etcdv1alpha2.WholeCluster()
 	day := func(n int) *metav1.Time { return &metav1.Time{Time: time.Date(2026, 3, n, 0, 0, 0, 0, time.UTC)} }
 	u.SetManagedFields([]metav1.ManagedFieldsEntry{
 		{Time: day(3), FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`)}, {Time: day(4), FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`)},
-		{Time: day(9), FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`)}, {Time: day(9), Subresource: "scale", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`)},
+		{Time: day(9), FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`)}, {
+			Time: day(9), Subresource: "scale", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`),
+		},
 	})
-	for made, want := range map[int]int{2: 2, 8: 4} {
-		require.Equal(t, want, since(u, &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: *day(made)}}).UTC().Day())
+	for existing, want := range map[int]int{2: 2, 8: 4} {
+		require.Equal(t, want, editTime(u,
+			&opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: *day(existing)}}).UTC().Day())
 	}
 }
 
-func TestSpellingAsksForNothing(t *testing.T) {
+func TestEquivalentValuesCreateNoRequests(t *testing.T) {
 	p := newPlatform(t)
 	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(s *etcdv1alpha2.EtcdClusterSpec) {
 		s.Resources = corev1.ResourceRequirements{
@@ -262,7 +272,7 @@ func TestSpellingAsksForNothing(t *testing.T) {
 	})
 	before := p.writes
 	for range 50 {
-		p.pass("etcd")
+		p.reconcileCluster("etcd")
 	}
 	require.Equal(t, before, p.writes)
 	require.Empty(t, p.requests())
