@@ -74,7 +74,9 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 			r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Events: recorder, Now: func() time.Time { return now }}
 			recheck := false
 			for i := range c.phases {
-				result, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: fmt.Sprint("etcd-", i)}})
+				result, err := r.Reconcile(t.Context(), ctrl.Request{
+					NamespacedName: types.NamespacedName{Namespace: "tenant", Name: fmt.Sprint("etcd-", i)},
+				})
 				require.NoError(t, err)
 				recheck = recheck || result.RequeueAfter > 0
 			}

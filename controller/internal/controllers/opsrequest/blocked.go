@@ -15,69 +15,68 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
 
-// blocker explains why no member may be taken down now. Unlike a refusal it may pass, so it is checked again before every member.
-func (p *reconcileContext) blocker() (*Refusal, error) {
-	s := p.seen
-	if m := s.underWay(); m != nil {
-		if !m.former() || m.UnderWay.Back && !m.Healthy {
+// blocker explains why no member may be taken down now. Unlike a refusal this can be temporary, so it is checked before every member.
+func (rc *reconcileContext) blocker() (*Refusal, error) {
+	s := rc.state
+	if m := s.restarting(); m != nil {
+		if !m.hasOldPod() || m.Restart.RolledBack && !m.Healthy {
 			return nil, nil
 		}
-		return p.cannotReturn(m)
+		return rc.checkReschedulable(m)
 	}
 	next := s.next()
-	if next == nil || !s.Started.IsZero() && (next.Awaits != "" || !s.disrupts(next)) {
+	if next == nil || !s.Started.IsZero() && (next.WaitingFor != "" || !s.disrupts(next)) {
 		return nil, nil
 	}
-	if running, err := p.operatorDefrag(); running != nil || err != nil || !s.disrupts(next) {
+	if running, err := rc.operatorDefrag(); running != nil || err != nil || !s.disrupts(next) {
 		return running, err
 	}
 	if s.Replaces {
-		return p.CannotReplace(p.ctx, p.Named(next.Name))
+		return rc.CheckReplaceable(rc.ctx, rc.Member(next.Name))
 	}
-	if corrupt := p.Corruption(); corrupt != nil {
+	if corrupt := rc.Corruption(); corrupt != nil {
 		return corrupt, nil
 	}
-	return p.restartBlocker()
+	return rc.restartBlocker()
 }
 
 // restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for a known cause.
-func (p *reconcileContext) restartBlocker() (*Refusal, error) {
-	s := p.seen
+func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
+	s := rc.state
 	if next := s.next(); next.NeedsRestart {
-		if refusal, err := p.restartRefusal(); refusal != nil || err != nil {
+		if refusal, err := rc.restartRefusal(); refusal != nil || err != nil {
 			return refusal, err
 		}
-		return p.cannotReturn(next)
+		return rc.checkReschedulable(next)
 	}
-	if p.operation.Bring == nil {
+	if rc.hooks.CopyValues == nil {
 		return nil, nil
 	}
 	for _, m := range s.order() {
-		if refusal, err := p.cannotReturn(m); refusal != nil || err != nil {
+		if refusal, err := rc.checkReschedulable(m); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
 	return nil, nil
 }
 
-func (p *reconcileContext) cannotReturn(facts *Member) (*Refusal, error) {
-	if facts.Crashing {
+func (rc *reconcileContext) checkReschedulable(member *Member) (*Refusal, error) {
+	if member.Crashing {
 		return nil, nil // it is down already
 	}
-	m := p.Named(facts.Name)
+	m := rc.Member(member.Name)
 	values := m.Values()
-	if p.operation.Bring != nil && facts.UnderWay == nil {
-		wanted := p.wanted()
-		p.operation.Bring(&values, &wanted)
+	if rc.hooks.CopyValues != nil && member.Restart == nil {
+		rc.hooks.CopyValues(&values, new(rc.desired()))
 	}
-	return p.CannotReturn(p.ctx, m, values)
+	return rc.CheckReschedulable(rc.ctx, m, values)
 }
 
 // operatorDefrag finds a running EtcdDefrag of the cluster. Only newer operators have that kind.
-func (p *reconcileContext) operatorDefrag() (*Refusal, error) {
+func (rc *reconcileContext) operatorDefrag() (*Refusal, error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdDefragList"))
-	err := p.Reader.List(p.ctx, list, client.InNamespace(p.Cluster.Namespace))
+	err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return nil, nil
 	}
@@ -87,7 +86,7 @@ func (p *reconcileContext) operatorDefrag() (*Refusal, error) {
 	for _, defrag := range list.Items {
 		cluster, _, _ := unstructured.NestedString(defrag.Object, "spec", "clusterRef", "name")
 		phase, _, _ := unstructured.NestedString(defrag.Object, "status", "phase")
-		if cluster == p.Cluster.Name && phase == "Running" {
+		if cluster == rc.Cluster.Name && phase == "Running" {
 			return handler.Refuse(opsv1alpha1.ReasonDefragRunning,
 				"the etcd-operator is running EtcdDefrag %q. Wait until it has finished, or delete it", defrag.GetName()), nil
 		}

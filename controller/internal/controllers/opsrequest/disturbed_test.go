@@ -22,13 +22,13 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// part is what one type of request has to do: an edit of the cluster that it brings, where there is one, and what stands in its spec.
-type part struct {
+// scenario is the spec of one type of request, and the edit of the cluster that it rolls out, if any.
+type scenario struct {
 	edit func(*etcdv1alpha2.EtcdClusterSpec)
 	spec opsv1alpha1.EtcdOpsRequestSpec
 }
 
-var cast = map[opsv1alpha1.Type]part{
+var scenarios = map[opsv1alpha1.Type]scenario{
 	opsv1alpha1.Restart:         {},
 	opsv1alpha1.VerticalScaling: {edit: func(s *etcdv1alpha2.EtcdClusterSpec) { s.Resources = limits("1Gi") }},
 	opsv1alpha1.Reconfigure: {edit: func(s *etcdv1alpha2.EtcdClusterSpec) {
@@ -43,85 +43,95 @@ var cast = map[opsv1alpha1.Type]part{
 	opsv1alpha1.Defragment:        {},
 }
 
-func (p *played) request(name string, what opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) {
-	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(p.now)}, Spec: cast[what].spec}
-	r.Spec.Type, r.Spec.ClusterRef.Name, r.Spec.Timeout = what, "etcd", &metav1.Duration{Duration: patience}
+func (f *fakeCluster) request(name string, opType opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) {
+	r := &opsv1alpha1.EtcdOpsRequest{
+		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(f.now)},
+		Spec:       scenarios[opType].spec,
+	}
+	r.Spec.Type, r.Spec.ClusterRef.Name, r.Spec.Timeout = opType, "etcd", &metav1.Duration{Duration: requestTimeout}
 	for _, edit := range edits {
 		edit(&r.Spec)
 	}
-	p.do(p.store.Create(p.Context(), r))
+	f.must(f.store.Create(f.Context(), r))
 }
 
-// disturbance is what happens at a write of the controller, and how the request may end then.
+// disturbance is a fault that is injected at a write of the controller, and the outcomes that are acceptable.
 type disturbance struct {
 	name string
-	at   func(p *played, what opsv1alpha1.Type, write int)
-	once bool // from the beginning on, and not at a write
+	at   func(f *fakeCluster, opType opsv1alpha1.Type, write int)
+	once bool // applies from the start rather than at a write
 	ends []string
-	same bool // the cluster is as after an undisturbed run
+	same bool // the cluster must end up as after an undisturbed run
 }
 
 var disturbances = []disturbance{
-	{name: "controller killed", same: true, ends: []string{"Successful"}, at: func(p *played, _ opsv1alpha1.Type, write int) { p.killAt = write }},
-	{name: "another member crashes", same: true, ends: []string{"Successful"}, at: func(p *played, _ opsv1alpha1.Type, write int) {
-		p.then(write, func() {
-			for _, m := range slices.Backward(p.members()) {
-				if m.Annotations[opsv1alpha1.AnnotationUnderWay] == "" && p.answers(m.Name) {
-					p.away[m.Name] = p.now.Add(5 * time.Second)
+	{name: "controller killed", same: true, ends: []string{"Successful"}, at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
+		f.killAt = write
+	}},
+	{name: "another member crashes", same: true, ends: []string{"Successful"}, at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
+		f.atWrite(write, func() {
+			for _, m := range slices.Backward(f.members()) {
+				if m.Annotations[opsv1alpha1.AnnotationUnderWay] == "" && f.responds(m.Name) {
+					f.downUntil[m.Name] = f.now.Add(5 * time.Second)
 					return
 				}
 			}
 		})
 	}},
-	{name: "a member never comes back", once: true, ends: []string{"Successful", "MemberNotBack", "NotInTime", "OthersNotHealthy"}, at: func(p *played, what opsv1alpha1.Type, _ int) {
-		there := p.now
-		if operations[what].InPlace != nil {
-			p.away["etcd-01"] = p.now.Add(24 * time.Hour)
-		}
-		p.never = func(pod *corev1.Pod) bool { // with the new values, where there are some
-			c := pod.Spec.Containers[0]
-			former := pod.Annotations["version"] == "3.6.11" && c.Resources.Limits.Memory().String() == "512Mi" && len(c.Command) == 1
-			return pod.CreationTimestamp.After(there) && (!former || operations[what].Bring == nil)
-		}
-	}},
-	{name: "wish reverted", ends: []string{"Successful", "Overruled", "VolumeLarger"}, at: func(p *played, _ opsv1alpha1.Type, write int) {
-		former := p.former
-		p.then(write, func() { p.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { *s = *former.DeepCopy() }) })
-	}},
-	{name: "request deleted", ends: []string{"gone"}, at: func(p *played, _ opsv1alpha1.Type, write int) {
-		p.then(write, func() {
-			p.do(client.IgnoreNotFound(p.store.Delete(p.Context(), &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "r"}})))
+	{name: "a member never comes back", once: true, ends: []string{"Successful", "MemberNotBack", "NotInTime", "OthersNotHealthy"},
+		at: func(f *fakeCluster, opType opsv1alpha1.Type, _ int) {
+			start := f.now
+			if handlers[opType].Hooks().InPlace != nil {
+				f.downUntil["etcd-01"] = f.now.Add(24 * time.Hour)
+			}
+			f.neverStarts = func(pod *corev1.Pod) bool { // only with the new values, if there are any
+				c := pod.Spec.Containers[0]
+				unchanged := pod.Annotations["version"] == "3.6.11" && c.Resources.Limits.Memory().String() == "512Mi" && len(c.Command) == 1
+				return pod.CreationTimestamp.After(start) && (!unchanged || handlers[opType].Hooks().CopyValues == nil)
+			}
+		}},
+	{name: "edit reverted", ends: []string{"Successful", "Overruled", "VolumeLarger"},
+		at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
+			previous := f.previousSpec
+			f.atWrite(write, func() { f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { *s = *previous.DeepCopy() }) })
+		}},
+	{name: "request deleted", ends: []string{"gone"}, at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
+		f.atWrite(write, func() {
+			f.must(client.IgnoreNotFound(f.store.Delete(f.Context(), &opsv1alpha1.EtcdOpsRequest{
+				ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "r"},
+			})))
 		})
 	}},
-	{name: "two at once", ends: []string{"Successful Successful", "Skipped Successful", "Successful Skipped"}, at: func(p *played, _ opsv1alpha1.Type, write int) {
-		p.then(write, func() { p.request("second", opsv1alpha1.Restart) })
-	}},
+	{name: "two at once", ends: []string{"Successful Successful", "Skipped Successful", "Successful Skipped"},
+		at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
+			f.atWrite(write, func() { f.request("second", opsv1alpha1.Restart) })
+		}},
 }
 
-// then does something right after a write of the controller.
-func (p *played) then(write int, do func()) {
-	p.onto = func(n int) {
+// atWrite calls do right after the given write of the controller.
+func (f *fakeCluster) atWrite(write int, do func()) {
+	f.afterWrite = func(n int) {
 		if n == write {
 			do()
 		}
 	}
 }
 
-// run plays one type with one disturbance, and says how it ended. Whatever happens, nobody is left behind.
-func run(t *testing.T, what opsv1alpha1.Type, d disturbance, write int) (end string, p *played) {
+// run runs one request with one disturbance and returns its outcome. No lock or restart record may be left behind.
+func run(t *testing.T, opType opsv1alpha1.Type, d disturbance, write int) (end string, f *fakeCluster) {
 	t.Helper()
-	p = play(t, 3)
-	p.former = p.cluster().Spec.DeepCopy()
-	if edit := cast[what].edit; edit != nil {
-		p.edit(edit)
+	f = newFakeCluster(t, 3)
+	f.previousSpec = f.cluster().Spec.DeepCopy()
+	if edit := scenarios[opType].edit; edit != nil {
+		f.edit(edit)
 	}
 	if d.at != nil {
-		d.at(p, what, write)
+		d.at(f, opType, write)
 	}
-	p.request("r", what)
-	requests := p.await()
-	for range 2 * int(comesUp/tick) {
-		p.operate()
+	f.request("r", opType)
+	requests := f.await()
+	for range 2 * int(startupDelay/tick) {
+		f.step()
 	}
 	var ends []string
 	for _, r := range requests {
@@ -131,7 +141,7 @@ func run(t *testing.T, what opsv1alpha1.Type, d disturbance, write int) (end str
 		} else {
 			ends = append(ends, ready.Reason)
 		}
-		l, err := p.controller.Locks.Get(t.Context(), tenant, "etcd")
+		l, err := f.controller.Locks.Get(t.Context(), tenant, "etcd")
 		require.NoError(t, err)
 		require.True(t, l.Holder == nil, "the lock is held by %v", l.Holder)
 	}
@@ -139,41 +149,41 @@ func run(t *testing.T, what opsv1alpha1.Type, d disturbance, write int) (end str
 		ends = []string{"gone"}
 	}
 	answer := 0
-	for _, m := range p.members() {
+	for _, m := range f.members() {
 		require.Empty(t, m.Annotations[opsv1alpha1.AnnotationUnderWay], m.Name)
-		if p.answers(m.Name) {
+		if f.responds(m.Name) {
 			answer++
 		}
 	}
 	require.GreaterOrEqual(t, answer, 2, "the etcd serves")
-	return strings.Join(ends, " "), p
+	return strings.Join(ends, " "), f
 }
 
-// state is what members run with. Names and times differ between any two runs.
-func (p *played) state() []string {
+// state returns what the members run with. It omits names and times, which differ between runs.
+func (f *fakeCluster) state() []string {
 	var all []string
-	for _, m := range p.members() {
-		c := p.pod(m.Name).Spec.Containers[0]
+	for _, m := range f.members() {
+		c := f.pod(m.Name).Spec.Containers[0]
 		all = append(all, fmt.Sprint(m.Spec.Version, " ", c.Resources.Limits.Memory(), " ", c.Command, " ", m.Spec.Storage.Size.String()))
 	}
 	slices.Sort(all)
-	return append(all, fmt.Sprint(*p.cluster().Spec.Replicas))
+	return append(all, fmt.Sprint(*f.cluster().Spec.Replicas))
 }
 
-// Each type of request is disturbed at each write of the controller, in each of these ways: it reaches its end all the same, or stops with a reason, and the quorum is never
-// touched. DISTURB=all has all writes, and not only three of them. Members are played; tests/chaos/disturb has real ones, and all types.
+// Every type of request must succeed or fail with a reason under every disturbance, and never lose quorum. DISTURB=all disturbs every
+// write instead of three. The members are fakes; tests/chaos/disturb uses real ones and covers all types.
 func TestDisturbedRequests(t *testing.T) {
 	table := [][]string{{"type"}}
 	for _, d := range disturbances {
 		table[0] = append(table[0], d.name)
 	}
-	for _, what := range slices.Sorted(maps.Keys(cast)) {
-		t.Run(string(what), func(t *testing.T) {
-			end, calm := run(t, what, disturbance{}, 0)
+	for _, opType := range slices.Sorted(maps.Keys(scenarios)) {
+		t.Run(string(opType), func(t *testing.T) {
+			end, baseline := run(t, opType, disturbance{}, 0)
 			require.Equal(t, "Successful", end)
-			line := []string{string(what)}
+			line := []string{string(opType)}
 			for _, d := range disturbances {
-				line = append(line, tryAll(t, what, d, calm))
+				line = append(line, tryAll(t, opType, d, baseline))
 			}
 			table = append(table, line)
 		})
@@ -185,13 +195,13 @@ func TestDisturbedRequests(t *testing.T) {
 	t.Log("\n" + text.String())
 }
 
-// tryAll disturbs one type at one write after the other, and counts the ends.
-func tryAll(t *testing.T, what opsv1alpha1.Type, d disturbance, calm *played) string {
+// tryAll injects one disturbance at each selected write, and counts the outcomes.
+func tryAll(t *testing.T, opType opsv1alpha1.Type, d disturbance, baseline *fakeCluster) string {
 	t.Helper()
-	writes := []int{1, (calm.writes + 1) / 2, calm.writes}
+	writes := []int{1, (baseline.writes + 1) / 2, baseline.writes}
 	if os.Getenv("DISTURB") != "" {
 		writes = nil
-		for n := range calm.writes {
+		for n := range baseline.writes {
 			writes = append(writes, n+1)
 		}
 	}
@@ -201,21 +211,21 @@ func tryAll(t *testing.T, what opsv1alpha1.Type, d disturbance, calm *played) st
 	ends := map[string]int{}
 	for _, write := range slices.Compact(writes) {
 		t.Run(fmt.Sprintf("%s at write %d", d.name, write), func(t *testing.T) {
-			end, p := run(t, what, d, write)
+			end, f := run(t, opType, d, write)
 			require.Contains(t, d.ends, end)
 			if d.same {
-				require.Equal(t, calm.state(), p.state())
+				require.Equal(t, baseline.state(), f.state())
 			}
-			if what != opsv1alpha1.VolumeExpansion && d.name == "wish reverted" { // volumes never shrink
-				members := p.state()
+			if opType != opsv1alpha1.VolumeExpansion && d.name == "edit reverted" { // volumes never shrink
+				members := f.state()
 				require.Len(t, slices.Compact(members[:len(members)-1]), 1, "no mixture")
 			}
 			ends[end]++
 		})
 	}
-	var told []string
+	var counts []string
 	for _, end := range slices.Sorted(maps.Keys(ends)) {
-		told = append(told, fmt.Sprintf("%d × %s", ends[end], end))
+		counts = append(counts, fmt.Sprintf("%d × %s", ends[end], end))
 	}
-	return strings.Join(told, ", ")
+	return strings.Join(counts, ", ")
 }

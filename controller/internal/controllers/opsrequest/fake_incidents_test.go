@@ -49,50 +49,50 @@ func idOf(member string) (id uint64) {
 	return id
 }
 
-func (p *played) database(member string) *fakeDatabase {
-	if p.databases == nil {
-		p.databases = map[string]*fakeDatabase{}
+func (f *fakeCluster) database(member string) *fakeDatabase {
+	if f.databases == nil {
+		f.databases = map[string]*fakeDatabase{}
 	}
-	if p.databases[member] == nil {
-		p.databases[member] = &fakeDatabase{size: 20 << 20, inUse: 10 << 20}
+	if f.databases[member] == nil {
+		f.databases[member] = &fakeDatabase{size: 20 << 20, inUse: 10 << 20}
 	}
-	db := p.databases[member]
-	if !db.busyUntil.IsZero() && !p.now.Before(db.busyUntil) {
-		if db.busyUntil = (time.Time{}); !p.diskFull {
+	db := f.databases[member]
+	if !db.busyUntil.IsZero() && !f.now.Before(db.busyUntil) {
+		if db.busyUntil = (time.Time{}); !f.diskFull {
 			db.size, db.stale = db.inUse, 0
 		}
 	}
 	return db
 }
 
-func (p *played) fill(size, inUse int64) {
-	for _, m := range p.members() {
-		*p.database(m.Name) = fakeDatabase{size: size, inUse: inUse}
+func (f *fakeCluster) fill(size, inUse int64) {
+	for _, m := range f.members() {
+		*f.database(m.Name) = fakeDatabase{size: size, inUse: inUse}
 	}
 }
 
-func (p *played) raise(alarm, member string) {
-	p.alarms = append(p.alarms, fmt.Sprintf("memberID:%d alarm:%s ", idOf(member), alarm))
-	p.operate()
+func (f *fakeCluster) raise(alarm, member string) {
+	f.alarms = append(f.alarms, fmt.Sprintf("memberID:%d alarm:%s ", idOf(member), alarm))
+	f.step()
 }
 
 // ready is the readiness probe, which any alarm fails on every member.
-func (p *played) ready(member string) bool { return p.answers(member) && len(p.alarms) == 0 }
+func (f *fakeCluster) ready(member string) bool { return f.responds(member) && len(f.alarms) == 0 }
 
 // budget is the operator's PodDisruptionBudget.
-func (p *played) budget(member string) error {
-	all := p.members()
-	others := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return m.Name == member || !p.ready(m.Name) })
-	if pod := p.pod(member); pod != nil && pod.Status.Phase == "" && len(others) < quorum.Of(len(all)) {
+func (f *fakeCluster) budget(member string) error {
+	all := f.members()
+	others := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return m.Name == member || !f.ready(m.Name) })
+	if pod := f.pod(member); pod != nil && pod.Status.Phase == "" && len(others) < quorum.Of(len(all)) {
 		return apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)
 	}
 	return nil
 }
 
 // protects is the admission policy of newer operator charts.
-func (p *played) protects(o client.Object) error {
+func (f *fakeCluster) protects(o client.Object) error {
 	m := &etcdv1alpha2.EtcdMember{}
-	if _, isMember := o.(*etcdv1alpha2.EtcdMember); !isMember || p.store.Get(p.Context(), client.ObjectKeyFromObject(o), m) != nil {
+	if _, isMember := o.(*etcdv1alpha2.EtcdMember); !isMember || f.store.Get(f.Context(), client.ObjectKeyFromObject(o), m) != nil {
 		return nil //nolint:nilerr // the deletion itself reports a missing member
 	}
 	if m.Annotations["etcd-operator.cozystack.io/allow-deletion"] != "true" {
@@ -101,52 +101,52 @@ func (p *played) protects(o client.Object) error {
 	return nil
 }
 
-func (p *played) addNodes() {
+func (f *fakeCluster) addNodes() {
 	for i := range 3 {
 		name := fmt.Sprint("node", i+1)
-		p.do(p.store.Create(p.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{hostname: name}}}))
+		f.must(f.store.Create(f.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{hostname: name}}}))
 	}
 }
 
-func (p *played) node(name string) *corev1.Node {
+func (f *fakeCluster) node(name string) *corev1.Node {
 	node := &corev1.Node{}
-	_ = p.store.Get(p.Context(), client.ObjectKey{Name: name}, node) // fixtures have no nodes
+	_ = f.store.Get(f.Context(), client.ObjectKey{Name: name}, node) // fixtures have no nodes
 	return node
 }
 
-func (p *played) cordon(name string, cordoned bool) {
-	node := p.node(name)
+func (f *fakeCluster) cordon(name string, cordoned bool) {
+	node := f.node(name)
 	node.Spec.Unschedulable = cordoned
-	p.do(p.store.Update(p.Context(), node))
+	f.must(f.store.Update(f.Context(), node))
 }
 
-func (p *played) powerOff(name string) {
-	node := p.node(name)
+func (f *fakeCluster) powerOff(name string) {
+	node := f.node(name)
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
-	p.deadNode = name
-	p.do(p.store.Status().Update(p.Context(), node))
-	p.operate()
+	f.deadNode = name
+	f.must(f.store.Status().Update(f.Context(), node))
+	f.step()
 }
 
 // pin makes a member's volume local to its node.
-func (p *played) pin(member string) {
+func (f *fakeCluster) pin(member string) {
 	claim := &corev1.PersistentVolumeClaim{}
-	p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: "data-" + member}, claim))
-	claim.Spec.VolumeName = p.pod(member).Spec.NodeName
-	p.do(p.store.Update(p.Context(), claim))
+	f.must(f.store.Get(f.Context(), client.ObjectKey{Namespace: tenant, Name: "data-" + member}, claim))
+	claim.Spec.VolumeName = f.pod(member).Spec.NodeName
+	f.must(f.store.Update(f.Context(), claim))
 	on := corev1.NodeSelectorRequirement{Key: hostname, Operator: corev1.NodeSelectorOpIn, Values: []string{claim.Spec.VolumeName}}
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName}}
 	volume.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{
 		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{on}}},
 	}}
-	p.do(p.store.Create(p.Context(), volume))
+	f.must(f.store.Create(f.Context(), volume))
 }
 
 // schedule binds a Pod to a node that is up, not cordoned and has its volume, or leaves it Pending. A local volume is named after its node.
-func (p *played) schedule(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) {
+func (f *fakeCluster) schedule(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) {
 	for i := range uint64(3) {
 		name := fmt.Sprint("node", (idOf(pod.Name)-1+i)%3+1)
-		if node := p.node(name); !node.Spec.Unschedulable && name != p.deadNode && cmp.Or(claim.Spec.VolumeName, name) == name {
+		if node := f.node(name); !node.Spec.Unschedulable && name != f.deadNode && cmp.Or(claim.Spec.VolumeName, name) == name {
 			pod.Spec.NodeName = name
 			return
 		}
@@ -160,32 +160,32 @@ func unschedulable() corev1.PodStatus {
 	}}
 }
 
-func (p *played) setStatus(member string, status corev1.PodStatus) {
-	pod := p.pod(member)
+func (f *fakeCluster) setStatus(member string, status corev1.PodStatus) {
+	pod := f.pod(member)
 	pod.Status = status
-	p.do(p.store.Status().Update(p.Context(), pod))
-	p.operate()
+	f.must(f.store.Status().Update(f.Context(), pod))
+	f.step()
 }
 
-func (p *played) running(pod *corev1.Pod) bool {
-	return pod.Status.Phase == "" && (p.deadNode == "" || pod.Spec.NodeName != p.deadNode)
+func (f *fakeCluster) running(pod *corev1.Pod) bool {
+	return pod.Status.Phase == "" && (f.deadNode == "" || pod.Spec.NodeName != f.deadNode)
 }
 
 // awaitsMount keeps a volume at its size for as long as the member's Pod exists.
-func (p *played) awaitsMount(claim *corev1.PersistentVolumeClaim, member string) bool {
-	if !p.offlineResize || p.pod(member) == nil {
+func (f *fakeCluster) awaitsMount(claim *corev1.PersistentVolumeClaim, member string) bool {
+	if !f.offlineResize || f.pod(member) == nil {
 		return false
 	}
 	if len(claim.Status.Conditions) == 0 {
 		claim.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{
-			Type: corev1.PersistentVolumeClaimFileSystemResizePending, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(p.now),
+			Type: corev1.PersistentVolumeClaimFileSystemResizePending, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(f.now),
 		}}
-		p.do(p.store.Status().Update(p.Context(), claim))
+		f.must(f.store.Status().Update(f.Context(), claim))
 	}
 	return true
 }
 
-func (o one) login() error {
+func (o fakeConn) login() error {
 	switch o.password {
 	case o.rootPassword:
 		return nil
@@ -196,8 +196,8 @@ func (o one) login() error {
 }
 
 // Defragment continues after the call has timed out. As with etcd 3.5, the member still reports its status meanwhile.
-func (o one) Defragment(context.Context) error {
-	if err := cmp.Or(o.refuses, o.asked()); err != nil {
+func (o fakeConn) Defragment(context.Context) error {
+	if err := cmp.Or(o.etcdError, o.reachable()); err != nil {
 		return err
 	}
 	for _, m := range o.members() {
@@ -214,36 +214,36 @@ func (o one) Defragment(context.Context) error {
 	return nil
 }
 
-func (o one) AwaitIdle(context.Context) error {
+func (o fakeConn) AwaitIdle(context.Context) error {
 	if !o.database(o.name).busyUntil.IsZero() {
 		return context.DeadlineExceeded
 	}
-	return o.asked()
+	return o.reachable()
 }
 
-func (o one) RefreshUsage(context.Context) error {
+func (o fakeConn) RefreshUsage(context.Context) error {
 	o.database(o.name).stale = 0
-	return o.asked()
+	return o.reachable()
 }
 
-func (o one) DisarmNoSpace(context.Context) error { return o.disarm("NOSPACE") }
+func (o fakeConn) DisarmNoSpace(context.Context) error { return o.disarm("NOSPACE") }
 
-func (o one) DisarmRemoved(_ context.Context, id uint64) error {
+func (o fakeConn) DisarmRemoved(_ context.Context, id uint64) error {
 	require.Contains(o, o.removed, fmt.Sprintf("etcd-%02d", id), "the alarm of a current member is cleared")
 	return o.disarm(fmt.Sprintf("memberID:%d alarm:CORRUPT", id))
 }
 
-func (o one) disarm(alarm string) error {
-	if err := cmp.Or(o.refuses, o.asked()); err != nil {
+func (o fakeConn) disarm(alarm string) error {
+	if err := cmp.Or(o.etcdError, o.reachable()); err != nil {
 		return err
 	}
 	o.alarms = slices.DeleteFunc(o.alarms, func(a string) bool { return strings.Contains(a, alarm) })
 	return nil
 }
 
-func (o one) ProbeWrite(context.Context) error {
+func (o fakeConn) ProbeWrite(context.Context) error {
 	if len(o.alarms) > 0 {
 		return errors.New(o.alarms[0])
 	}
-	return o.asked()
+	return o.reachable()
 }

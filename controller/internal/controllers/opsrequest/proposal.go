@@ -11,33 +11,46 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// endAndCatchUp is what a restart takes beside the start of the container: a Pod that ends, and a member that finds its peers again.
-const endAndCatchUp = 10 * time.Second
+// restartOverhead estimates the time for the old Pod to terminate and for the member to rejoin its peers.
+const restartOverhead = 10 * time.Second
 
-// proposal tells what the request will do once somebody says go: to whom, in which order, and for how long.
-func (p *reconcileContext) proposal() string {
-	if p.operation.Propose != nil {
-		return p.operation.Propose(&p.Context)
+func propose(s Observed) Decision {
+	reason, message := opsv1alpha1.ReasonProposed, s.Proposal
+	switch {
+	case s.Refused != nil:
+		reason, message = s.Refused.Reason, "this request would be denied now: "+s.Refused.Message
+	case s.Withheld != nil:
+		reason, message = s.Withheld.Reason, s.Withheld.Message+". It "+message
+	case s.Blocked != nil:
+		message = "this would have to wait: " + s.Blocked.Message + ". It " + message
 	}
-	var names []string
-	var takes time.Duration
-	for _, m := range p.seen.order() {
-		names = append(names, m.Name)
-		takes += endAndCatchUp + startOf(p.Named(m.Name).Pod)
-	}
-	effect := "restarts these members, one by one: " + strings.Join(names, ", ") + fmt.Sprintf("; about %s", takes.Round(time.Second))
-	if p.seen.Harmless {
-		effect = "restarts nobody"
-	}
-	if p.operation.NeedsRestart != nil {
-		effect += ", unless a file system only grows when it is mounted again"
-	}
-	return fmt.Sprintf("would bring %s, which %s. To let it go: kubectl -n %s annotate etcdops %s %s=true",
-		cmp.Or(p.seen.Wish, "what was committed"), effect, p.Request.Namespace, p.Request.Name, opsv1alpha1.AnnotationApproved)
+	return inPhase(opsv1alpha1.Proposed, decide.Wait(recheckProposal, reason, "%s", message))
 }
 
-// startOf is how long a Pod took to start its container the last time.
-func startOf(pod *corev1.Pod) time.Duration {
+// proposal describes what the request will do once it is approved: to which members, in which order, and for how long.
+func (rc *reconcileContext) proposal() string {
+	if rc.hooks.Propose != nil {
+		return rc.hooks.Propose(&rc.Context)
+	}
+	var names []string
+	var duration time.Duration
+	for _, m := range rc.state.order() {
+		names = append(names, m.Name)
+		duration += restartOverhead + startupTime(rc.Member(m.Name).Pod)
+	}
+	effect := fmt.Sprintf("restarts these members, one by one: %s; about %s", strings.Join(names, ", "), duration.Round(time.Second))
+	if rc.state.Online {
+		effect = "restarts no members"
+	}
+	if rc.hooks.NeedsRestart != nil {
+		effect += ", unless a file system only grows when it is mounted again"
+	}
+	return fmt.Sprintf("would roll out %s, which %s. Approve with: kubectl -n %s annotate etcdops %s %s=true",
+		cmp.Or(rc.state.Desired, "the committed change"), effect, rc.Request.Namespace, rc.Request.Name, opsv1alpha1.AnnotationApproved)
+}
+
+// startupTime returns how long the Pod took to start its container.
+func startupTime(pod *corev1.Pod) time.Duration {
 	if pod == nil {
 		return 0
 	}

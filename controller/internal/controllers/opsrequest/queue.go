@@ -10,27 +10,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
-// others are the requests for the same cluster that may go and have not ended.
-func (p *reconcileContext) others() ([]opsv1alpha1.EtcdOpsRequest, error) {
+// otherRequests returns the approved, unfinished requests for the same cluster.
+func (rc *reconcileContext) otherRequests() ([]opsv1alpha1.EtcdOpsRequest, error) {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := p.Reader.List(p.ctx, list, client.InNamespace(p.Request.Namespace)); err != nil {
+	if err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Request.Namespace)); err != nil {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	return slices.DeleteFunc(list.Items, func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return o.UID == p.Request.UID || o.Spec.ClusterRef != p.Request.Spec.ClusterRef || o.AwaitsWord() || o.Status.Phase.Terminal() || !o.DeletionTimestamp.IsZero()
+		return o.UID == rc.Request.UID || o.Spec.ClusterRef != rc.Request.Spec.ClusterRef || o.AwaitsWord() || o.Status.Phase.Terminal() ||
+			!o.DeletionTimestamp.IsZero()
 	}), nil
 }
 
-// observeRequests looks for a request that does the same and was made later.
-func (p *reconcileContext) observeRequests() error {
-	if !p.seen.Started.IsZero() || p.seen.Ended {
+func awaitLock(s Observed) Decision {
+	return decide.Wait(recheckLock, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
+}
+
+func acquireLock(Observed) Decision {
+	return decide.Do(action("Lock", func(rc *reconcileContext) error {
+		rc.lock.Take(claim(rc.Request))
+		return rc.locks.Save(rc.ctx, rc.lock)
+	}), opsv1alpha1.ReasonWaitingForLock, "acquiring the application's lock").WithoutStatus()
+}
+
+func unlock(Observed) Decision {
+	return decide.Do(releaseLock, opsv1alpha1.ReasonWaitingForLock, "releasing the application's lock").WithoutStatus()
+}
+
+var releaseLock = action("Unlock", func(rc *reconcileContext) error {
+	rc.lock.Release()
+	return rc.locks.Save(rc.ctx, rc.lock)
+})
+
+// observeRequests looks for a later request that supersedes this one.
+func (rc *reconcileContext) observeRequests() error {
+	if !rc.state.Started.IsZero() || rc.state.Ended {
 		return nil
 	}
-	others, err := p.others()
+	others, err := rc.otherRequests()
 	for _, o := range others {
-		same := o.Spec.Type == p.Request.Spec.Type && (o.Spec.Type != opsv1alpha1.ReplaceMember || o.Spec.Member == p.Request.Spec.Member)
-		if same && o.Status.StartedAt == nil && claim(p.Request).Before(claim(&o)) {
-			p.seen.Newer = o.Name
+		same := o.Spec.Type == rc.Request.Spec.Type && (o.Spec.Type != opsv1alpha1.ReplaceMember || o.Spec.Member == rc.Request.Spec.Member)
+		if same && o.Status.StartedAt == nil && claim(rc.Request).Before(claim(&o)) {
+			rc.state.SupersededBy = o.Name
 		}
 	}
 	return err
@@ -40,31 +61,32 @@ func claim(r *opsv1alpha1.EtcdOpsRequest) lock.Claim {
 	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Begun: r.Status.StartedAt != nil}
 }
 
-func (p *reconcileContext) observeLock() error {
-	name := p.Request.Spec.ClusterRef.Name
-	l, err := p.locks.Get(p.ctx, p.Request.Namespace, name)
+func (rc *reconcileContext) observeLock() error {
+	name := rc.Request.Spec.ClusterRef.Name
+	l, err := rc.locks.Get(rc.ctx, rc.Request.Namespace, name)
 	if err != nil {
 		return err
 	}
-	p.lock = l
-	if p.seen.Ended || p.seen.Deleting {
-		p.seen.Lock.Mine = l.Holder != nil && l.Holder.UID == p.Request.UID
-		if p.seen.Ended {
+	rc.lock = l
+	if rc.state.Ended || rc.state.Deleting {
+		rc.state.Lock.Held = l.Holder != nil && l.Holder.UID == rc.Request.UID
+		if rc.state.Ended {
 			return nil
 		}
 	}
-	verdict, err := p.locks.Judge(p.ctx, l, claim(p.Request), p.rivals)
-	p.seen.Lock = LockFacts{Mine: verdict.Mine, Ahead: verdict.Ahead}
+	verdict, err := rc.locks.Judge(rc.ctx, l, claim(rc.Request), rc.contenders)
+	rc.state.Lock = LockState{Held: verdict.Mine, Ahead: verdict.Ahead}
 	return err
 }
 
-// rivals wait for the same lock. A request that waits for members before it begins does not: a later one may be what mends them.
-func (p *reconcileContext) rivals() ([]lock.Claim, error) {
-	claims, err := lock.RestoreClaims(p.ctx, p.Reader, p.Request.Namespace, p.Request.Spec.ClusterRef.Name)
+// contenders returns the jobs that wait for the same lock. A request that waits for members before its start is left out, because a later
+// request may be the one that repairs them.
+func (rc *reconcileContext) contenders() ([]lock.Claim, error) {
+	claims, err := lock.RestoreClaims(rc.ctx, rc.Reader, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return nil, err
 	}
-	others, err := p.others()
+	others, err := rc.otherRequests()
 	for _, o := range others {
 		if o.Status.StartedAt != nil || o.Status.WaitingSince == nil {
 			claims = append(claims, claim(&o))

@@ -9,21 +9,20 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// Refusal is why a request is not carried out.
+// Refusal explains why a request cannot proceed.
 type Refusal = handler.Refusal
 
-// unclear says what of a request cannot be meant: the API server may have accepted it by the rules of an earlier release. Nothing of it counts as left out.
-func unclear(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
+// invalidSpec refuses values that the CRD of an earlier release accepted. They must not be treated as unset.
+func invalidSpec(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	problem := readable.Problem(r)
 	if t := r.Spec.Timeout; problem == "" && t != nil && t.Duration <= 0 {
-		problem = fmt.Sprintf("spec.timeout %s is no time to wait: write one such as 10m", t.Duration)
+		problem = fmt.Sprintf("spec.timeout %s is not positive: use a duration such as 10m", t.Duration)
 	}
 	if problem == "" {
 		return nil
@@ -40,95 +39,94 @@ func invalidClusterRef(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	return nil
 }
 
-// refusal says why a request is not carried out; nil where nothing speaks against it.
-func (p *reconcileContext) refusal() (*Refusal, error) {
-	for _, check := range []func() (*Refusal, error){p.layoutRefusal, p.gitRefusal, p.healthRefusal, p.disruptionRefusal} {
+// refusal explains why a request must not start, or returns nil.
+func (rc *reconcileContext) refusal() (*Refusal, error) {
+	for _, check := range []func() (*Refusal, error){rc.layoutRefusal, rc.gitRefusal, rc.healthRefusal, rc.disruptionRefusal} {
 		if refusal, err := check(); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
-	if p.operation.Admit == nil {
+	if rc.hooks.Admit == nil {
 		return nil, nil
 	}
-	return p.operation.Admit(p.ctx, &p.Context)
+	return rc.hooks.Admit(rc.ctx, &rc.Context)
 }
 
-func (p *reconcileContext) scales() bool { return p.Request.Spec.HorizontalScaling != nil }
+func (rc *reconcileContext) scales() bool { return rc.Request.Spec.HorizontalScaling != nil }
 
-func (p *reconcileContext) layoutRefusal() (*Refusal, error) {
+func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 	switch {
-	case p.seen.Wanted == 0 && (p.scales() || p.seen.HalfDone != "" || p.operation.Sleeps):
-		return &Refusal{Reason: opsv1alpha1.ReasonClusterParked, Message: "the cluster is parked (spec.replicas is 0): wake it first, with replicas 1 in the release"}, nil
-	case p.seen.Wanted == 0:
-		return &Refusal{Reason: opsv1alpha1.ReasonClusterParked, Message: "the cluster is parked (spec.replicas is 0): new members get the new values anyway"}, nil
-	case p.Cluster.Spec.Storage.Medium != "" && !p.seen.InPlace && !p.scales():
-		return &Refusal{Reason: opsv1alpha1.ReasonStorageInMemory, Message: "spec.storage.medium is Memory: a member that restarts would lose its data"}, nil
+	case rc.state.Replicas == 0 && (rc.scales() || rc.state.IfInterrupted != "" || rc.hooks.ScalesDown):
+		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
+			"the cluster is scaled to zero (spec.replicas is 0): scale it up first, by setting replicas to 1 in the release"), nil
+	case rc.state.Replicas == 0:
+		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
+			"the cluster is scaled to zero (spec.replicas is 0): new members get the new values anyway"), nil
+	case rc.Cluster.Spec.Storage.Medium != "" && !rc.state.InPlace && !rc.scales():
+		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory, "spec.storage.medium is Memory: a member that restarts would lose its data"), nil
 	}
 	return nil, nil
 }
 
 // gitRefusal denies a manual request that would succeed without effect, because the value in Git is not on the EtcdCluster.
-func (p *reconcileContext) gitRefusal() (*Refusal, error) {
-	if p.operation.Wish == nil || p.seen.next() != nil || p.Request.Labels[opsv1alpha1.LabelEdited] != "" {
+func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
+	if rc.hooks.Desired == nil || rc.state.next() != nil || rc.Request.Labels[opsv1alpha1.LabelEdited] != "" {
 		return nil, nil
 	}
-	desired, err := p.InGit(p.ctx)
+	desired, err := rc.GitSpec(rc.ctx)
 	if desired == nil {
 		return nil, err
 	}
 	var running []specdiff.Member
-	for _, m := range p.Members {
+	for _, m := range rc.Members {
 		running = append(running, m.Member)
 	}
-	if !slices.ContainsFunc(specdiff.Edits(*desired, running), func(e specdiff.Edit) bool { return e.Type == p.Request.Spec.Type }) {
+	if !slices.ContainsFunc(specdiff.Edits(*desired, running), func(e specdiff.Edit) bool { return e.Type == rc.Request.Spec.Type }) {
 		return nil, nil
 	}
 	return handler.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q has a change that is not on the EtcdCluster, so this request would change "+
 		"nothing. The Ready condition of the Etcd has the cause. For a single member, commit the annotation %s: \"true\" on the Etcd",
-		p.Cluster.Name, opsv1alpha1.AnnotationAllowDowntime), nil
+		rc.Cluster.Name, opsv1alpha1.AnnotationAllowDowntime), nil
 }
 
 // healthRefusal denies a request that cannot succeed until a user has repaired the cluster.
-func (p *reconcileContext) healthRefusal() (*Refusal, error) {
-	rejected := slices.IndexFunc(p.Members, func(m *handler.Member) bool { return m.Answer.Unauthorized })
-	if rejected >= 0 && p.seen.healthy() == 0 && (!p.seen.Harmless || p.operation.Sleeps) {
+func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
+	rejected := slices.IndexFunc(rc.Members, func(m *handler.Member) bool { return m.Answer.Unauthorized })
+	if rejected >= 0 && rc.state.healthy() == 0 && (!rc.state.Online || rc.hooks.ScalesDown) {
 		return handler.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
-			"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names", p.Members[rejected].Answer.Error), nil
+			"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names", rc.Members[rejected].Answer.Error), nil
 	}
-	if corrupt := p.Corruption(); corrupt != nil && !p.seen.Replaces && (!p.seen.Harmless || p.operation.Sleeps) {
+	if corrupt := rc.Corruption(); corrupt != nil && !rc.state.Replaces && (!rc.state.Online || rc.hooks.ScalesDown) {
 		return corrupt, nil
 	}
-	if p.seen.Harmless || p.operation.RunsWhileFull {
+	if rc.state.Online || rc.hooks.WhenFull != handler.DeniedWhenFull {
 		return nil, nil
 	}
-	return p.DatabaseFull(), nil
+	return rc.DatabaseFull(), nil
 }
 
-func (p *reconcileContext) disruptionRefusal() (*Refusal, error) {
-	if p.seen.Harmless {
+func (rc *reconcileContext) disruptionRefusal() (*Refusal, error) {
+	if rc.state.Online {
 		return nil, nil
 	}
-	return p.restartRefusal()
+	return rc.restartRefusal()
 }
 
-// restartRefusal explains why no member may be started again.
-func (p *reconcileContext) restartRefusal() (*Refusal, error) {
-	onlyMember := p.seen.Replaces && len(p.Members) == 1 // has a refusal of its own, which allowing downtime would not lift
-	if p.seen.tooFew() && !p.seen.Downtime && !p.scales() && !onlyMember {
+// restartRefusal explains why no member may be restarted.
+func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
+	onlyMember := rc.state.Replaces && len(rc.Members) == 1 // has a refusal of its own, which allowing downtime would not lift
+	if rc.state.needsDowntime() && !rc.state.DowntimeAllowed && !rc.scales() && !onlyMember {
 		owner := "EtcdCluster"
-		if _, inGit := p.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; inGit {
+		if _, inGit := rc.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; inGit {
 			owner = "Etcd"
 		}
 		return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed, "an etcd of %s is unavailable while a member restarts or defragments. "+
 			"To accept that, set the chart value allowDowntime: true, the annotation %s: \"true\" on the %s, or spec.allowDowntime in a "+
-			"manual request. Or scale to 3 members first", text.Count(p.seen.total(), "member"), opsv1alpha1.AnnotationAllowDowntime, owner), nil
+			"manual request. Or scale to 3 members first", text.Count(rc.state.total(), "member"), opsv1alpha1.AnnotationAllowDowntime, owner), nil
 	}
-	// A member that runs has long read its Secrets; one that starts again reads them anew.
-	if err := etcd.CheckMemberSecrets(p.ctx, p.Reader, p.Cluster, p.Now); err != nil {
-		if fault.ClassOf(err) == fault.Terminal {
-			return &Refusal{Reason: fault.ReasonOf(err, opsv1alpha1.ReasonMemberNotBack), Message: err.Error()}, nil
-		}
-		return nil, err
+	// A running member has its Secrets in memory, but a restarted one reads them again.
+	if err := etcd.CheckMemberSecrets(rc.ctx, rc.Reader, rc.Cluster, rc.Now); err != nil {
+		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonMemberNotBack, "")
 	}
-	return p.AuthorityRefused(p.ctx)
+	return rc.CheckCA(rc.ctx)
 }

@@ -9,17 +9,17 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// What an API server with the rules of an earlier release has accepted is told, and never taken for the default.
-func TestWhatCannotBeMeantIsTold(t *testing.T) {
+// A value that the CRD of an earlier release accepted is reported, and never replaced by the default.
+func TestAnInvalidTimeoutIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		`"soon"`: `spec.timeout "soon" cannot be read: write a duration such as 1h30m, in another request`,
-		`"-5m"`:  "spec.timeout -5m0s is no time to wait: write one such as 10m, in another request",
+		`"-5m"`:  "spec.timeout -5m0s is not positive: use a duration such as 10m, in another request",
 		`"5m"`:   "",
 	} {
 		r := &opsv1alpha1.EtcdOpsRequest{}
 		require.NoError(t, json.Unmarshal([]byte(`{"spec":{"type":"Restart","timeout":`+text+`}}`), r))
 		got := ""
-		if refusal := unclear(r); refusal != nil {
+		if refusal := invalidSpec(r); refusal != nil {
 			got = refusal.Message
 		}
 		require.Equal(t, want, got)

@@ -3,36 +3,25 @@ package opsrequest
 import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/compact"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/defragment"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/horizontalscaling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/moveleader"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/reconfigure"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/reconfiguretls"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/recoverfromquorumloss"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/replacemember"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/restart"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/rotateauth"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/storagemigration"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/updateversion"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/verticalscaling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/volumeexpansion"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/inplace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/recreate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler/rolling"
 )
 
-// operations are all types of requests.
-var operations = map[opsv1alpha1.Type]handler.Handler{
-	opsv1alpha1.Restart:               restart.Operation,
-	opsv1alpha1.VerticalScaling:       verticalscaling.Operation,
-	opsv1alpha1.Reconfigure:           reconfigure.Operation,
-	opsv1alpha1.UpdateVersion:         updateversion.Operation,
-	opsv1alpha1.HorizontalScaling:     horizontalscaling.Operation,
-	opsv1alpha1.RecoverFromQuorumLoss: recoverfromquorumloss.Operation,
-	opsv1alpha1.VolumeExpansion:       volumeexpansion.Operation,
-	opsv1alpha1.ReplaceMember:         replacemember.Operation,
-	opsv1alpha1.MoveLeader:            moveleader.Operation,
-	opsv1alpha1.Defragment:            defragment.Operation,
-	opsv1alpha1.Compact:               compact.Operation,
-	opsv1alpha1.RotateAuth:            rotateauth.Operation,
-	opsv1alpha1.StorageMigration:      storagemigration.Operation,
-	opsv1alpha1.ReconfigureTLS:        reconfiguretls.Operation,
+// handlers maps every type of request to its implementation.
+var handlers = map[opsv1alpha1.Type]handler.Handler{
+	opsv1alpha1.Restart:               rolling.Restart,
+	opsv1alpha1.VerticalScaling:       rolling.VerticalScaling,
+	opsv1alpha1.Reconfigure:           rolling.Reconfigure,
+	opsv1alpha1.UpdateVersion:         rolling.UpdateVersion,
+	opsv1alpha1.HorizontalScaling:     inplace.HorizontalScaling,
+	opsv1alpha1.VolumeExpansion:       inplace.VolumeExpansion,
+	opsv1alpha1.ReplaceMember:         inplace.ReplaceMember,
+	opsv1alpha1.MoveLeader:            inplace.MoveLeader,
+	opsv1alpha1.Defragment:            inplace.Defragment,
+	opsv1alpha1.Compact:               inplace.Compact,
+	opsv1alpha1.RotateAuth:            inplace.RotateAuth,
+	opsv1alpha1.RecoverFromQuorumLoss: recreate.RecoverFromQuorumLoss,
+	opsv1alpha1.StorageMigration:      recreate.StorageMigration,
+	opsv1alpha1.ReconfigureTLS:        recreate.ReconfigureTLS,
 }

@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// The API server lets no type through that nobody carries out, and keeps out none that somebody does.
-func TestEveryTypeHasItsOperation(t *testing.T) {
+// The CRD accepts exactly the types that have a handler.
+func TestEveryTypeHasAHandler(t *testing.T) {
 	raw, err := os.ReadFile("../../../../charts/etcd-controller/files/crds/ops.cozy-etcd.io_etcdopsrequests.yaml")
 	require.NoError(t, err)
 	crd := &apiextensionsv1.CustomResourceDefinition{}
@@ -22,8 +22,8 @@ func TestEveryTypeHasItsOperation(t *testing.T) {
 		types = append(types, string(v.Raw[1:len(v.Raw)-1]))
 	}
 	var registered []string
-	for what := range maps.Keys(operations) {
-		registered = append(registered, string(what))
+	for opType := range maps.Keys(handlers) {
+		registered = append(registered, string(opType))
 	}
 	slices.Sort(registered)
 	slices.Sort(types)

@@ -31,16 +31,16 @@ func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
 			for _, o := range fixture.Objects {
 				objects = append(objects, o)
 			}
-			p := newPlayed(t, objects...)
-			p.now, p.made = fixture.Now, 50
-			p.restart()
-			p.operate()
-			p.ends(phase)
-			require.Len(t, p.members(), 3)
-			for _, m := range p.members() {
+			f := emptyFakeCluster(t, objects...)
+			f.now, f.created = fixture.Now, 50
+			f.restart()
+			f.step()
+			f.requirePhases(phase)
+			require.Len(t, f.members(), 3)
+			for _, m := range f.members() {
 				require.Empty(t, m.Annotations[opsv1alpha1.AnnotationUnderWay], m.Name)
-				require.Equal(t, p.cluster().Spec.Version, m.Spec.Version, m.Name)
-				require.Equal(t, "512Mi", memoryOf(p.pod(m.Name)), m.Name)
+				require.Equal(t, f.cluster().Spec.Version, m.Spec.Version, m.Name)
+				require.Equal(t, "512Mi", memoryOf(f.pod(m.Name)), m.Name)
 			}
 		})
 	}

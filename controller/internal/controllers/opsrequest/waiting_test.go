@@ -12,22 +12,22 @@ import (
 )
 
 func TestAWaitingRequestReportsWhyTheNewPodDoesNotStart(t *testing.T) {
-	p := moreMemory(t)
-	p.never = func(pod *corev1.Pod) bool { return memoryOf(pod) == "1Gi" }
-	p.admits = func(pod *corev1.Pod) {
-		if p.never(pod) {
+	f := moreMemory(t)
+	f.neverStarts = func(pod *corev1.Pod) bool { return memoryOf(pod) == "1Gi" }
+	f.mutatePod = func(pod *corev1.Pod) {
+		if f.neverStarts(pod) {
 			waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", State: waiting}}
 		}
 	}
 	var last string
-	p.onto = func(int) {
+	f.afterWrite = func(int) {
 		r := &opsv1alpha1.EtcdOpsRequest{}
-		p.do(p.store.Get(p.Context(), client.ObjectKey{Namespace: tenant, Name: "r"}, r))
+		f.must(f.store.Get(f.Context(), client.ObjectKey{Namespace: tenant, Name: "r"}, r))
 		if strings.HasPrefix(r.Status.Message, "waiting for member") {
 			last = r.Status.Message
 		}
 	}
-	p.ends(opsv1alpha1.Failed)
+	f.requirePhases(opsv1alpha1.Failed)
 	require.Contains(t, last, "ImagePullBackOff")
 }

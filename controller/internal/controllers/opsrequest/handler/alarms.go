@@ -16,9 +16,9 @@ import (
 )
 
 // alarms returns the active alarms of one type that any member reports.
-func (w *Context) alarms(kind string) []observed.Alarm {
+func (h *Context) alarms(kind string) []observed.Alarm {
 	var all []observed.Alarm
-	for _, m := range w.Members {
+	for _, m := range h.Members {
 		for _, a := range m.Answer.ActiveAlarms() {
 			if a.Type == kind && !slices.Contains(all, a) {
 				all = append(all, a)
@@ -29,13 +29,15 @@ func (w *Context) alarms(kind string) []observed.Alarm {
 }
 
 // AlarmNames lists the types of the active alarms. It is empty if there are none.
-func (w *Context) AlarmNames() string {
-	active := slices.DeleteFunc([]string{observed.AlarmCorrupt, observed.AlarmNoSpace}, func(kind string) bool { return len(w.alarms(kind)) == 0 })
+func (h *Context) AlarmNames() string {
+	active := slices.DeleteFunc([]string{observed.AlarmCorrupt, observed.AlarmNoSpace}, func(kind string) bool {
+		return len(h.alarms(kind)) == 0
+	})
 	return strings.Join(active, ", ")
 }
 
 // NoSpace reports whether the NOSPACE alarm is active.
-func (w *Context) NoSpace() bool { return len(w.alarms(observed.AlarmNoSpace)) > 0 }
+func (h *Context) NoSpace() bool { return len(h.alarms(observed.AlarmNoSpace)) > 0 }
 
 func (m *Member) hasID(id uint64) bool {
 	recorded, _ := strconv.ParseUint(m.Status.MemberID, 16, 64) // empty until the member has been ready once
@@ -43,26 +45,27 @@ func (m *Member) hasID(id uint64) bool {
 }
 
 // IsCorrupt reports whether a CORRUPT alarm names the member.
-func (w *Context) IsCorrupt(m *Member) bool {
-	return slices.ContainsFunc(w.alarms(observed.AlarmCorrupt), func(a observed.Alarm) bool { return m.hasID(a.MemberID) })
+func (h *Context) IsCorrupt(m *Member) bool {
+	return slices.ContainsFunc(h.alarms(observed.AlarmCorrupt), func(a observed.Alarm) bool { return m.hasID(a.MemberID) })
 }
 
 // Corruption refuses a request while a CORRUPT alarm is active.
-func (w *Context) Corruption() *Refusal {
+func (h *Context) Corruption() *Refusal {
 	var names []string
-	for _, m := range w.Members {
-		if w.IsCorrupt(m) {
+	for _, m := range h.Members {
+		if h.IsCorrupt(m) {
 			names = append(names, m.Name)
 		}
 	}
 	const cause = "etcd has raised the CORRUPT alarm %s and rejects all reads and writes. %s"
 	switch {
-	case w.lacksIntactQuorum():
+	case h.lacksIntactQuorum():
 		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "without a quorum of members that are known to be intact",
 			"Restore a Backup from before the alarm")
-	case w.orphanedAlarm() != nil:
-		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for a former member", "If the data is correct (compare the members with "+
-			"etcdctl endpoint hashkv), clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
+	case h.orphanedAlarm() != nil:
+		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for a member that was removed",
+			"If the data is correct (compare the members with "+
+				"etcdctl endpoint hashkv), clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
 	case len(names) > 0:
 		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for member "+strings.Join(names, ", "),
 			"Create a ReplaceMember request with spec.member: "+names[0]+", which also clears the alarm")
@@ -71,22 +74,22 @@ func (w *Context) Corruption() *Refusal {
 }
 
 // Unrepairable reports whether a corruption is active that replacing members would not remove.
-func (w *Context) Unrepairable() bool { return w.lacksIntactQuorum() || w.orphanedAlarm() != nil }
+func (h *Context) Unrepairable() bool { return h.lacksIntactQuorum() || h.orphanedAlarm() != nil }
 
 // orphanedAlarm returns a CORRUPT alarm that names no current member, or nil.
-func (w *Context) orphanedAlarm() *observed.Alarm {
-	for _, a := range w.alarms(observed.AlarmCorrupt) {
-		if a.MemberID != 0 && !slices.ContainsFunc(w.Members, func(m *Member) bool { return m.hasID(a.MemberID) }) {
+func (h *Context) orphanedAlarm() *observed.Alarm {
+	for _, a := range h.alarms(observed.AlarmCorrupt) {
+		if a.MemberID != 0 && h.FindMember(func(m *Member) bool { return m.hasID(a.MemberID) }) == nil {
 			return &a
 		}
 	}
 	return nil
 }
 
-func (w *Context) lacksIntactQuorum() bool {
-	intact := slices.DeleteFunc(slices.Clone(w.Members), w.IsCorrupt)
-	unidentified := slices.Contains(w.alarms(observed.AlarmCorrupt), observed.Alarm{Type: observed.AlarmCorrupt})
-	return unidentified || len(intact) < len(w.Members) && len(intact) < quorum.Of(len(w.Members))
+func (h *Context) lacksIntactQuorum() bool {
+	intact := slices.DeleteFunc(slices.Clone(h.Members), h.IsCorrupt)
+	unidentified := slices.Contains(h.alarms(observed.AlarmCorrupt), observed.Alarm{Type: observed.AlarmCorrupt})
+	return unidentified || len(intact) < len(h.Members) && len(intact) < quorum.Of(len(h.Members))
 }
 
 // maxHeadroom exceeds etcd's largest request.
@@ -100,15 +103,19 @@ func Fits(size, quota int64) bool { return size+min(maxHeadroom, quota/4) < quot
 const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quotaBackendBytes), which also clears the alarm; " +
 	"or delete keys, then create a Compact and a Defragment request"
 
+// LargestDatabase returns the largest database size that any member reports.
+func (h *Context) LargestDatabase() (size int64) {
+	for _, m := range h.Members {
+		size = max(size, m.Answer.DBSize)
+	}
+	return size
+}
+
 // DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that it runs with.
 // A member that does not respond is assumed to have the largest size that any other reports.
-func (w *Context) DatabaseFull() *Refusal {
-	var largest int64
-	for _, m := range w.Members {
-		largest = max(largest, m.Answer.DBSize)
-	}
-	for _, m := range w.Members {
-		if size := cmp.Or(m.Answer.DBSize, largest); w.NoSpace() && !Fits(size, m.RunningQuota()) {
+func (h *Context) DatabaseFull() *Refusal {
+	for _, m := range h.Members {
+		if size := cmp.Or(m.Answer.DBSize, h.LargestDatabase()); h.NoSpace() && !Fits(size, m.RunningQuota()) {
 			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
 				"the database of member %s has %d bytes, with a quota of %d. %s", m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
 		}
@@ -117,33 +124,32 @@ func (w *Context) DatabaseFull() *Refusal {
 }
 
 // ResolvedAlarm returns an alarm whose cause is gone and that can be cleared now, or nil. etcd never clears an alarm automatically.
-func (w *Context) ResolvedAlarm() *observed.Alarm {
-	if w.healthyMember() == nil {
+func (h *Context) ResolvedAlarm() *observed.Alarm {
+	if h.healthyMember() == nil {
 		return nil
 	}
 	// Only the request that removed the member knows that the corruption left with it. The alarm may also come from a restored snapshot.
-	if a := w.orphanedAlarm(); a != nil && w.Request.Spec.Type == opsv1alpha1.ReplaceMember && w.Request.Status.StartedAt != nil {
+	if a := h.orphanedAlarm(); a != nil && h.Request.Spec.Type == opsv1alpha1.ReplaceMember && h.Request.Status.StartedAt != nil {
 		return a
 	}
-	if w.NoSpace() && w.DatabaseFull() == nil {
+	if h.NoSpace() && h.DatabaseFull() == nil {
 		return &observed.Alarm{Type: observed.AlarmNoSpace}
 	}
 	return nil
 }
 
 // ClearAlarm clears the alarm that ResolvedAlarm returns. If that was the last one, it verifies that etcd accepts a write.
-func (w *Context) ClearAlarm(ctx context.Context) error {
-	alarm := w.ResolvedAlarm()
-	return w.Maintain(ctx, w.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
-		var err error
-		remaining := len(w.alarms(observed.AlarmCorrupt))
-		if alarm.Type == observed.AlarmNoSpace {
-			err = c.DisarmNoSpace(ctx)
-		} else {
-			err = c.DisarmRemoved(ctx, alarm.MemberID)
-			remaining += len(w.alarms(observed.AlarmNoSpace)) - 1
+func (h *Context) ClearAlarm(ctx context.Context) error {
+	alarm, corrupt := h.ResolvedAlarm(), len(h.alarms(observed.AlarmCorrupt))
+	if alarm.Type == observed.AlarmNoSpace {
+		target, err := h.Target(ctx, h.healthyMember())
+		if err != nil {
+			return err
 		}
-		if err != nil || remaining > 0 {
+		return h.Ask.DisarmNoSpace(ctx, corrupt == 0, target)
+	}
+	return h.Maintain(ctx, h.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
+		if err := c.DisarmRemoved(ctx, alarm.MemberID); err != nil || corrupt > 1 || h.NoSpace() {
 			return err
 		}
 		return c.ProbeWrite(ctx)
@@ -151,8 +157,8 @@ func (w *Context) ClearAlarm(ctx context.Context) error {
 }
 
 // Target returns the address and credentials for administrative calls to a member.
-func (w *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
-	target, err := w.Ask.AdminTarget(ctx, w.Whole, m.Host())
+func (h *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
+	target, err := h.Ask.AdminTarget(ctx, h.RawCluster, m.Host())
 	if err != nil {
 		return target, fmt.Errorf("connect to member %s: %w", m.Name, err)
 	}
@@ -160,12 +166,12 @@ func (w *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
 }
 
 // Maintain runs maintenance calls against one member, within members.AskTimeout.
-func (w *Context) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
-	target, err := w.Target(ctx, m)
+func (h *Context) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
+	target, err := h.Target(ctx, m)
 	if err != nil {
 		return err
 	}
-	c, err := w.Dialer.DialMaintenance(target)
+	c, err := h.Dialer.DialMaintenance(target)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// Values are what members are made from, as far as operations change it. They are noted on a member while it is under way.
+// Values are the parts of a member's spec that requests roll out. They are stored on a member while it restarts.
 type Values struct {
 	Version   string                      `json:"version,omitempty"`
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
@@ -14,26 +14,26 @@ type Values struct {
 	Placement Placement                   `json:"placement,omitzero"`
 }
 
-// Placement is where a member's Pod may run, and how it gets its image there.
+// Placement determines where a member's Pod may run and how it pulls its image.
 type Placement struct {
 	Affinity    *corev1.Affinity                  `json:"affinity,omitempty"`
 	Spread      []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
 	PullSecrets []corev1.LocalObjectReference     `json:"imagePullSecrets,omitempty"`
 }
 
-// Values are those that the EtcdCluster has by now.
-func (w *Context) Values() Values {
-	s := &w.Cluster.Spec
+// Values returns the EtcdCluster's current values.
+func (h *Context) Values() Values {
+	s := &h.Cluster.Spec
 	return Values{s.Version, s.Resources, s.Options, Placement{s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets}}
 }
 
-// Values are those that the member's next Pod is made from.
+// Values returns the values that the member's next Pod is created from.
 func (m *Member) Values() Values {
 	s := &m.Spec
 	return Values{s.Version, s.Resources, s.Options, Placement{s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets}}
 }
 
-// SetValues changes them, in memory.
+// SetValues changes the member's spec in memory.
 func (m *Member) SetValues(v Values) {
 	s := &m.Spec
 	s.Version, s.Resources, s.Options = v.Version, v.Resources, v.Options

@@ -3,30 +3,39 @@ package handler
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// VersionRefused tells why members cannot go to spec.version, nor live with one that has it; nil where they can.
-func (w *Context) VersionRefused() *Refusal {
-	return w.versionRefused("spec.version", w.Cluster.Spec.Version)
+// NewerMinor reports whether a is a later minor version than b. It is false if either is invalid.
+func NewerMinor(a, b string) bool {
+	va, errA := version.ParseMajorMinor(a)
+	vb, errB := version.ParseMajorMinor(b)
+	return errA == nil && errB == nil && va.GreaterThan(vb)
 }
 
-// ReplacementVersionRefused also checks status.observed, which the operator creates members from until it adopts the spec.
-func (w *Context) ReplacementVersionRefused() *Refusal {
-	if refusal, observed := w.VersionRefused(), w.Cluster.Status.Observed; refusal != nil || observed == nil {
+// CheckVersion refuses a request if the members cannot be updated to spec.version, or run beside a member that has it.
+func (h *Context) CheckVersion() *Refusal {
+	return h.checkVersion("spec.version", h.Cluster.Spec.Version)
+}
+
+// CheckReplacementVersion also checks status.observed, which the operator creates members from until it adopts the spec.
+func (h *Context) CheckReplacementVersion() *Refusal {
+	if refusal, observed := h.CheckVersion(), h.Cluster.Status.Observed; refusal != nil || observed == nil {
 		return refusal
 	}
-	return w.versionRefused("status.observed.version", w.Cluster.Status.Observed.Version)
+	return h.checkVersion("status.observed.version", h.Cluster.Status.Observed.Version)
 }
 
-func (w *Context) versionRefused(field, to string) *Refusal {
+func (h *Context) checkVersion(field, to string) *Refusal {
 	// etcd keeps the data in the format of the lowest minor version that runs, so an unfinished upgrade can be reverted.
-	reverts := slices.ContainsFunc(w.Members, func(m *Member) bool {
+	reverts := slices.ContainsFunc(h.Members, func(m *Member) bool {
 		return m.Answer.Version != "" && database.MinorOf(m.Answer.Version) == database.MinorOf(to)
 	})
-	for _, m := range w.Members {
+	for _, m := range h.Members {
 		if reverts && specdiff.VersionPath(to, m.Answer.Version) == "" {
 			continue
 		}

@@ -20,43 +20,47 @@ import (
 )
 
 // precheck runs the checks of the RestoreJob that the request would create, for a snapshot of the running members.
-func precheck(ctx context.Context, w *handler.Context, d backupstrategy.Destination, options map[string]any) error {
-	if w.Restores == nil {
+func precheck(ctx context.Context, h *handler.Context, d backupstrategy.Destination, options map[string]any) error {
+	if h.Restores == nil {
 		return nil
 	}
-	raw, err := restoreOptions(options)
+	raw, err := encodeOptions(options)
 	if err != nil {
 		return err
 	}
-	expected := verifier.Verified{Minor: database.MinorOf(w.Cluster.Spec.Version), AuthEnabled: w.Cluster.Spec.Auth != nil && w.Cluster.Spec.Auth.Enabled}
-	if m := source(w); m != nil {
+	expected := verifier.Verified{
+		Minor: database.MinorOf(h.Cluster.Spec.Version), AuthEnabled: h.Cluster.Spec.Auth != nil && h.Cluster.Spec.Auth.Enabled,
+	}
+	if m := sourceMember(h); m != nil {
 		expected.Minor, expected.DatabaseBytes, expected.InUseBytes = database.MinorOf(m.Answer.Version), m.Answer.DBSize, m.Answer.DBInUse
 	}
-	object := objectIn(d, backupstrategy.SnapshotName(w.Request), expected.DatabaseBytes)
-	return w.Restores.Precheck(ctx, client.ObjectKeyFromObject(w.Cluster), raw, object, expected)
+	object := objectIn(d, backupstrategy.SnapshotName(h.Request), expected.DatabaseBytes)
+	return h.Restores.Precheck(ctx, client.ObjectKeyFromObject(h.Cluster), raw, object, expected)
 }
 
-// readyFirst checks what the snapshot needs before the first control plane is scaled down.
-func readyFirst(ctx context.Context, w *handler.Context) error {
-	if w.Restores == nil || w.Asleep() || !slices.ContainsFunc(w.Planes, func(p *kamaji.Plane) bool { return p.Seen.Wanted }) {
+// checkReady checks what the snapshot needs before the first control plane is scaled down.
+func checkReady(ctx context.Context, h *handler.Context) error {
+	if h.Restores == nil || h.ScaledDown() || !slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.Plane) bool { return p.Seen.Wanted }) {
 		return nil
 	}
-	if err := unblocked(ctx, w); err != nil {
+	if err := checkUnblocked(ctx, h); err != nil {
 		return err
 	}
-	place, err := Place(ctx, w)
+	place, err := backupRequest(ctx, h)
 	if err != nil {
 		return err
 	}
-	return w.Restores.Ready(ctx, w.Request.Namespace, objectIn(place.Destination, backupstrategy.SnapshotName(w.Request)+"-check", largest(w)))
+	return h.Restores.Ready(ctx, h.Request.Namespace,
+		objectIn(place.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase()))
 }
 
-// unblocked waits while Cozystack's built-in driver could take the request's RestoreJob, and delete the cluster a second time.
-func unblocked(ctx context.Context, w *handler.Context) error {
-	if w.Restores == nil {
+// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob and delete the cluster a second
+// time.
+func checkUnblocked(ctx context.Context, h *handler.Context) error {
+	if h.Restores == nil {
 		return nil
 	}
-	if why := w.Restores.Blocked(ctx); why != "" {
+	if why := h.Restores.Blocked(ctx); why != "" {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForRestore, "no restore can begin: %s", why)
 	}
 	return nil

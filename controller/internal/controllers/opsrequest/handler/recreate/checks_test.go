@@ -30,17 +30,17 @@ func (f fakeRestores) Blocked(context.Context) string { return f.blocked }
 
 func startedRequest(t *testing.T, blocked string) *handler.Context {
 	t.Helper()
-	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(plane("kube", 2, "")).Build()
-	w := &handler.Context{
+	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, "")).Build()
+	h := &handler.Context{
 		Dependencies: handler.Dependencies{Client: objects, Reader: objects, Restores: fakeRestores{blocked: blocked}},
 		Request:      &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move", UID: "0123456789"}},
-		Now:          time.Now(), Patience: time.Minute,
+		Now:          time.Now(), Timeout: time.Minute,
 	}
-	w.Request.Status.StartedAt = &metav1.Time{Time: w.Now}
-	p, err := w.Keeper().Look(t.Context(), "a/kube")
+	h.Request.Status.StartedAt = &metav1.Time{Time: h.Now}
+	p, err := h.Scaler().Look(t.Context(), "a/kube")
 	require.NoError(t, err)
-	w.Planes = []*kamaji.Plane{p}
-	return w
+	h.ControlPlanes = []*kamaji.Plane{p}
+	return h
 }
 
 func restoreJobs(t *testing.T, c client.Reader) []backupsv1alpha1.RestoreJob {
@@ -51,22 +51,22 @@ func restoreJobs(t *testing.T, c client.Reader) []backupsv1alpha1.RestoreJob {
 }
 
 func TestNothingIsStoppedOrCreatedWhileTheBuiltInDriverCouldTakeTheRestore(t *testing.T) {
-	w := startedRequest(t, "the built-in driver is alive")
-	require.ErrorContains(t, Change{}.do(t.Context(), w), "the built-in driver is alive")
-	p, err := w.Keeper().Look(t.Context(), "a/kube")
+	h := startedRequest(t, "the built-in driver is alive")
+	require.ErrorContains(t, specChange{}.do(t.Context(), h), "the built-in driver is alive")
+	p, err := h.Scaler().Look(t.Context(), "a/kube")
 	require.NoError(t, err)
 	require.True(t, p.Seen.Wanted)
 
-	require.Equal(t, fault.Waiting, fault.ClassOf(leave(t.Context(), w, map[string]any{})))
-	w.Now = w.Now.Add(w.Patience)
-	require.Equal(t, fault.Terminal, fault.ClassOf(leave(t.Context(), w, map[string]any{})))
-	require.Empty(t, restoreJobs(t, w.Reader))
+	require.Equal(t, fault.Waiting, fault.ClassOf(createRestoreJob(t.Context(), h, map[string]any{})))
+	h.Now = h.Now.Add(h.Timeout)
+	require.Equal(t, fault.Terminal, fault.ClassOf(createRestoreJob(t.Context(), h, map[string]any{})))
+	require.Empty(t, restoreJobs(t, h.Reader))
 }
 
 func TestTheRestoreJobOfARequestIsNotHeldBackByAnUninstall(t *testing.T) {
-	w := startedRequest(t, "")
-	require.NoError(t, leave(t.Context(), w, map[string]any{}))
-	require.Equal(t, cozystack.Us, cozystack.RestoreJobBy(&restoreJobs(t, w.Reader)[0]))
+	h := startedRequest(t, "")
+	require.NoError(t, createRestoreJob(t.Context(), h, map[string]any{}))
+	require.Equal(t, cozystack.Us, cozystack.RestoreJobBy(&restoreJobs(t, h.Reader)[0]))
 }
 
 func TestTheWaitForScratchSpaceEndsWhileControlPlanesAreDown(t *testing.T) {

@@ -1,0 +1,68 @@
+package inplace
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=delete
+
+// ReplaceMember deletes the EtcdMember that spec.member names. The operator removes it from etcd, and creates a new member with an empty
+// volume that gets its data from the others.
+var ReplaceMember = handler.NewInPlace(handler.InPlace{
+	Goal:    handler.Outcome("are in place"),
+	Impact:  handler.Removes,
+	Admit:   admitReplacement,
+	Current: func(h *handler.Context, m *handler.Member) bool { return m.Name != h.Request.Spec.Member },
+	WaitingFor: func(_ *handler.Context, m *handler.Member) string {
+		if m.DeletionTimestamp.IsZero() {
+			return ""
+		}
+		return "the etcd-operator is removing it"
+	},
+	Apply: deleteMember,
+})
+
+// deleteMember deletes exactly the version that was read, after exempting it from the operator's policy against deleting members.
+func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
+	if m.Annotations[etcdv1alpha2.AnnotationAllowMemberDeletion] != "true" {
+		before := m.EtcdMember.DeepCopy()
+		metav1.SetMetaDataAnnotation(&m.ObjectMeta, etcdv1alpha2.AnnotationAllowMemberDeletion, "true")
+		if err := h.Patch(ctx, before, m.EtcdMember); err != nil {
+			return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonMemberNotFound, "annotate EtcdMember "+m.Name)
+		}
+	}
+	only := client.Preconditions(metav1.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion})
+	if err := h.Client.Delete(ctx, m.EtcdMember, only); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("delete EtcdMember %s: %w", m.Name, err)
+	}
+	return nil
+}
+
+func admitReplacement(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
+	m, refusal := h.RequestedMember()
+	switch {
+	case refusal != nil:
+		return refusal, nil
+	case len(h.Members) == 1:
+		return handler.Refuse(opsv1alpha1.ReasonOnlyMember,
+			"spec.member: %s is the only member that has the data. Scale to 3 members first (chart value replicas)", m.Name), nil
+	case h.Corruption() != nil && (h.Unrepairable() || h.Problem(m) == ""):
+		return h.Corruption(), nil
+	}
+	if c := meta.FindStatusCondition(h.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing); c != nil &&
+		c.Reason == etcdv1alpha2.ReasonDeadlineExceeded {
+		return handler.Refuse(opsv1alpha1.ReasonOperatorStalled, "the etcd-operator has exceeded its progress deadline and would not "+
+			"add a replacement. Change spec.replicas or spec.resources of the EtcdCluster so that it retries, then create another request"), nil
+	}
+	return h.CheckReplacementVersion(), nil
+}

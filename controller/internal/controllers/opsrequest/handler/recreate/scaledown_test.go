@@ -1,0 +1,96 @@
+package recreate
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+func controlPlane(name string, replicas int32, scaledDownFor types.UID) *kamajiv1alpha1.TenantControlPlane {
+	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+	if scaledDownFor != "" {
+		p.Annotations = map[string]string{backupsv1alpha1.AnnotationAsleepFor: string(scaledDownFor)}
+	}
+	p.Spec.ControlPlane.Deployment.Replicas = ptr.To(replicas)
+	return p
+}
+
+// A half-restored control plane keeps all others running: a backup of its data would count as complete and scale it back up. One that an
+// administrator has stopped stays stopped.
+func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		other      types.UID
+		message    string
+		scaledDown bool
+	}{"half restored": {"restore", "control plane a/other is half restored", false}, "stopped manually": {"", "have stopped", true}} {
+		t.Run(name, func(t *testing.T) {
+			objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, ""),
+				controlPlane("other", 0, c.other)).Build()
+			h := &handler.Context{
+				Dependencies: handler.Dependencies{Client: objects, Reader: objects}, Request: &opsv1alpha1.EtcdOpsRequest{
+					ObjectMeta: metav1.ObjectMeta{UID: "request"},
+				},
+			}
+			load := func() (planes []*kamaji.Plane) {
+				for _, name := range []string{"a/kube", "a/other"} {
+					p, err := h.Scaler().Look(t.Context(), name)
+					require.NoError(t, err)
+					planes = append(planes, p)
+				}
+				return planes
+			}
+			h.ControlPlanes = load()
+			require.ErrorContains(t, scaleDown(t.Context(), h), c.message)
+			h.ControlPlanes = load()
+			require.Equal(t, c.scaledDown, h.ScaledDown())
+			if c.scaledDown {
+				require.ErrorContains(t, scaleDown(t.Context(), h), "a/kube have stopped", "not before Kamaji is paused")
+				h.ControlPlanes = load()
+				require.NoError(t, scaleDown(t.Context(), h))
+				require.True(t, h.ControlPlanes[0].Seen.Paused && h.ControlPlanes[1].Seen.Paused)
+				require.NoError(t, h.ScaleUp(t.Context()))
+				require.Equal(t, []bool{true, false}, []bool{load()[0].Seen.Wanted, load()[1].Seen.Wanted})
+				require.False(t, load()[0].Seen.Paused || load()[1].Seen.Paused)
+			}
+		})
+	}
+}
+
+// A cluster that another client created in the meantime has none of the control planes' data.
+func TestControlPlanesAreScaledUpOnlyOnTheirOwnData(t *testing.T) {
+	started := metav1.Now()
+	for name, c := range map[string]struct {
+		created  time.Duration
+		restored string
+		id       string
+		hasData  bool
+	}{
+		"the original one":      {created: -time.Hour, id: "1", hasData: true},
+		"a restored one":        {created: time.Minute, id: "1", restored: "job", hasData: true},
+		"one that never formed": {created: time.Minute, restored: "job"},
+		"an empty one":          {created: time.Minute, id: "1"},
+	} {
+		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(started.Add(c.created))}}
+		if cluster.Status.ClusterID = c.id; c.restored != "" {
+			cluster.Annotations = map[string]string{backupsv1alpha1.AnnotationRestoredBy: c.restored}
+		}
+		h := &handler.Context{
+			Cluster: cluster, Request: &opsv1alpha1.EtcdOpsRequest{Status: opsv1alpha1.EtcdOpsRequestStatus{StartedAt: &started}},
+		}
+		require.Equal(t, c.hasData, h.HasData(), name)
+	}
+	require.False(t, (&handler.Context{Request: &opsv1alpha1.EtcdOpsRequest{}}).HasData())
+}

@@ -1,0 +1,384 @@
+package opsrequest
+
+import (
+	"fmt"
+	"math/rand"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
+)
+
+var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// started returns a started request with one member done, and a follower and the leader left.
+func started() Observed {
+	return Observed{
+		Now: noon.Add(time.Minute), Desired: "spec.version 3.6.16", CanRollBack: true, HasFinalizer: true, Started: noon,
+		Timeout: 10 * time.Minute, Lock: LockState{Held: true}, Replicas: 3,
+		Members: []Member{
+			{Name: "a", Current: true, Healthy: true, Pod: "1"}, {Name: "b", Healthy: true, Leader: true, Pod: "2"},
+			{Name: "c", Healthy: true, Pod: "3"},
+		},
+	}
+}
+
+func pending() Observed {
+	s := started()
+	s.Started, s.HasFinalizer, s.Lock.Held = time.Time{}, false, false
+	return s
+}
+
+// duringRestart returns a started request that is restarting member c.
+func duringRestart(edit func(*Observed, *Member)) Observed {
+	s := started()
+	c := &s.Members[2]
+	c.Restart = &RestartState{At: s.Now.Add(-time.Second), Pod: "3"}
+	edit(&s, c)
+	return s
+}
+
+func with(s Observed, edits ...func(*Observed)) Observed {
+	for _, edit := range edits {
+		edit(&s)
+	}
+	return s
+}
+
+// scaled makes it a HorizontalScaling whose existing members all vote.
+func scaled(target int) func(*Observed) {
+	return func(s *Observed) {
+		s.TargetReplicas = target
+		for i := range s.Members {
+			s.Members[i].Current = true
+		}
+	}
+}
+
+func cordoned(s *Observed) { s.Blocked = &Refusal{Reason: "NodeUnavailable", Message: "cordoned"} }
+func timedOut(s *Observed) { s.WaitingSince = s.Now.Add(-s.Timeout) }
+
+func withRestore(r Restore) func(*Observed) { return func(s *Observed) { s.Restore = &r } }
+
+func podRecreated(_ *Observed, c *Member)   { c.Pod, c.Current = "4", true }
+func markRolledBack(_ *Observed, c *Member) { c.Restart.RolledBack = true }
+
+var examples = []struct {
+	name  string
+	rule  string
+	verb  statemachine.Verb
+	state Observed
+}{
+	{"ended during a restart", "ClearRestart", statemachine.Do, with(duringRestart(podRecreated), func(s *Observed) { s.Ended = true })},
+	{"ended with control planes scaled to zero", "ScaleUp", statemachine.Do, with(started(), func(s *Observed) {
+		s.Ended, s.ScaledDown, s.HasData = true, true, true
+	})},
+	{"ended, and no cluster has the control planes' data", "Unlock", statemachine.Do, with(started(), func(s *Observed) {
+		s.Ended, s.ScaledDown = true, true
+	})},
+	{"the lock is still held at the end", "Unlock", statemachine.Do, with(started(), func(s *Observed) { s.Ended = true })},
+	{"the finalizer is removed last", "RemoveFinalizer", statemachine.Do, with(started(), func(s *Observed) {
+		s.Ended, s.Lock.Held = true, false
+	})},
+	{"cleaned up", "Finished", statemachine.Idle, with(started(), func(s *Observed) {
+		s.Ended, s.Lock.Held, s.HasFinalizer = true, false, false
+	})},
+
+	{"deleted before the start, with the lock", "CancelUnlock", statemachine.Do, with(pending(), func(s *Observed) {
+		s.Deleting, s.Lock.Held, s.HasFinalizer = true, true, true
+	})},
+	{"deleted before the start, with the finalizer", "CancelRemoveFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
+		s.Deleting, s.HasFinalizer = true, true
+	})},
+	{"deleted before the start", "Cancelled", statemachine.Idle, with(pending(), func(s *Observed) { s.Deleting = true })},
+
+	{"superseded by a later request", "Superseded", statemachine.Succeed, with(pending(), func(s *Observed) { s.SupersededBy = "n" })},
+	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = "would restart" })},
+	{"not approved, and no longer needed", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
+		s.Proposal, s.Members[1].Current, s.Members[2].Current = "would restart", true, true
+	})},
+	{"refused", "Refused", statemachine.Fail, with(pending(), func(s *Observed) { s.Refused = &Refusal{Reason: "R", Message: "no"} })},
+	{"a member is missing", "AwaitMembers", statemachine.Wait, with(pending(), func(s *Observed) { s.Replicas = 4 })},
+	{"a member stays missing", "NeverReady", statemachine.Fail, with(pending(), func(s *Observed) {
+		s.Replicas, s.WaitingSince = 4, s.Now.Add(-10*time.Minute)
+	})},
+	{"another request waits for the missing member", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
+		s.Replicas, s.WaitingSince, s.Lock.Ahead = 4, s.Now.Add(-10*time.Minute), "EtcdOpsRequest"
+	})},
+	{"scaling in drops missing members", "AddFinalizer", statemachine.Do, with(pending(), scaled(3), func(s *Observed) {
+		s.Replicas, s.ClusterStep = 5, "scaling from 5 to 3 members"
+	})},
+	{"scaling out", "AddFinalizer", statemachine.Do, with(pending(), scaled(5), func(s *Observed) {
+		s.ClusterStep = "scaling from 3 to 5 members"
+	})},
+	{"nothing to do", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) { s.Members = s.Members[:1]; s.Replicas = 1 })},
+	{"a member is unhealthy before the start", "AwaitReady", statemachine.Wait, with(pending(), func(s *Observed) {
+		s.IfReady, s.Members[0].Healthy = true, false
+	})},
+	{"a member crashes before the start, which the change may fix", "AddFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
+		s.IfReady, s.Members[2].Healthy, s.Members[2].Crashing = true, false, true
+	})},
+	{"a backup runs", "Queue", statemachine.Wait, with(pending(), func(s *Observed) { s.Lock.Ahead = "BackupJob" })},
+	{"a restore has deleted the cluster for now", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
+		s.Lock.Ahead, s.ClusterGone, s.Refused, s.Members, s.Replicas = "RestoreJob", "gone", &Refusal{}, nil, 0
+	})},
+	{"an alarm has outlived its cause", "ClearAlarmFirst", statemachine.Do, with(pending(), func(s *Observed) {
+		s.ResolvedAlarm = "NOSPACE"
+	})},
+	{"a node is cordoned", "AwaitUnblocked", statemachine.Wait, with(pending(), cordoned)},
+	{"a node stays cordoned", "NeverUnblocked", statemachine.Fail, with(pending(), cordoned, timedOut)},
+	{"uninstalling before the start", "DeferStart", statemachine.Wait, with(pending(), func(s *Observed) { s.Uninstalling = "uninstalled" })},
+	{"add the finalizer first", "AddFinalizer", statemachine.Do, pending()},
+	{"then lock", "Lock", statemachine.Do, with(pending(), func(s *Observed) { s.HasFinalizer = true })},
+	{"then start", "Start", statemachine.Persist, with(pending(), func(s *Observed) { s.HasFinalizer, s.Lock.Held = true, true })},
+
+	{"a RestoreJob has recreated the cluster", "Restored", statemachine.Succeed,
+		with(started(), withRestore(Restore{Ended: true, Succeeded: true}))},
+	{"a RestoreJob has failed", "NotRestored", statemachine.Fail, with(started(), withRestore(Restore{Ended: true}))},
+	{"a RestoreJob needs the lock", "HandOver", statemachine.Do, with(started(), withRestore(Restore{}))},
+	{"deleted while a RestoreJob runs", "Detach", statemachine.Fail, with(started(), withRestore(Restore{}), func(s *Observed) {
+		s.Lock.Held, s.Deleting = false, true
+	})},
+	{"deleted while control planes are scaled to zero for a RestoreJob", "AwaitRestore", statemachine.Wait,
+		with(started(), withRestore(Restore{}), func(s *Observed) { s.Lock.Held, s.Deleting, s.ScaledDown = false, true, true })},
+	{"a RestoreJob has deleted the cluster", "AwaitRestore", statemachine.Wait, with(started(), withRestore(Restore{}), func(s *Observed) {
+		s.Lock.Held, s.ClusterGone = false, "gone"
+	})},
+
+	{"the cluster is gone", "ClusterGone", statemachine.Fail, with(started(), func(s *Observed) { s.ClusterGone = "gone" })},
+
+	{"the member was rolled back", "RolledBack", statemachine.Fail, duringRestart(func(s *Observed, c *Member) {
+		podRecreated(s, c)
+		markRolledBack(s, c)
+	})},
+	{"the member was rolled back, with retries left", "Retry", statemachine.Do, with(duringRestart(func(s *Observed, c *Member) {
+		podRecreated(s, c)
+		markRolledBack(s, c)
+	}), func(s *Observed) { s.Retries = 1 })},
+	{"the rollback times out", "RolledBack", statemachine.Fail, duringRestart(func(s *Observed, c *Member) {
+		markRolledBack(s, c)
+		c.Pod, c.Restart.At = "", s.Now.Add(-21*time.Minute)
+	})},
+	{"the version was reverted too late", "OverruledMidway", statemachine.Fail, with(duringRestart(podRecreated), func(s *Observed) {
+		s.Overruled = "too late"
+	})},
+	{"its node was cordoned before the eviction", "AwaitMember", statemachine.Wait,
+		with(duringRestart(func(*Observed, *Member) {}), cordoned)},
+	{"the edit was reverted during the restart", "Reapply", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		c.Pod, c.Restart.Outdated, c.Restart.At = "4", true, s.Now.Add(-10*time.Minute)
+	})},
+	{"the new Pod times out", "RollBack", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		c.Pod, c.Restart.At = "4", s.Now.Add(-10*time.Minute)
+	})},
+	{"the new Pod crashes", "RollBack", statemachine.Do, duringRestart(func(_ *Observed, c *Member) {
+		c.Pod, c.Crashing, c.Healthy = "4", true, false
+	})},
+	{"a restart that takes too long", "RollBack", statemachine.Fail, with(duringRestart(func(s *Observed, c *Member) {
+		c.Pod, c.Restart.At = "4", s.Now.Add(-10*time.Minute)
+	}), func(s *Observed) { s.CanRollBack = false })},
+	{"the member is back", "Restarted", statemachine.Do, duringRestart(podRecreated)},
+	{"the old Pod is evicted", "Evict", statemachine.Do, duringRestart(func(*Observed, *Member) {})},
+	{"the eviction waits for another unhealthy member", "AwaitMember", statemachine.Wait, duringRestart(func(s *Observed, _ *Member) {
+		s.Members[0].Healthy = false
+	})},
+	{"an unhealthy Pod is evicted for a rollback regardless of quorum", "Evict", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		markRolledBack(s, c)
+		c.Healthy, s.Members[0].Healthy = false, false
+	})},
+	{"a healthy Pod is not evicted for a rollback while the quorum needs it", "AwaitMember", statemachine.Wait,
+		duringRestart(func(s *Observed, c *Member) { markRolledBack(s, c); s.Members[0].Healthy = false })},
+	{"the member was elected before its eviction", "StepDown", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		c.Leader, s.Members[1].Leader = true, false
+	})},
+	{"it has no quorum while the next one crashes", "RepairNext", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		podRecreated(s, c)
+		c.Healthy, s.Members[0].Healthy, s.Members[1].Healthy, s.Members[1].Crashing = false, false, false, true
+	})},
+	{"the new Pod has the previous values", "EvictAgain", statemachine.Do, duringRestart(func(_ *Observed, c *Member) { c.Pod = "4" })},
+	{"the new Pod is starting", "AwaitMember", statemachine.Wait, duringRestart(func(_ *Observed, c *Member) {
+		c.Pod, c.Healthy = "4", false
+	})},
+	{"deleted during a restart", "AwaitMember", statemachine.Wait, with(duringRestart(func(_ *Observed, c *Member) {
+		c.Pod, c.Healthy = "4", false
+	}), func(s *Observed) { s.Deleting = true })},
+
+	{"within a second of the start", "PauseAfterStart", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Now = noon.Add(time.Second / 2)
+	})},
+	{"deleted between two members", "Stopped", statemachine.Fail, with(started(), func(s *Observed) { s.Deleting = true })},
+	{"deleted, and a password is half changed", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
+		s.Deleting, s.IfInterrupted, s.InPlace, s.Online = true, "two passwords", true, true
+	})},
+	{"deleted, and the password change cannot be finished", "Stopped", statemachine.Fail, with(started(), func(s *Observed) {
+		s.Deleting, s.IfInterrupted, s.Members[2].WaitingFor = true, "two passwords", "no quorum"
+	})},
+	{"all members are current", "Successful", statemachine.Succeed, with(started(), func(s *Observed) {
+		s.Members[1].Current, s.Members[2].Current = true, true
+	})},
+	{"all are current and one is unhealthy", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Members[1].Current, s.Members[2].Current, s.Members[0].Healthy = true, true, false
+	})},
+	{"uninstalling between two members", "DeferRest", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Uninstalling = "uninstalled"
+	})},
+	{"uninstalling while a password is half changed", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
+		s.Uninstalling, s.IfInterrupted, s.InPlace, s.Online = "uninstalled", "two passwords", true, true
+	})},
+	{"uninstalling during a restart", "Restarted", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
+		podRecreated(s, c)
+		s.Uninstalling = "uninstalled"
+	})},
+	{"the Lease was deleted", "LockAgain", statemachine.Do, with(started(), func(s *Observed) { s.Lock.Held = false })},
+	{"another job holds the Lease", "AwaitLock", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Lock = LockState{Ahead: "RestoreJob"}
+	})},
+	{"another member stays unhealthy", "OthersNotHealthy", statemachine.Fail, with(started(), func(s *Observed) {
+		s.Members[0].Healthy, s.WaitingSince = false, s.Now.Add(-10*time.Minute)
+	})},
+	{"another member is unhealthy", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Members[0].Healthy, s.WaitingSince = false, s.Now.Add(-time.Minute)
+	})},
+	{"a node is cordoned midway", "Blocked", statemachine.Wait, with(started(), cordoned)},
+	{"a node stays cordoned midway", "BlockedTooLong", statemachine.Fail, with(started(), cordoned, timedOut)},
+	{"the database is still full", "StillFull", statemachine.Fail, with(started(), scaled(0), func(s *Observed) {
+		s.StillFull = &Refusal{Reason: "DatabaseFull"}
+	})},
+	{"the replacement waits for another member", "Removed", statemachine.Succeed, with(started(), scaled(0), func(s *Observed) {
+		s.Replaces, s.Replicas, s.Members[2].Healthy, s.Members[2].Broken = true, 4, false, true
+	})},
+	{"uninstalling while control planes are scaled down", "ClusterStep", statemachine.Do, with(started(), func(s *Observed) {
+		s.Uninstalling, s.ScaledDown, s.ClusterStep = "uninstalled", true, "copying"
+	})},
+	{"a defragmentation", "InPlace", statemachine.Do, with(started(), func(s *Observed) { s.InPlace = true })},
+	{"space was freed, and the alarm is still active", "ClearAlarm", statemachine.Do, with(started(), func(s *Observed) {
+		s.InPlace, s.ResolvedAlarm, s.Members[1].Current, s.Members[2].Current = true, "NOSPACE", true, true
+	})},
+	{"the next scaling step is due", "ClusterStep", statemachine.Do, with(started(), scaled(5), func(s *Observed) {
+		s.ClusterStep = "scaling from 3 to 5 members"
+	})},
+	{"the number of members is not changed without the lock", "AwaitLock", statemachine.Wait, with(started(), scaled(5), func(s *Observed) {
+		s.ClusterStep, s.Lock = "scaling", LockState{Ahead: "RestoreJob"}
+	})},
+	{"new members do not exist yet", "AwaitInPlace", statemachine.Wait, with(started(), scaled(5))},
+	{"new members never appear", "NotInTime", statemachine.Fail, with(started(), scaled(5), func(s *Observed) {
+		s.WaitingSince = s.Now.Add(-10 * time.Minute)
+	})},
+	{"another client has set spec.replicas", "Overruled", statemachine.Fail, with(started(), scaled(5), func(s *Observed) {
+		s.ClusterStep, s.Overruled = "scaling", "it is 3 again"
+	})},
+	{"a surplus member still exists", "AwaitInPlace", statemachine.Wait, with(started(), scaled(1), func(s *Observed) {
+		s.Members[1].Current, s.Members[1].WaitingFor = false, "it is being removed"
+	})},
+	{"the leader is the last", "MoveLeader", statemachine.Do, with(started(), func(s *Observed) { s.Members[2].Current = true })},
+	{"a follower", "BeginRestart", statemachine.Do, started()},
+	{"a volume grows", "AwaitInPlace", statemachine.Wait, with(started(), func(s *Observed) {
+		s.InPlace, s.Online, s.Members[2].WaitingFor = true, true, "it grows"
+	})},
+	{"a volume does not grow", "NotInTime", statemachine.Fail, with(started(), func(s *Observed) {
+		s.InPlace, s.Online, s.Members[2].WaitingFor, s.WaitingSince = true, true, "it grows", s.Now.Add(-10*time.Minute)
+	})},
+	{"a larger volume needs no healthy members", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
+		s.InPlace, s.Online, s.Members[0].Healthy, s.Members[1].Healthy = true, true, false, false
+	})},
+	{"two members without downtime", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Members, s.Replicas = s.Members[:2], 2
+	})},
+	{"one member with downtime", "BeginRestart", statemachine.Do, with(started(), func(s *Observed) {
+		s.Members, s.Replicas, s.DowntimeAllowed = s.Members[1:2], 1, true
+	})},
+}
+
+func TestDecide(t *testing.T) {
+	for _, e := range examples {
+		t.Run(e.name, func(t *testing.T) {
+			d := Table.Decide(e.state)
+			require.Equal(t, e.rule, d.Rule, "%s: %s", d.Reason, d.Message)
+			require.Equal(t, e.verb, d.Verb)
+			require.True(t, d.Verb == statemachine.Idle || d.Message != "")
+		})
+	}
+}
+
+func TestDecideEffects(t *testing.T) {
+	stalled := effects{stalled: true}
+	want := map[string]effects{
+		"AwaitMembers": stalled, "AwaitReady": stalled, "AwaitUnblocked": stalled,
+		"AwaitInPlace": stalled, "AwaitQuorum": stalled, "Blocked": stalled,
+		"Retry": {retries: true}, "InPlace": {changesInPlace: true}, "BeginRestart": {eventType: "Normal"}, "RollBack": {eventType: "Warning"},
+	}
+	for _, e := range examples {
+		if e.verb != statemachine.Fail {
+			require.Equal(t, want[e.rule], Table.Decide(e.state).Detail, e.name)
+		}
+	}
+}
+
+// In any state, no Pod that the quorum needs is evicted, and no second restart begins while one is in progress.
+func TestDecideKeepsTheQuorum(t *testing.T) {
+	seed := int64(1)
+	rng := rand.New(rand.NewSource(seed))
+	coin := func() bool { return rng.Intn(2) == 0 }
+	for i := range 200_000 {
+		n := 1 + rng.Intn(7)
+		s := Observed{
+			Now: noon.Add(time.Duration(rng.Intn(1500)) * time.Second), HasFinalizer: true, Started: noon, Timeout: 10 * time.Minute,
+			Lock: LockState{Held: true}, Replicas: n, CanRollBack: coin(), InPlace: rng.Intn(4) == 0,
+		}
+		restarting := rng.Intn(2 * n)
+		for j := range n {
+			m := Member{
+				Name: fmt.Sprint(j), Current: coin(), Healthy: rng.Intn(4) > 0, Leader: j == 0, Pod: fmt.Sprint("new", j),
+				Terminating: rng.Intn(8) == 0, Crashing: rng.Intn(8) == 0,
+			}
+			m.Healthy = m.Healthy && !m.Crashing
+			if j == restarting {
+				m.Restart = &RestartState{
+					At: noon.Add(time.Duration(rng.Intn(600)) * time.Second), Pod: fmt.Sprint([]string{"new", "old"}[rng.Intn(2)],
+						j), RolledBack: rng.Intn(4) == 0,
+				}
+			}
+			s.Members = append(s.Members, m)
+		}
+		d := Table.Decide(s)
+		require.NotEmpty(t, d.Rule, "state %d: %+v", i, s)
+		if d.Rule != "BeginRestart" && d.Rule != "Evict" && d.Rule != "InPlace" {
+			continue
+		}
+		target := s.restarting()
+		if d.Rule != "Evict" {
+			require.Nil(t, target, "state %d: a second member", i)
+			target = s.next()
+		}
+		healthy := 0
+		for _, m := range s.Members {
+			if m.Healthy && m.Name != target.Name {
+				healthy++
+			}
+		}
+		require.True(t, healthy >= quorum.Of(n) || !target.Healthy && d.Rule != "InPlace" &&
+			(target.Crashing || target.Restart != nil && target.Restart.RolledBack), "state %d: %s of %+v", i, d.Rule, s)
+	}
+}
+
+func TestStatesPageListsAllRules(t *testing.T) {
+	page := tabletest.Page(t, Table)
+	for _, e := range examples {
+		if d := Table.Decide(e.state); d.Verb == statemachine.Fail && e.rule != "Refused" {
+			require.Contains(t, page, d.Reason)
+		}
+	}
+}
+
+// A crashing member gets the new values first, whatever state the others are in, because it is already down.
+func TestDecideRestartsCrashingMembersFirst(t *testing.T) {
+	s := started()
+	for i := range s.Members {
+		s.Members[i].Current, s.Members[i].Healthy, s.Members[i].Crashing = false, false, i > 0
+	}
+	require.Equal(t, "b", s.next().Name)
+	require.Equal(t, "BeginRestart", Table.Decide(s).Rule)
+}
