@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// diff prints what differs where the second file takes the place of the first.
+// diff prints what would change if the snapshot then were restored over the snapshot now.
 func diff(ctx context.Context, out io.Writer, now, then string, o keyspace.Options) error {
 	var sides [2]*keyspace.Snapshot
 	for i, path := range []string{now, then} {
@@ -35,7 +35,7 @@ func diff(ctx context.Context, out io.Writer, now, then string, o keyspace.Optio
 		if err != nil {
 			return err
 		}
-		prefix, rest := cut(c.Key, o.Prefix)
+		prefix, rest := splitPrefix(c.Key, o.Prefix)
 		if !keyspace.OfServers(rest) {
 			tally.Add(prefix, rest, c.Verdict)
 		}
@@ -43,8 +43,8 @@ func diff(ctx context.Context, out io.Writer, now, then string, o keyspace.Optio
 	return table(out, tally)
 }
 
-// cut takes the prefix of the API servers off a key: the given one, else its first path segment.
-func cut(key []byte, prefix string) (string, []byte) {
+// splitPrefix splits a key after the API server's prefix: the given one, or else the first path segment.
+func splitPrefix(key []byte, prefix string) (string, []byte) {
 	if prefix != "" {
 		return prefix, key[len(prefix):]
 	}
@@ -74,7 +74,7 @@ func table(out io.Writer, t *keyspace.Tally) error {
 	return w.Flush()
 }
 
-// printable keeps bytes of keys from acting on a terminal.
+// printable escapes control characters, so that keys cannot affect the terminal.
 func printable(s string) string {
 	if s == "" {
 		return "-"
@@ -82,7 +82,7 @@ func printable(s string) string {
 	return strings.Trim(fmt.Sprintf("%+q", s), `"`)
 }
 
-var errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: without the last one /a takes /ab along")
+var errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: otherwise /a would also match /ab")
 
 func checkPrefix(prefix string) error {
 	if prefix != "" && (len(prefix) < 3 || prefix[0] != '/' || !strings.HasSuffix(prefix, "/")) {

@@ -46,7 +46,8 @@ func TestDiffPrintsWhatDiffers(t *testing.T) {
 		"PREFIX RESOURCE NAMESPACE VANISH APPEAR CHANGE",
 		"/a/ nodes - 0 1 0", "/a/ pods ns 1 0 1", `/ab/ odd\x1b[1m ns 1 0 0`, "- all - 2 1 1",
 	}, print(now, then))
-	require.Equal(t, []string{"PREFIX RESOURCE NAMESPACE VANISH APPEAR CHANGE", "/a/ nodes - 1 0 0", "/a/ pods ns 0 1 1", "- all - 1 1 1"}, print("--prefix", "/a/", then, now))
+	require.Equal(t, []string{"PREFIX RESOURCE NAMESPACE VANISH APPEAR CHANGE", "/a/ nodes - 1 0 0", "/a/ pods ns 0 1 1", "- all - 1 1 1"},
+		print("--prefix", "/a/", then, now))
 
 	for _, args := range [][]string{{"diff"}, {"diff", now}, {"diff", "--checksum", "x", now, then}} {
 		require.ErrorContains(t, run(ctx, args, &bytes.Buffer{}), "usage:")

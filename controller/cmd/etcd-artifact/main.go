@@ -1,4 +1,4 @@
-// Command etcd-artifact proves a snapshot file as a restore does and prints what is in it. It needs no cluster.
+// Command etcd-artifact verifies and compares snapshot files. It needs no cluster.
 package main
 
 import (
@@ -20,23 +20,27 @@ import (
 const usage = `usage: etcd-artifact inspect [--checksum sha256:HEX] [--bare] [--spill DIR] FILE
        etcd-artifact diff [--prefix /PREFIX/] [--spill DIR] NOW THEN
 
-Inspect checks size, sha256 and etcd's own sha256 of a snapshot, reads every page and every
-entry of its database, and prints versions, revisions, live keys by prefix, auth state,
-alarms and members as JSON. Ends with 1 and a message that names the byte where the file
-is damaged.
+inspect verifies a snapshot: its size, its sha256, etcd's own sha256, and every page and entry
+of the database. It prints versions, revisions, live keys by prefix, authentication state, alarms
+and members as JSON. If the file is damaged, it reports the byte offset and exits with status 1.
 
-Diff compares two snapshots, and prints how many objects vanish, appear and change
-where THEN takes the place of NOW, by resource and namespace. It leaves out keys that hang on
-leases, such as events, and those that belong to running servers.
+diff counts the objects that would vanish, appear or change if snapshot THEN were restored over
+snapshot NOW, by resource and namespace. It ignores keys with a lease, such as events, and keys
+that belong to running servers.
+
+  --checksum sha256:HEX  expected checksum of the file, as in status.artifact of its Backup
+  --bare                 accept a file without etcd's trailing sha256, such as a copied member database
+  --prefix /PREFIX/      compare only the keys below this prefix, such as /registry/
+  --spill DIR            directory for temporary files (default: the system's temporary directory)
 `
 
 var errUsage = errors.New(strings.TrimSpace(usage))
 
-// result is what is printed.
+// result is the output of inspect.
 type result struct {
 	SizeBytes int64  `json:"sizeBytes"`
 	Checksum  string `json:"checksum"`
-	// Trailed tells that etcd's own sha256 stands at the end and is right.
+	// Trailed means that the file ends with etcd's own sha256, and that it is correct.
 	Trailed bool `json:"trailed"`
 	artifact.Facts
 }

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// snapshot writes a database with etcd's buckets and one key, and etcd's sha256 behind it.
+// snapshot writes a database with one key, followed by etcd's sha256.
 func snapshot(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s.db")
@@ -55,7 +55,7 @@ func TestInspectRefuses(t *testing.T) {
 	b[100]++
 	require.NoError(t, os.WriteFile(path, b, 0o600))
 	require.ErrorContains(t, run(t.Context(), []string{"inspect", path}, &out), "is damaged")
-	for _, args := range [][]string{nil, {"inspect"}, {"prove", path}, {"inspect", "--nonsense", path}, {"inspect", path, path}} {
+	for _, args := range [][]string{nil, {"inspect"}, {"unknown", path}, {"inspect", "--nonsense", path}, {"inspect", path, path}} {
 		require.ErrorContains(t, run(t.Context(), args, &out), "usage:")
 	}
 	require.Zero(t, out.Len())

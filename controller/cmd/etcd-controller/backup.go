@@ -1,51 +1,87 @@
 package main
 
 import (
-	"fmt"
+	"errors"
 	"time"
 
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupdeletion"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/misspelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
-// copier brings the platform's S3 credentials to where jobs need them, if it is told where they are.
+// copier returns the Copier of the platform's S3 credentials. It does nothing without --credentials-source.
 func copier(mgr ctrl.Manager, o options) *credentials.Copier {
 	return &credentials.Copier{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Source: o.credentials}
 }
 
-// setupBackups adds the reconciler of BackupJobs and the two small ones around it: what is wrong with a strategy, and what Cozystack's driver left held.
+// setupBackups adds the BackupJob controller and its supporting controllers.
 func setupBackups(mgr ctrl.Manager, o options, leases cache.Cache, g *cozystack.Guard) error {
+	c, live := mgr.GetClient(), mgr.GetAPIReader()
 	r := &backupjob.Reconciler{
-		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Etcd: etcd.NetDialer{Resolve: o.resolve}, Now: time.Now,
-		Store: &verifier.Prover{Reader: mgr.GetAPIReader()}, Credentials: copier(mgr, o), MendCertificates: o.mend,
+		Client: c, APIReader: live, Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Now: time.Now,
+		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Prover{Reader: live},
+		Credentials: copier(mgr, o), MendCertificates: o.fixCertificates,
 		Deadline: o.backupDeadline, MaxRunning: o.maxSnapshots, QueueLimit: o.queueLimit, Concurrency: o.concurrency, Wrap: g.Wrap,
-		Leases: leases, Locks: &lock.Store{Client: mgr.GetClient(), Leases: leases, Live: mgr.GetAPIReader(), Cached: mgr.GetClient(), Now: time.Now},
+		Leases: leases, Locks: &lock.Store{Client: c, Leases: leases, Live: live, Cached: c, Now: time.Now},
 	}
-	if err := r.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up BackupJobs: %w", err)
+	return errors.Join(
+		add(mgr, "BackupJobs", r),
+		add(mgr, "the strategy controller", &strategy.Reconciler{Client: c, Wrap: g.Wrap}),
+		add(mgr, "the finalizer cleanup", &finalizers.Reconciler{Client: c, Wrap: g.WrapAlone}),
+		add(mgr, "the misspelling warnings", &misspelling.Reconciler{Client: c, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}),
+		add(mgr, "the cache eviction of completed BackupJobs", &jobcache.Reconciler{Client: c, Reader: live, Now: time.Now, Wrap: g.Wrap}),
+	)
+}
+
+// setupPlans adds the Plan controller, unless Plans are left to Cozystack's backup-controller.
+func setupPlans(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+	if !o.plans {
+		return nil
 	}
-	if err := (&strategy.Reconciler{Client: mgr.GetClient(), Wrap: g.Wrap}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the check of strategies: %w", err)
+	r := &plan.Reconciler{
+		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("plan"), Now: time.Now, Concurrency: o.concurrency,
+		Wrap: wrap,
 	}
-	if err := (&finalizers.Reconciler{Client: mgr.GetClient(), Wrap: g.WrapAlone}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up Backups: %w", err)
+	return add(mgr, "Plans", r)
+}
+
+// setupRetention adds the controllers that mark old Backups for deletion and delete them.
+func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+	live, events := mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
+	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
+	deleter := &backupdeletion.Reconciler{
+		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
+		Sources: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: &verifier.Prover{Reader: live, Credentials: copier(mgr, o)},
 	}
-	if err := (&misspelling.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the advice on names: %w", err)
+	return errors.Join(add(mgr, "retention", marker), add(mgr, "the deletion of Backups", deleter))
+}
+
+// setupVerification adds the controllers that verify Backups.
+func setupVerification(mgr ctrl.Manager, o options, v *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+	live, cached := mgr.GetAPIReader(), *v
+	cached.Reader = &credentials.RecentReader{Reader: live, Now: time.Now} // a verification that fails on a stale Secret is retried
+	r := &verification.Reconciler{
+		Client: mgr.GetClient(), Reader: live, Backups: mgr.GetCache(), Sources: location.Strategies{Client: mgr.GetClient(), Reader: live},
+		Objects: &cached, Verifier: &cached,
+		// A test restore runs on loopback, so --etcd-resolve does not apply.
+		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},
+		Events:      mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Concurrency: o.concurrency, Wrap: wrap,
 	}
-	if err := (&jobcache.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: time.Now, Wrap: g.Wrap}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the end of BackupJobs: %w", err)
-	}
-	return nil
+	return add(mgr, "the verification of Backups", r)
 }

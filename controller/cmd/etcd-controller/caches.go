@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-	ctrl "sigs.k8s.io/controller-runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -26,17 +26,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
-// cacheSelectors keep out of the cache what nobody reads.
+// cacheSelectors exclude objects that are never read from the cache.
 func cacheSelectors(own string) map[client.Object]cache.ByObject {
 	selectors := restorejob.CacheSelectors()
 	maps.Copy(selectors, jobcache.CacheSelectors())
 	selectors[&coordinationv1.Lease{}] = cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", cozystack.LeaseName)}
-	selectors[&batchv1.Job{}] = cache.ByObject{Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"})}
+	selectors[&batchv1.Job{}] = cache.ByObject{
+		Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"}),
+	}
 	return selectors
 }
 
-// trim takes off what is not read from the cache: managed fields, which are the greater part of an EtcdCluster, and of a HelmRelease all but its values, as a platform
-// has one for each application of each tenant.
+// trim drops fields that are never read from the cache: managed fields, which are most of an EtcdCluster, and everything in a HelmRelease
+// except its values, because a platform has one for each application of each tenant.
 func trim(o any) (any, error) {
 	if object, err := meta.Accessor(o); err == nil {
 		object.SetManagedFields(nil)
@@ -52,58 +54,47 @@ func trim(o any) (any, error) {
 	return u, nil
 }
 
-// fillRecheck is how often a kind is looked for that is not served yet.
-const fillRecheck = 10 * time.Second
+// informerRetry is the polling interval for a kind that is not served yet.
+const informerRetry = 10 * time.Second
 
-// filled tells whether a leader has all that its jobs need in its cache. A replica that waits for the Lease has nothing to fill.
-type filled struct {
+// cacheSync makes the leader unready until its caches have synced. A standby replica has none to sync.
+type cacheSync struct {
 	cache   cache.Cache
 	elected <-chan struct{}
-	why     atomic.Pointer[string] // empty: ready
+	syncing atomic.Bool
 }
-
-func newFilled(mgr ctrl.Manager) *filled {
-	f := &filled{cache: mgr.GetCache(), elected: mgr.Elected()}
-	f.say("")
-	return f
-}
-
-func (f *filled) say(why string) { f.why.Store(&why) }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
-func (*filled) NeedLeaderElection() bool { return false }
+func (*cacheSync) NeedLeaderElection() bool { return false }
 
 // Start implements manager.Runnable.
-func (f *filled) Start(ctx context.Context) error {
+func (c *cacheSync) Start(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-f.elected:
+	case <-c.elected:
 	}
-	f.say("the caches are being filled")
+	c.syncing.Store(true)
 	for _, o := range []client.Object{
 		&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.BackupClass{},
 		&etcdv1alpha2.EtcdSnapshot{}, &etcdv1alpha2.EtcdMember{}, etcdv1alpha2.WholeCluster(),
 	} {
-		for {
-			if _, err := f.cache.GetInformer(ctx, o); err == nil {
-				break
-			}
-			select { // its kind is not served yet
-			case <-ctx.Done():
-				return nil
-			case <-time.After(fillRecheck):
-			}
+		synced := func(ctx context.Context) (bool, error) {
+			_, err := c.cache.GetInformer(ctx, o)
+			return err == nil, nil
+		}
+		if wait.Interrupted(wait.PollUntilContextCancel(ctx, informerRetry, true, synced)) {
+			return nil
 		}
 	}
-	f.say("")
+	c.syncing.Store(false)
 	return nil
 }
 
-// check is the readiness detail.
-func (f *filled) check(*http.Request) error {
-	if why := *f.why.Load(); why != "" {
-		return errors.New(why)
+// check is the readiness check.
+func (c *cacheSync) check(*http.Request) error {
+	if c.syncing.Load() {
+		return errors.New("the caches are syncing")
 	}
 	return nil
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// handBack runs in the chart's hook, beside the controller.
+// handBack runs in the chart's hook and waits for the jobs in progress.
 func handBack(ctx context.Context, config *rest.Config) error {
 	reader, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	if err != nil {
 		return err
 	}
-	say := func(text string) { fmt.Fprintln(os.Stdout, text) } // Helm shows it as it is
-	return cozystack.HandBack{Reader: reader, Say: say, Every: 5 * time.Second}.Wait(ctx)
+	report := func(text string) { fmt.Fprintln(os.Stdout, text) } // Helm shows the output unchanged
+	return cozystack.HandBack{Reader: reader, Say: report, Every: 5 * time.Second}.Wait(ctx)
 }

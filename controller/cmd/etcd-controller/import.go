@@ -21,33 +21,35 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 )
 
-// importCommand is the first word of the command line that looks through a bucket, in place of running the controller.
+// importCommand is the subcommand that imports Backups from a bucket.
 const importCommand = "import"
 
-// imports are the flags of that.
-type imports struct {
+// importOptions are the flags of the import subcommand.
+type importOptions struct {
 	class, endpoint, tenant, identity string
 	lineage                           string
 	newest                            int
 	dryRun, json, writeKeys           bool
 }
 
-func (i *imports) register(fs *flag.FlagSet) {
-	fs.StringVar(&i.class, "class", "", "the BackupClass whose place is looked through")
-	fs.StringVar(&i.tenant, "tenant", "", "only this namespace")
-	fs.IntVar(&i.newest, "newest", 0, "only the newest N snapshots of each lineage, without safety snapshots; 0 means all")
-	fs.StringVar(&i.lineage, "lineage", "", "only this lineage, as the table shows it")
-	fs.StringVar(&i.endpoint, "endpoint", "", "another way to the store than the strategy's, such as a port-forward")
-	fs.StringVar(&i.identity, "identity", "", "file with the private key of age for the control planes' Secrets: those that are missing are written back")
-	fs.BoolVar(&i.dryRun, "dry-run", false, "create nothing")
-	fs.BoolVar(&i.json, "json", false, "print JSON")
-	fs.BoolVar(&i.writeKeys, "write-keys", false, "put the S3 keys into the Secret that the strategy names, in each namespace where it is missing; whoever reads Secrets there reads them")
+func (i *importOptions) register(fs *flag.FlagSet) {
+	fs.StringVar(&i.class, "class", "", "`name` of the BackupClass whose destination is searched (required)")
+	fs.StringVar(&i.tenant, "tenant", "", "import only the snapshots of this `namespace`")
+	fs.IntVar(&i.newest, "newest", 0, "import only the newest `N` snapshots of each lineage, without safety snapshots; 0 imports all")
+	fs.StringVar(&i.lineage, "lineage", "", "import only the lineage with this `ID`, as shown in the LINEAGE column")
+	fs.StringVar(&i.endpoint, "endpoint", "", "S3 endpoint `URL` to use instead of the strategy's, such as a port-forward")
+	fs.StringVar(&i.identity, "identity", "", "age private key `file`; restores the missing CA and service-account keys of control planes")
+	fs.BoolVar(&i.dryRun, "dry-run", false, "list what would be imported, and create nothing")
+	fs.BoolVar(&i.json, "json", false, "print the report as JSON")
+	fs.BoolVar(&i.writeKeys, "write-keys", false,
+		"create the strategy's Secret with the S3 credentials from the environment in each namespace that lacks it; "+
+			"users who can read Secrets there can then read the credentials")
 }
 
-// run looks through the bucket, and makes Backups of what is in it.
-func (i *imports) run(ctx context.Context, out io.Writer) error {
+// run searches the bucket and creates Backups for its snapshots.
+func (i *importOptions) run(ctx context.Context, out io.Writer) error {
 	if i.class == "" {
-		return errors.New("--class is empty: name the BackupClass that the backups were made with")
+		return errors.New("--class is empty: set it to the BackupClass that created the backups")
 	}
 	keys := map[string][]byte{}
 	for _, name := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {
@@ -62,18 +64,18 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 	}
 	config, err := ctrl.GetConfig()
 	if err != nil {
-		return fmt.Errorf("no API server: %w (give --kubeconfig)", err)
+		return fmt.Errorf("no API server: %w (set --kubeconfig)", err)
 	}
 	config.QPS = -1
 	c, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	if err != nil {
 		return err
 	}
-	places, err := importer.PlacesOf(ctx, c, i.class)
+	destinations, err := importer.LoadDestinations(ctx, c, i.class)
 	if err != nil {
 		return err
 	}
-	d, err := places.Bucket(i.tenant)
+	d, err := destinations.Bucket(i.tenant)
 	if err != nil {
 		return err
 	}
@@ -84,21 +86,21 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle, CredentialsFrom: "the environment",
 		AccessKeyID: string(keys[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(keys[etcdv1alpha2.SecretAccessKeyKey]),
 	})
-	report, found := importer.Report{DryRun: i.dryRun}, &importer.Inventory{Bucket: bucket, Places: places, Newest: i.newest, Namespace: i.tenant}
-	found.Lineage = i.lineage
+	report := importer.Report{DryRun: i.dryRun}
+	found := &importer.Inventory{Bucket: bucket, Destinations: destinations, Newest: i.newest, Namespace: i.tenant, Lineage: i.lineage}
 	if report.Items, err = found.Find(ctx); err != nil {
 		return i.explain(err)
 	}
 	report.Skipped = found.Skipped
-	keeper := importer.Keeper{Client: c, DryRun: i.dryRun}
+	imp := importer.Importer{Client: c, DryRun: i.dryRun}
 	if i.writeKeys {
-		keeper.Keys = keys
+		imp.Credentials = keys
 	}
 	var failed error
-	report.MissingSecrets, failed = keeper.Keep(ctx, report.Items)
+	report.MissingSecrets, failed = imp.CreateBackups(ctx, report.Items)
 	if failed == nil && len(identities) > 0 {
 		if report.ControlPlaneSecrets, failed = found.Unseal(ctx, report.Items, identities); failed == nil {
-			failed = keeper.Return(ctx, report.ControlPlaneSecrets)
+			failed = imp.CreateSecrets(ctx, report.ControlPlaneSecrets)
 		}
 	}
 	if i.json {
@@ -108,7 +110,7 @@ func (i *imports) run(ctx context.Context, out io.Writer) error {
 }
 
 // explain suggests --endpoint if the store cannot be reached: a strategy often names a Service that resolves only inside the cluster.
-func (i *imports) explain(err error) error {
+func (i *importOptions) explain(err error) error {
 	if i.endpoint != "" || !errors.Is(err, store.ErrUnavailable) {
 		return err
 	}
@@ -116,7 +118,7 @@ func (i *imports) explain(err error) error {
 		"forward a port to it and pass --endpoint http://127.0.0.1:PORT", err)
 }
 
-func (i *imports) identities() ([]age.Identity, error) {
+func (i *importOptions) identities() ([]age.Identity, error) {
 	if i.identity == "" {
 		return nil, nil
 	}

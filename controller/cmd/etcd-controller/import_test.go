@@ -10,7 +10,7 @@ import (
 
 func TestImportSuggestsAnEndpointWhenTheStoreIsUnreachable(t *testing.T) {
 	unreachable := store.Failed("list", store.ErrUnavailable, "no such host")
-	require.ErrorContains(t, (&imports{}).explain(unreachable), "--endpoint")
-	require.Equal(t, unreachable, (&imports{endpoint: "http://127.0.0.1:9000"}).explain(unreachable))
-	require.NotContains(t, (&imports{}).explain(store.Failed("list", store.ErrForbidden, "status 403")).Error(), "--endpoint")
+	require.ErrorContains(t, (&importOptions{}).explain(unreachable), "--endpoint")
+	require.Equal(t, unreachable, (&importOptions{endpoint: "http://127.0.0.1:9000"}).explain(unreachable))
+	require.NotContains(t, (&importOptions{}).explain(store.Failed("list", store.ErrForbidden, "status 403")).Error(), "--endpoint")
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -24,10 +25,10 @@ import (
 )
 
 const (
-	// kindsPatience is how long a controller waits for a kind that it watches. It is in fact without end: a platform may install its parts in any order, and a
-	// process that ends over it only adds a growing back-off to the wait.
-	kindsPatience = 10 * 365 * 24 * time.Hour
-	// kindsRecheck is how often a kind is looked for whose group is announced: it may be served a moment later, or never.
+	// cacheSyncTimeout is effectively unlimited. A platform may install its CRDs in any order, and exiting would only add a growing restart
+	// backoff to the wait.
+	cacheSyncTimeout = 10 * 365 * 24 * time.Hour
+	// kindsRecheck is the polling interval for a kind whose group has appeared. It may be served a moment later, or never.
 	kindsRecheck = 30 * time.Second
 )
 
@@ -43,11 +44,14 @@ func requiredKinds() []schema.GroupVersionKind {
 	return kinds
 }
 
-// optionalKinds are watched or read only where they are served when the process starts.
+// optionalKinds are used only if they are served when the process starts.
 func optionalKinds() []schema.GroupVersionKind {
 	return append([]schema.GroupVersionKind{
 		fluxv2.GroupVersion.WithKind("HelmRelease"),
-		{Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: backupsv1alpha1.EtcdApplicationKind},
+		{
+			Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
+			Kind: backupsv1alpha1.EtcdApplicationKind,
+		},
 	}, slices.Concat(opsKinds, gitopsKinds)...)
 }
 
@@ -56,36 +60,37 @@ var (
 	gitopsKinds = []schema.GroupVersionKind{gitopsv1alpha1.GroupVersion.WithKind("Etcd")}
 )
 
-// absent are those of the kinds that the API server does not serve. One that cannot be asked for counts as served.
-func absent(mapper meta.RESTMapper, kinds []schema.GroupVersionKind) []schema.GroupVersionKind {
-	var gone []schema.GroupVersionKind
+// missingKinds returns the kinds that the API server does not serve. A kind whose discovery fails counts as served.
+func missingKinds(mapper meta.RESTMapper, kinds []schema.GroupVersionKind) []schema.GroupVersionKind {
+	var missing []schema.GroupVersionKind
 	for _, kind := range kinds {
 		if _, err := mapper.RESTMapping(kind.GroupKind(), kind.Version); meta.IsNoMatchError(err) {
-			gone = append(gone, kind)
+			missing = append(missing, kind)
 		}
 	}
-	return gone
+	return missing
 }
 
-// kindsServed is the readiness detail about required kinds. It costs a call only while one is absent.
+// kindsServed is the readiness check for required kinds. It calls the API server only while one is missing.
 func kindsServed(mapper meta.RESTMapper) func(*http.Request) error {
 	return func(*http.Request) error {
-		gone := absent(mapper, requiredKinds())
-		if len(gone) == 0 {
+		missing := missingKinds(mapper, requiredKinds())
+		if len(missing) == 0 {
 			return nil
 		}
-		names := make([]string, 0, len(gone))
-		for _, kind := range gone {
+		names := make([]string, 0, len(missing))
+		for _, kind := range missing {
 			names = append(names, fmt.Sprintf("%s of %s", kind.Kind, kind.GroupVersion()))
 		}
-		return fmt.Errorf("the API server does not serve %s: install their CustomResourceDefinitions; the controllers start when they are there", strings.Join(names, ", "))
+		return fmt.Errorf("the API server does not serve %s: install their CustomResourceDefinitions; "+
+			"the controllers then start automatically", strings.Join(names, ", "))
 	}
 }
 
 // +kubebuilder:rbac:groups=apiregistration.k8s.io,resources=apiservices,verbs=list;watch
 
-// arrivals ends the process when an optional kind comes that was absent at its start: the next one watches it.
-type arrivals struct {
+// kindWatcher exits the process when a missing optional kind is installed, so that the restarted process watches it.
+type kindWatcher struct {
 	mapper  meta.RESTMapper
 	waiting []schema.GroupVersionKind
 	apis    cache.Informers
@@ -93,17 +98,18 @@ type arrivals struct {
 }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable: a replica that takes over must know the kinds, too.
-func (*arrivals) NeedLeaderElection() bool { return false }
+func (*kindWatcher) NeedLeaderElection() bool { return false }
 
-// Start implements manager.Runnable. No call is made before the API server announces a group that is waited for.
-func (a *arrivals) Start(ctx context.Context) error {
+// Start implements manager.Runnable. It starts polling only after one of the awaited groups has appeared.
+func (a *kindWatcher) Start(ctx context.Context) error {
 	if len(a.waiting) == 0 {
 		return nil
 	}
-	ctrl.LoggerFrom(ctx).Info("some kinds are missing: the controller works without them, and restarts when one comes", "kinds", a.waiting)
-	announced, err := a.announcements(ctx)
+	ctrl.LoggerFrom(ctx).Info("some kinds are missing: the controller runs without them, and restarts when one is installed", "kinds",
+		a.waiting)
+	announced, err := a.watchGroups(ctx)
 	if ctx.Err() != nil {
-		return nil // stopped before the watch had begun, which is no failure
+		return nil // stopped before the watch had started
 	}
 	if err != nil {
 		return err
@@ -113,26 +119,24 @@ func (a *arrivals) Start(ctx context.Context) error {
 		return nil
 	case <-announced:
 	}
-	tick := time.NewTicker(a.every)
-	defer tick.Stop()
-	for {
+	err = wait.PollUntilContextCancel(ctx, a.every, true, func(context.Context) (bool, error) {
 		for _, kind := range a.waiting {
-			// An API server that does not answer is no news of a kind.
+			// A discovery error does not mean that the kind was installed.
 			if _, err := a.mapper.RESTMapping(kind.GroupKind(), kind.Version); err == nil {
-				return fmt.Errorf("%s has been installed: the controller restarts to watch it", kind)
+				return true, fmt.Errorf("%s has been installed: the controller restarts to watch it", kind)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+		return false, nil
+	})
+	if wait.Interrupted(err) {
+		return nil
 	}
+	return err
 }
 
-// announcements tells, once at least, of an APIService whose group and version is waited for. The API server keeps one for each that it serves, those of
-// CustomResourceDefinitions included.
-func (a *arrivals) announcements(ctx context.Context) (<-chan struct{}, error) {
+// watchGroups signals at least once when an APIService for an awaited group and version exists. The API server has one for everything that
+// it serves, including CustomResourceDefinitions.
+func (a *kindWatcher) watchGroups(ctx context.Context) (<-chan struct{}, error) {
 	names := map[string]bool{}
 	for _, kind := range a.waiting {
 		names[kind.Version+"."+kind.Group] = true

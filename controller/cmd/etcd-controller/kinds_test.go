@@ -23,8 +23,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-// A platform's parts come in any order: a required kind that is absent shows in the readiness, and one that nobody needs shows when it comes.
-func TestKinds(t *testing.T) {
+// A platform may install its CRDs in any order.
+func TestMissingRequiredKindFailsReadiness(t *testing.T) {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	err := kindsServed(mapper)(nil)
 	require.ErrorContains(t, err, "EtcdSnapshot of etcd-operator.cozystack.io/v1alpha2")
@@ -33,15 +33,15 @@ func TestKinds(t *testing.T) {
 		mapper.Add(kind, meta.RESTScopeNamespace)
 	}
 	require.NoError(t, kindsServed(mapper)(nil))
-	require.Len(t, absent(mapper, optionalKinds()), 4)
-	require.NoError(t, (&arrivals{mapper: mapper}).Start(t.Context()), "nothing is waited for")
+	require.Len(t, missingKinds(mapper, optionalKinds()), 4)
+	require.NoError(t, (&kindWatcher{mapper: mapper}).Start(t.Context()), "nothing is waited for")
 }
 
-// A kind that comes later ends the process, so that the next one watches it. Until then the API server is not asked.
-func TestAKindThatComesLater(t *testing.T) {
-	plane := &shared.ControlPlane{Name: "kinds"}
-	t.Cleanup(plane.Stop)
-	e := plane.Env(t)
+// The process exits so that the next one watches the kind. Until it is installed, the API server is not polled.
+func TestProcessExitsWhenAnOptionalKindIsInstalled(t *testing.T) {
+	controlPlane := &shared.ControlPlane{Name: "kinds"}
+	t.Cleanup(controlPlane.Stop)
+	e := controlPlane.Env(t)
 	http, err := rest.HTTPClientFor(e.Config)
 	require.NoError(t, err)
 	mapper, err := apiutil.NewDynamicRESTMapper(e.Config, http)
@@ -50,7 +50,7 @@ func TestAKindThatComesLater(t *testing.T) {
 	require.NoError(t, err)
 	go func() { _ = apis.Start(t.Context()) }()
 	counted := &countingMapper{RESTMapper: mapper}
-	a := &arrivals{mapper: counted, waiting: absent(mapper, optionalKinds()), apis: apis, every: 100 * time.Millisecond}
+	a := &kindWatcher{mapper: counted, waiting: missingKinds(mapper, optionalKinds()), apis: apis, every: 100 * time.Millisecond}
 	require.Len(t, a.waiting, 1, "the environment has Flux's kinds, and not Cozystack's applications")
 	ended := make(chan error, 1)
 	go func() { ended <- a.Start(t.Context()) }()
@@ -63,12 +63,14 @@ func TestAKindThatComesLater(t *testing.T) {
 
 	kind := a.waiting[0]
 	anything := &apiextensionsv1.JSONSchemaProps{Type: "object"}
-	crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "etcds." + kind.Group}, Spec: apiextensionsv1.CustomResourceDefinitionSpec{
-		Group: kind.Group, Scope: apiextensionsv1.NamespaceScoped, Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "etcds", Kind: kind.Kind},
-		Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
-			Name: kind.Version, Served: true, Storage: true, Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: anything},
-		}},
-	}}
+	crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "etcds." + kind.Group},
+		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
+			Group: kind.Group, Scope: apiextensionsv1.NamespaceScoped,
+			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "etcds", Kind: kind.Kind},
+			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
+				Name: kind.Version, Served: true, Storage: true, Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: anything},
+			}},
+		}}
 	require.NoError(t, e.Client.Create(t.Context(), crd))
 	select {
 	case err := <-ended:
@@ -77,11 +79,12 @@ func TestAKindThatComesLater(t *testing.T) {
 		t.Fatal("the new kind is not noticed")
 	}
 	require.Greater(t, counted.asked.Load(), int64(unanswered), "an outage is no new kind")
-	beforeItsKinds(t, e)
+	startsBeforeItsCRDs(t, e)
 }
 
-// beforeItsKinds starts on a platform that has neither BackupJobs nor EtcdSnapshots yet. Caches choose these by labels, and have to know of them as soon as they are made.
-func beforeItsKinds(t *testing.T, e *env.Env) {
+// startsBeforeItsCRDs starts a manager without the BackupJob and EtcdSnapshot CRDs. The caches select these kinds by label, which needs
+// their REST mappings when the cache is created.
+func startsBeforeItsCRDs(t *testing.T, e *env.Env) {
 	t.Helper()
 	later := []*apiextensionsv1.CustomResourceDefinition{}
 	for _, name := range []string{"backupjobs.backups.cozystack.io", "etcdsnapshots.etcd-operator.cozystack.io"} {
@@ -94,16 +97,19 @@ func beforeItsKinds(t *testing.T, e *env.Env) {
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		mapper, err := apiutil.NewDynamicRESTMapper(e.Config, http)
-		return err == nil && len(absent(mapper, requiredKinds())) == len(later)
+		return err == nil && len(missingKinds(mapper, requiredKinds())) == len(later)
 	}, time.Minute, 100*time.Millisecond)
 
 	var o options
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	o.register(fs)
-	require.NoError(t, fs.Parse([]string{"--namespace=default", "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=127.0.0.1:0", "--scratch-dir=" + t.TempDir()}))
+	require.NoError(t, fs.Parse([]string{
+		"--namespace=default", "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=127.0.0.1:0",
+		"--scratch-dir=" + t.TempDir(),
+	}))
 	mgr, err := newManager(e.Config, o)
 	require.NoError(t, err)
-	require.Len(t, absent(mgr.GetRESTMapper(), requiredKinds()), len(later), "its readiness tells")
+	require.Len(t, missingKinds(mgr.GetRESTMapper(), requiredKinds()), len(later), "the readiness check reports them")
 	go func() { _ = mgr.GetCache().Start(t.Context()) }()
 	for _, crd := range later {
 		require.NoError(t, e.Client.Create(t.Context(), crd))
@@ -116,7 +122,7 @@ func beforeItsKinds(t *testing.T, e *env.Env) {
 	}
 }
 
-// countingMapper counts the questions, as each about a kind that is absent costs a call. The first ones get no answer.
+// countingMapper counts lookups, because each one for a missing kind costs an API call. The first ones fail.
 type countingMapper struct {
 	meta.RESTMapper
 	asked atomic.Int64
@@ -131,16 +137,24 @@ func (m *countingMapper) RESTMapping(kind schema.GroupKind, versions ...string) 
 	return m.RESTMapper.RESTMapping(kind, versions...)
 }
 
-func TestLimitsOfTheFlags(t *testing.T) {
+func TestFlagsAreValidated(t *testing.T) {
 	good := func() options {
-		return options{namespace: "x", stockDriver: "y", backupDeadline: time.Hour, queueLimit: time.Hour, concurrency: 1, maxSnapshots: 1, maxChanging: 1}
+		return options{
+			namespace: "x", builtInDriver: "y", backupDeadline: time.Hour, queueLimit: time.Hour, concurrency: 1, maxSnapshots: 1, maxChanging: 1,
+		}
 	}
 	o := good()
 	require.NoError(t, o.validate())
 	for flag, edit := range map[string]func(*options){
-		"--namespace": func(o *options) { o.namespace = "" }, "--stock-driver-namespace": func(o *options) { o.stockDriver = "" }, "--backup-deadline": func(o *options) { o.backupDeadline = -time.Hour },
-		"--queue-limit": func(o *options) { o.queueLimit = 0 }, "--concurrency": func(o *options) { o.concurrency = 0 },
-		"--max-running-snapshots": func(o *options) { o.maxSnapshots = 0 }, "--max-changing-clusters": func(o *options) { o.maxChanging = -1 },
+		"--namespace":              func(o *options) { o.namespace = "" },
+		"--stock-driver-namespace": func(o *options) { o.builtInDriver = "" },
+		"--backup-deadline": func(o *options) {
+			o.backupDeadline = -time.Hour
+		},
+		"--queue-limit":           func(o *options) { o.queueLimit = 0 },
+		"--concurrency":           func(o *options) { o.concurrency = 0 },
+		"--max-running-snapshots": func(o *options) { o.maxSnapshots = 0 },
+		"--max-changing-clusters": func(o *options) { o.maxChanging = -1 },
 	} {
 		o := good()
 		edit(&o)
@@ -149,16 +163,16 @@ func TestLimitsOfTheFlags(t *testing.T) {
 }
 
 // "--plans false" would leave plans on, and drop every flag after it.
-func TestWordsThatAreNoFlags(t *testing.T) {
+func TestPositionalArgumentsAreRejected(t *testing.T) {
 	for argument, refused := range map[string]bool{"--plans=false": false, "--plans": false, "false": true} {
 		var o options
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		o.register(fs)
 		require.NoError(t, fs.Parse([]string{"--leader-elect", argument, "--concurrency=0"}))
 		if refused {
-			require.ErrorContains(t, leftOver(fs), `"false" is no flag: write --name=value`)
+			require.ErrorContains(t, rejectArguments(fs), `"false" is not a flag: use --name=value`)
 		} else {
-			require.NoError(t, leftOver(fs))
+			require.NoError(t, rejectArguments(fs))
 		}
 	}
 }

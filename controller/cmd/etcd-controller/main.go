@@ -1,4 +1,4 @@
-// Command etcd-controller runs the backups and restores of tenants' etcd clusters.
+// Command etcd-controller backs up, restores and operates tenants' etcd clusters.
 package main
 
 import (
@@ -31,8 +31,10 @@ func run() error {
 	o.register(flag.CommandLine)
 	logOptions := zap.Options{}
 	logOptions.BindFlags(flag.CommandLine)
+	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]",
+		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
 	flag.Parse()
-	if err := errors.Join(leftOver(flag.CommandLine), o.validate()); err != nil {
+	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
 	logger := zap.New(zap.UseFlagOptions(&logOptions))
@@ -40,7 +42,7 @@ func run() error {
 	klog.SetLogger(logger)
 	config, err := ctrl.GetConfig()
 	if err != nil {
-		return fmt.Errorf("no API server: %w (give --kubeconfig or run in a cluster)", err)
+		return fmt.Errorf("no API server: %w (set --kubeconfig or run in a cluster)", err)
 	}
 	bypassProxyInCluster(config)
 	if o.handBack {
@@ -52,6 +54,12 @@ func run() error {
 	}
 	return mgr.Start(ctrl.SetupSignalHandler())
 }
+func usage(synopsis, description string) func() {
+	return func() {
+		fmt.Fprintf(flag.CommandLine.Output(), "Usage: %s\n\n%s\n\nFlags:\n", synopsis, description)
+		flag.PrintDefaults()
+	}
+}
 
 // bypassProxyInCluster keeps HTTPS_PROXY, which is set for S3, from applying to the API server of the Pod's own cluster.
 func bypassProxyInCluster(config *rest.Config) {
@@ -61,14 +69,16 @@ func bypassProxyInCluster(config *rest.Config) {
 }
 
 func runImport(args []string) error {
-	var i imports
+	var i importOptions
 	i.register(flag.CommandLine) // which has --kubeconfig already
+	flag.Usage = usage("etcd-controller import --class NAME [flags]",
+		"Creates Backups for the snapshots in a bucket. Reads the S3 credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.")
 	if err := flag.CommandLine.Parse(args); err != nil {
 		return err
 	}
-	if err := leftOver(flag.CommandLine); err != nil {
+	if err := rejectArguments(flag.CommandLine); err != nil {
 		return err
 	}
-	ctrl.SetLogger(logr.Discard()) // the report says it
+	ctrl.SetLogger(logr.Discard()) // the report has all output
 	return i.run(ctrl.SetupSignalHandler(), os.Stdout)
 }

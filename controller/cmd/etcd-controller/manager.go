@@ -29,10 +29,10 @@ const leaderElectionID = "etcd-controller.cozy-etcd.io"
 
 func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.UserAgent = "etcd-controller"
-	// The server's own priority and fairness is the limit; a client-side one only hides where time goes.
+	// Rely on the server's API Priority and Fairness. A client-side limit would only hide where time is spent.
 	config.QPS = -1
 	stop := 30 * time.Second
-	w := &watches{patience: watchPatience}
+	w := &watchHealth{gracePeriod: watchGracePeriod}
 	clearing, kinds := jobcache.NewClearing(time.Now()), &jobcache.EarlyMapper{}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                        api.NewScheme(),
@@ -43,14 +43,14 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 		LeaderElectionNamespace:       o.namespace,
 		LeaderElectionReleaseOnCancel: true,
 		GracefulShutdownTimeout:       &stop,
-		Controller:                    ctrlconfig.Controller{CacheSyncTimeout: kindsPatience},
+		Controller:                    ctrlconfig.Controller{CacheSyncTimeout: cacheSyncTimeout},
 		Client:                        jobcache.ClientOptions(),
 		MapperProvider:                kinds.Provide,
 		Cache: cache.Options{
 			ByObject:         cacheSelectors(o.namespace),
 			DefaultTransform: trim,
 			NewInformer:      clearing.NewInformer,
-			// Without it a cache that is never filled shows in the log alone.
+			// Otherwise a cache that never syncs would show only in the log.
 			DefaultWatchErrorHandler: w.failed,
 		},
 	})
@@ -67,23 +67,33 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	if err := clearing.SetupWithManager(mgr); err != nil {
 		return nil, err
 	}
-	if err := setupLimits(mgr); err != nil {
+	if err := setupResourceChecks(mgr); err != nil {
 		return nil, err
 	}
 	return mgr, setup(mgr, o, w)
 }
 
-// setupLimits adds what tells whether the process has what it needs.
-func setupLimits(mgr ctrl.Manager) error {
-	m, f := newMemory(), newFilled(mgr)
+// setupResourceChecks adds the readiness checks for memory and caches.
+func setupResourceChecks(mgr ctrl.Manager) error {
+	m, f := newMemoryCheck(), &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
 	return errors.Join(mgr.Add(m), mgr.AddReadyzCheck("memory", m.check), mgr.Add(f), mgr.AddReadyzCheck("caches", f.check))
 }
 
-// setup adds the guard and the reconcilers.
-func setup(mgr ctrl.Manager, o options, w *watches) error {
-	g := &cozystack.Guard{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Namespace: o.stockDriver, Own: o.namespace}
-	if err := g.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the guard: %w", err)
+// add registers a controller with the manager.
+func add(mgr ctrl.Manager, name string, c interface{ SetupWithManager(ctrl.Manager) error }) error {
+	if err := c.SetupWithManager(mgr); err != nil {
+		return fmt.Errorf("set up %s: %w", name, err)
+	}
+	return nil
+}
+
+// setup adds the guard against Cozystack's built-in driver, and all controllers.
+func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
+	g := &cozystack.Guard{
+		Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Namespace: o.builtInDriver, Own: o.namespace,
+	}
+	if err := add(mgr, "the guard", g); err != nil {
+		return err
 	}
 	if err := mgr.AddReadyzCheck("stock-driver", g.Check); err != nil {
 		return err
@@ -91,8 +101,8 @@ func setup(mgr ctrl.Manager, o options, w *watches) error {
 	if err := mgr.AddReadyzCheck("kinds", kindsServed(mgr.GetRESTMapper())); err != nil {
 		return err
 	}
-	waiting := absent(mgr.GetRESTMapper(), optionalKinds())
-	if err := mgr.Add(&arrivals{mapper: mgr.GetRESTMapper(), waiting: waiting, apis: mgr.GetCache(), every: kindsRecheck}); err != nil {
+	waiting := missingKinds(mgr.GetRESTMapper(), optionalKinds())
+	if err := mgr.Add(&kindWatcher{mapper: mgr.GetRESTMapper(), waiting: waiting, apis: mgr.GetCache(), every: kindsRecheck}); err != nil {
 		return err
 	}
 	leases, err := lock.NewCache(mgr, w.failed)
@@ -109,20 +119,20 @@ func setup(mgr ctrl.Manager, o options, w *watches) error {
 		return err
 	}
 	locks := &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now}
-	keeper := &lock.Keeper{Store: locks, Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Wrap: g.Wrap}
-	if err := keeper.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the keeper of fences: %w", err)
+	fences := &lock.Keeper{Store: locks, Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Wrap: g.Wrap}
+	if err := add(mgr, "the fence controller", fences); err != nil {
+		return err
 	}
-	prover, err := newProver(mgr.GetAPIReader(), o)
+	v, err := newVerifier(mgr.GetAPIReader(), o)
 	if err != nil {
 		return err
 	}
-	prover.Credentials = copier(mgr, o)
-	if err := errors.Join(setupOps(mgr, o, leases, prover, g), setupGitOps(mgr), setupEndedPods(mgr, o)); err != nil {
+	v.Credentials = copier(mgr, o)
+	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr), setupEndedPods(mgr, o)); err != nil {
 		return err
 	}
-	if err := setupProofs(mgr, o, prover, g.Wrap); err != nil {
+	if err := setupVerification(mgr, o, v, g.Wrap); err != nil {
 		return err
 	}
-	return setupRestores(mgr, o, leases, prover, g.Wrap)
+	return setupRestores(mgr, o, leases, v, g.Wrap)
 }

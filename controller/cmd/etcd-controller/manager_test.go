@@ -13,7 +13,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// Of all releases of a platform the cache has no more than their names and values.
+// The cache keeps only the metadata and values of HelmReleases.
 func TestTrim(t *testing.T) {
 	release := fluxv2.WholeRelease()
 	release.SetName("etcd")

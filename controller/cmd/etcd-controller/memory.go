@@ -9,78 +9,74 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
 const (
-	// forChildren is what the etcdutl of a restore takes beside this process.
-	forChildren = 176 << 20
-	// memoryRecheck is how often the log says that there is too little memory.
-	memoryRecheck = time.Minute
+	// childReserve is the memory that the etcdutl of a restore needs in the same container.
+	childReserve = 176 << 20
+	// memoryLogInterval limits how often low memory is logged.
+	memoryLogInterval = time.Minute
 )
 
-// memory knows how much this process may take. Past that the kernel kills it, and a process that is killed for its memory backs up and restores nobody.
-type memory struct {
-	limit int64 // of what Go takes; 0: none
+// memoryCheck warns before the process reaches its memory limit. An OOM kill would stop backups and restores for all tenants.
+type memoryCheck struct {
+	limit int64 // for the Go runtime; 0 means none
 	live  func() uint64
 }
 
-// newMemory takes GOMEMLIMIT for the limit of the container, which the chart makes of it, and leaves room for children.
-func newMemory() *memory {
+// newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets, and lowers it to leave memory for child processes.
+func newMemoryCheck() *memoryCheck {
 	container := debug.SetMemoryLimit(-1)
 	if container == math.MaxInt64 {
-		return &memory{}
+		return &memoryCheck{}
 	}
-	m := &memory{limit: max(container-forChildren, container/2), live: liveHeap}
+	m := &memoryCheck{limit: max(container-childReserve, container/2), live: liveHeap}
 	debug.SetMemoryLimit(m.limit)
 	return m
 }
 
-// childMemory is what an etcd beside this process may take; 0 means any. It is asked for before or after newMemory has lowered the limit.
+// childMemory returns the memory limit of a test restore, or 0 for none. It may be called before or after newMemoryCheck.
 func childMemory() int64 {
 	limit := debug.SetMemoryLimit(-1)
 	if limit == math.MaxInt64 {
 		return 0
 	}
-	return max(forChildren, limit/3)
+	return max(childReserve, limit/3)
 }
 
-// liveHeap is what the last garbage collection could not free.
+// liveHeap returns the bytes that the last garbage collection could not free.
 func liveHeap() uint64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
 }
 
-// check is the readiness detail. Garbage needs a place, too: with less than a third of the limit for it, most of the time goes into its collection.
-func (m *memory) check(*http.Request) error {
+// check is the readiness check. With less than a third of the limit left for garbage, most CPU time goes to collecting it.
+func (m *memoryCheck) check(*http.Request) error {
 	if m.limit == 0 {
 		return nil
 	}
 	if live := int64(m.live()); live > m.limit/3*2 { //nolint:gosec // no heap is that large
-		return fmt.Errorf("the controller needs %d MiB of memory, and its limit is %d MiB: raise resources.limits.memory of the chart, or delete old BackupJobs and Backups",
+		return fmt.Errorf("the controller needs %d MiB of memory, and its limit is %d MiB: "+
+			"raise resources.limits.memory of the chart, or delete old BackupJobs and Backups",
 			live>>20, m.limit>>20)
 	}
 	return nil
 }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
-func (*memory) NeedLeaderElection() bool { return false }
+func (*memoryCheck) NeedLeaderElection() bool { return false }
 
-// Start implements manager.Runnable: the log says it as well, as it outlives the process.
-func (m *memory) Start(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	var said time.Time
-	for {
-		if err := m.check(nil); err != nil && time.Since(said) >= memoryRecheck {
+// Start implements manager.Runnable. It also logs the warning, because the log outlives an OOM kill.
+func (m *memoryCheck) Start(ctx context.Context) error {
+	var logged time.Time
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		if err := m.check(nil); err != nil && time.Since(logged) >= memoryLogInterval {
 			ctrl.LoggerFrom(ctx).Error(err, "too little memory")
-			said = time.Now()
+			logged = time.Now()
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
+	}, time.Second)
+	return nil
 }

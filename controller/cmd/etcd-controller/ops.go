@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defrag"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
@@ -25,9 +26,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
-// setupOps adds the reconciler of EtcdOpsRequests, where the API server has them.
-func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *verifier.Prover, g *cozystack.Guard) error {
-	if len(absent(mgr.GetRESTMapper(), opsKinds)) > 0 {
+// setupOps adds the controllers that run and create EtcdOpsRequests, if that kind is served.
+func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Prover, g *cozystack.Guard) error {
+	if len(missingKinds(mgr.GetRESTMapper(), opsKinds)) > 0 {
 		return nil
 	}
 	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
@@ -35,34 +36,29 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, prover *verifier.
 	r := &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
 			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
-			Places: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: prover,
-			Ask: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, prover), Prover: prover, Guard: g.Blocked},
+			Places: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: v,
+			Ask: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Prover: v, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
 		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Leaving: g.HandingBack,
 	}
-	if err := r.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up EtcdOpsRequests: %w", err)
-	}
 	edits := &drift.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, prover),
+		Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, v),
 	}
-	if err := edits.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up requests that follow from edits: %w", err)
+	defragger := &defrag.Reconciler{
+		Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 	}
-	if err := (&defrag.Reconciler{Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up defragmentation by schedule: %w", err)
-	}
-	return nil
+	return errors.Join(add(mgr, "EtcdOpsRequests", r), add(mgr, "the drift controller", edits),
+		add(mgr, "scheduled defragmentation", defragger))
 }
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
-func restorableMinors(mgr ctrl.Manager, o options, prover *verifier.Prover) func(context.Context) ([]string, error) {
+func restorableMinors(mgr ctrl.Manager, o options, v *verifier.Prover) func(context.Context) ([]string, error) {
 	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
 	return func(ctx context.Context) ([]string, error) {
 		minors, err := abilities.Minors(ctx)
 		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
-			_, missing := prover.Tools.Etcdutl(minor)
+			_, missing := v.Tools.Etcdutl(minor)
 			return missing != nil
 		}), err
 	}
@@ -73,9 +69,21 @@ func setupEndedPods(mgr ctrl.Manager, o options) error {
 	if !o.deleteEnded {
 		return nil
 	}
-	r := &endedpods.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}
-	if err := r.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the deletion of ended Pods: %w", err)
+	r := &endedpods.Reconciler{
+		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 	}
-	return nil
+	return add(mgr, "the deletion of ended Pods", r)
+}
+
+// setupGitOps adds the controller of GitOps Etcds, if they and EtcdOpsRequests are served.
+func setupGitOps(mgr ctrl.Manager) error {
+	if len(missingKinds(mgr.GetRESTMapper(), slices.Concat(gitopsKinds, opsKinds))) > 0 {
+		return nil
+	}
+	live := mgr.GetAPIReader()
+	r := &gitops.Reconciler{
+		Client: mgr.GetClient(), Reader: live, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
+		Locks: &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
+	}
+	return add(mgr, "Etcds", r)
 }

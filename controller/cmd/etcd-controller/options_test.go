@@ -7,13 +7,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-func TestNamesOfObjects(t *testing.T) {
+func TestParseNamespacedName(t *testing.T) {
 	var got types.NamespacedName
-	require.NoError(t, named(&got)("cozy-etcd-operator/etcd-operator"))
+	require.NoError(t, parseNamespacedName(&got)("cozy-etcd-operator/etcd-operator"))
 	require.Equal(t, types.NamespacedName{Namespace: "cozy-etcd-operator", Name: "etcd-operator"}, got)
 	for _, bad := range []string{"x", "/x", "x/", "a/b/c"} {
-		require.ErrorContains(t, named(&got)(bad), bad)
+		require.ErrorContains(t, parseNamespacedName(&got)(bad), bad)
 	}
-	require.NoError(t, named(&got)(""))
+	require.NoError(t, parseNamespacedName(&got)(""))
 	require.Empty(t, got)
 }

@@ -28,7 +28,7 @@ func (c *counting) Add(r manager.Runnable) error {
 	return c.Manager.Add(r)
 }
 
-// Two controllers that make jobs for the same Plans would each back everything up.
+// If both controllers created jobs for the same Plans, every backup would run twice.
 func TestPlansAreLeftToCozystackOnRequest(t *testing.T) {
 	for argument, controllers := range map[string]int{"--plans=false": 0, "--plans=true": 1} {
 		var o options
@@ -36,7 +36,8 @@ func TestPlansAreLeftToCozystackOnRequest(t *testing.T) {
 		o.register(fs)
 		require.NoError(t, fs.Parse([]string{argument}))
 		mgr, err := ctrl.NewManager(&rest.Config{Host: "127.0.0.1:1"}, ctrl.Options{
-			Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+			Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
+			Controller:     config.Controller{SkipNameValidation: ptr.To(true)},
 			MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return meta.NewDefaultRESTMapper(nil), nil },
 		})
 		require.NoError(t, err)

@@ -21,19 +21,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
-// restoreTools returns what restores and their prechecks work with.
-func restoreTools(mgr ctrl.Manager, o options, prover *verifier.Prover) world.Tools {
-	records := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
+// restoreTools returns the dependencies of restores and their prechecks.
+func restoreTools(mgr ctrl.Manager, o options, v *verifier.Prover) world.Tools {
+	checkpoints := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
 	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
 	return world.Tools{
 		Client:           mgr.GetClient(),
 		Reader:           members.Whole{Reader: mgr.GetAPIReader()},
-		Records:          records,
+		Records:          checkpoints,
 		Sources:          location.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Artifacts:        prover,
+		Artifacts:        v,
 		Background:       world.NewBackground(),
 		Dialer:           etcd.NetDialer{Resolve: o.resolve},
-		WriteBacks:       &keysync.Desk{Openings: prover, DialSpace: etcd.NetDialer{Resolve: o.resolve}.DialSpace},
+		WriteBacks:       &keysync.Desk{Openings: v, DialSpace: etcd.NetDialer{Resolve: o.resolve}.DialSpace},
 		TLS:              members.FromSecrets(mgr.GetAPIReader()),
 		Events:           mgr.GetEventRecorder("etcd-controller"),
 		Now:              time.Now,
@@ -42,14 +42,16 @@ func restoreTools(mgr ctrl.Manager, o options, prover *verifier.Prover) world.To
 		Locks:            &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
 		QueueLimit:       o.queueLimit,
 		MissingFence:     o.missingFence,
-		MendCertificates: o.mend,
+		MendCertificates: o.fixCertificates,
 	}
 }
 
-// setupRestores adds the reconciler of RestoreJobs and the look-out for records that no job belongs to.
-func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+// setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
+func setupRestores(
+	mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler,
+) error {
 	r := &restorejob.Reconciler{
-		Tools:       restoreTools(mgr, o, prover),
+		Tools:       restoreTools(mgr, o, v),
 		Leases:      leases,
 		Wrap:        wrap,
 		Concurrency: o.concurrency,
@@ -64,16 +66,16 @@ func setupRestores(mgr ctrl.Manager, o options, leases cache.Cache, prover *veri
 		return fmt.Errorf("set up the uninstall of suspended HelmReleases: %w", err)
 	}
 	if err := (&restorejob.Seeds{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the release of restored members from their snapshots: %w", err)
+		return fmt.Errorf("set up the detachment of restored members from their snapshots: %w", err)
 	}
 	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Records, Jobs: mgr.GetAPIReader()}); err != nil {
-		return fmt.Errorf("set up the look-out for left-over records: %w", err)
+		return fmt.Errorf("set up the cleanup of orphaned checkpoints: %w", err)
 	}
 	if err := mgr.Add(r.Copies()); err != nil {
-		return fmt.Errorf("set up the removal of left-over copies: %w", err)
+		return fmt.Errorf("set up the cleanup of staged snapshots: %w", err)
 	}
 	if err := mgr.Add(&volumes.Sweeper{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: time.Now}); err != nil {
-		return fmt.Errorf("set up the return of kept volumes: %w", err)
+		return fmt.Errorf("set up the release of retained volumes: %w", err)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// byteSize is a flag of a Kubernetes quantity, such as 8Gi.
+// byteSize is a flag that takes a Kubernetes quantity, such as 8Gi.
 type byteSize int64
 
 // String implements flag.Value.
@@ -24,14 +24,14 @@ func (b *byteSize) String() string {
 func (b *byteSize) Set(s string) error {
 	q, err := resource.ParseQuantity(s)
 	if err != nil || q.Sign() < 0 {
-		return fmt.Errorf("%q is no size: write for example 8Gi", s)
+		return fmt.Errorf("%q is not a size: use a quantity such as 8Gi", s)
 	}
 	*b = byteSize(q.Value())
 	return nil
 }
 
-// newProver takes the scratch folder into use and removes what a controller that died has left there.
-func newProver(reader client.Reader, o options) (*verifier.Prover, error) {
+// newVerifier opens the scratch directory and deletes the files that a previous process left there.
+func newVerifier(reader client.Reader, o options) (*verifier.Prover, error) {
 	scratch, err := artifact.NewScratch(o.scratchDir, int64(o.scratchLimit), 1)
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
@@ -43,7 +43,7 @@ func newProver(reader client.Reader, o options) (*verifier.Prover, error) {
 	return &verifier.Prover{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
 }
 
-// etcdutlDir is the first of the usual folders that has an etcdutl. A restore that finds none of its minor is refused, so a lack of them shows then.
+// etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.
 func etcdutlDir() string {
 	program, err := os.Executable()
 	if err != nil {

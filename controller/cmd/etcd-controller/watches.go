@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// watchPatience is how long a watch may fail before the process counts as not ready: an API server that starts anew is no news.
-	watchPatience = 30 * time.Second
-	// watchSilence is how long after its last failure a watch counts as failing, unless it has caught up. The pauses between two attempts grow to a minute.
-	watchSilence = 2 * time.Minute
+	// watchGracePeriod is how long a watch may fail before the process is unready. It covers a restart of the API server.
+	watchGracePeriod = 30 * time.Second
+	// watchFailureTTL is how long a failure counts unless the watch makes progress. The retry interval grows to a minute.
+	watchFailureTTL = 2 * time.Minute
 )
 
-// watches knows which objects cannot be listed or watched: a right is missing, or their CustomResourceDefinition went away or cannot
-// convert them. The controllers then wait for ever, or work on what was true once, and nothing else would tell.
-type watches struct {
-	patience time.Duration
+// watchHealth tracks failing watches, caused by missing RBAC permissions or by a CRD that was deleted or cannot be converted. The
+// controllers would otherwise wait forever or act on stale data, with no visible sign.
+type watchHealth struct {
+	gracePeriod time.Duration
 
 	mu      sync.Mutex
 	failing map[*toolscache.Reflector]watchFailure
@@ -31,21 +31,21 @@ type watches struct {
 
 type watchFailure struct {
 	since, last time.Time
-	version     string // up to which the watch had come
+	version     string // the last synced resource version
 	err         error
 }
 
 // failed is a toolscache.WatchErrorHandlerWithContext.
-func (w *watches) failed(ctx context.Context, r *toolscache.Reflector, err error) {
+func (w *watchHealth) failed(ctx context.Context, r *toolscache.Reflector, err error) {
 	toolscache.DefaultWatchErrorHandler(ctx, r, err)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
-		return // the ordinary ends of a watch
+		return // a watch ended normally
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	f, known := w.failing[r]
-	if !known || f.over(r, now) {
+	if !known || f.resolved(r, now) {
 		f = watchFailure{since: now, version: r.LastSyncResourceVersion()}
 	}
 	f.last, f.err = now, err
@@ -55,21 +55,21 @@ func (w *watches) failed(ctx context.Context, r *toolscache.Reflector, err error
 	w.failing[r] = f
 }
 
-func (f watchFailure) over(r *toolscache.Reflector, now time.Time) bool {
-	return r.LastSyncResourceVersion() != f.version || now.Sub(f.last) > watchSilence
+func (f watchFailure) resolved(r *toolscache.Reflector, now time.Time) bool {
+	return r.LastSyncResourceVersion() != f.version || now.Sub(f.last) > watchFailureTTL
 }
 
-// check is the readiness detail.
-func (w *watches) check(*http.Request) error {
+// check is the readiness check.
+func (w *watchHealth) check(*http.Request) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	var errs []error
 	for r, f := range w.failing {
 		switch {
-		case f.over(r, now):
+		case f.resolved(r, now):
 			delete(w.failing, r)
-		case f.last.Sub(f.since) >= w.patience:
+		case f.last.Sub(f.since) >= w.gracePeriod:
 			errs = append(errs, fmt.Errorf("since %s: %w", f.since.UTC().Format(time.RFC3339), f.err))
 		}
 	}

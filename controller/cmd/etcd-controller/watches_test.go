@@ -18,28 +18,29 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-// Where nothing changes, a watch that goes on has no newer version to show for some time.
-func TestABrokenConnectionIsNoNews(t *testing.T) {
-	w := &watches{patience: 10 * time.Millisecond}
+// If nothing changes, a recovered watch has no newer resource version for some time.
+func TestSingleWatchFailureIsTolerated(t *testing.T) {
+	w := &watchHealth{gracePeriod: 10 * time.Millisecond}
 	quiet := toolscache.NewReflector(&toolscache.ListWatch{}, &backupsv1alpha1.Plan{}, toolscache.NewStore(toolscache.MetaNamespaceKeyFunc), 0)
 	w.failed(t.Context(), quiet, errors.New("connection reset by peer"))
-	time.Sleep(2 * w.patience)
+	time.Sleep(2 * w.gracePeriod)
 	require.NoError(t, w.check(nil))
 	w.failed(t.Context(), quiet, errors.New("connection reset by peer"))
 	require.ErrorContains(t, w.check(nil), "connection reset by peer")
 }
 
-// A controller without the right to list one kind starts none of its work. That shows in the readiness, and goes away with the cause.
-func TestAMissingRightShowsInTheReadiness(t *testing.T) {
-	plane := &shared.ControlPlane{Name: "watches"}
-	t.Cleanup(plane.Stop)
-	e := plane.Env(t)
+// A controller that cannot list one kind starts no work at all.
+func TestMissingPermissionFailsReadiness(t *testing.T) {
+	controlPlane := &shared.ControlPlane{Name: "watches"}
+	t.Cleanup(controlPlane.Stop)
+	e := controlPlane.Env(t)
 	config := rest.CopyConfig(e.Config)
 	config.Impersonate = rest.ImpersonationConfig{UserName: "nobody"}
-	w := &watches{patience: time.Second}
+	w := &watchHealth{gracePeriod: time.Second}
 	first := make(chan error, 1)
 	plans, err := cache.New(config, cache.Options{
-		Scheme: api.NewScheme(), Mapper: e.Client.RESTMapper(), DefaultWatchErrorHandler: func(ctx context.Context, r *toolscache.Reflector, err error) {
+		Scheme: api.NewScheme(), Mapper: e.Client.RESTMapper(), DefaultWatchErrorHandler: func(ctx context.Context, r *toolscache.Reflector,
+			err error) {
 			w.failed(ctx, r, err)
 			select {
 			case first <- w.check(nil):
@@ -51,7 +52,7 @@ func TestAMissingRightShowsInTheReadiness(t *testing.T) {
 	go func() { _ = plans.Start(t.Context()) }()
 	_, err = plans.GetInformer(t.Context(), &backupsv1alpha1.Plan{}, cache.BlockUntilSynced(false))
 	require.NoError(t, err)
-	require.NoError(t, <-first, "one failure is no news")
+	require.NoError(t, <-first, "a single failure is tolerated")
 	require.Eventually(t, func() bool { return w.check(nil) != nil }, time.Minute, 50*time.Millisecond)
 	require.ErrorContains(t, w.check(nil), `cannot list resource "plans"`)
 

@@ -1,8 +1,9 @@
-// Package credentials copies the platform's S3 credentials into the namespaces whose jobs need them, as Cozystack's own backup driver does: under the same name, with the same label, and with the keys by
-// which the drivers of all applications read them.
+// Package credentials copies the platform's S3 credentials into the namespaces whose jobs need them. The copy has the same name, label and
+// keys as that of Cozystack's built-in driver, because the drivers of other applications read it too.
 package credentials
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -23,16 +24,15 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// CopyName is what Cozystack's strategies call the copy.
+// SecretName is the name of the copy, as Cozystack's strategies expect it.
 const CopyName = "cozy-backups-creds"
 
-// fieldManager owns what this package writes.
 const fieldManager = "cozy-etcd-credentials"
 
-// noVersion is older than any object: what is applied with it is created, or refused where somebody was faster.
+// noVersion is older than any object. An apply with it creates the Secret, or conflicts if another client created it first.
 const noVersion = "1"
 
-// Keys of the source, as Cozystack's buckets have them.
+// Keys of the source Secret, as in Cozystack's bucket credentials.
 const (
 	keyID       = "accessKey"
 	keySecret   = "secretKey"
@@ -41,7 +41,7 @@ const (
 	keyRegion   = "region"
 )
 
-// Copier makes the copies. Nil, and one without a source, copies nothing.
+// Copier creates and refreshes the copies. A nil Copier, or one without a Source, does nothing.
 type Copier struct {
 	Client client.Client
 	Reader client.Reader // uncached
@@ -49,35 +49,37 @@ type Copier struct {
 	Source types.NamespacedName
 }
 
-// An apply is authorized by the name, creations included, which a plain create is not.
+// RBAC can restrict an apply to a name even if it creates the object. It cannot restrict a plain create.
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,resourceNames=cozy-backups-creds,verbs=create;patch
 
-// Refresh brings the copy in a namespace up to date where the destination reads its credentials from there.
+// Refresh updates the copy in a namespace, if the destination uses it.
 func (c *Copier) Refresh(ctx context.Context, namespace string, to backupstrategy.Destination) error {
 	if !c.copies(to) {
 		return nil
 	}
-	there := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(there), there); client.IgnoreNotFound(err) != nil {
+	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}}
+	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", CopyName, err)
 	}
-	return c.Renew(ctx, c.Reader, there, to)
+	return c.Renew(ctx, c.Reader, existing, to)
 }
 
-// Renew does the same to a Secret that was read already; one without a resource version does not exist. A Secret without the label of copies is somebody's own and stays as it is. So does a copy
-// that cannot be refreshed: a restore must not fail for a source that it does not need. Copies are never removed, as others read them, and so does each Pod of a member that was restored.
-func (c *Copier) Renew(ctx context.Context, reader client.Reader, there *corev1.Secret, to backupstrategy.Destination) error {
-	missing := there.ResourceVersion == ""
-	if !c.copies(to) || !missing && there.Labels[backupsv1alpha1.LabelManagedBy] != backupsv1alpha1.LabelManagedByCozystackBackup {
+// RefreshSecret is Refresh for a Secret that has already been read. One without a resource version does not exist.
+//
+// A Secret without the managed-by label belongs to a user and is not changed. A failure to refresh an existing copy is only logged, because
+// a restore does not need the source. Copies are never deleted: other drivers and the Pods of restored members read them.
+func (c *Copier) Renew(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
+	missing := existing.ResourceVersion == ""
+	if !c.copies(to) || !missing && existing.Labels[backupsv1alpha1.LabelManagedBy] != backupsv1alpha1.LabelManagedByCozystackBackup {
 		return nil
 	}
-	if err := c.copy(ctx, reader, there, to); err != nil {
-		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, there.Namespace, CopyName, err)
+	if err := c.copy(ctx, reader, existing, to); err != nil {
+		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, existing.Namespace, CopyName, err)
 		if missing {
 			return err
 		}
-		log.FromContext(ctx).Error(err, "the S3 credentials in a namespace are not refreshed")
+		log.FromContext(ctx).Error(err, "cannot refresh the S3 credentials in a namespace")
 	}
 	return nil
 }
@@ -86,27 +88,27 @@ func (c *Copier) copies(to backupstrategy.Destination) bool {
 	return c != nil && c.Source.Name != "" && to.CredentialsSecretName == CopyName
 }
 
-func (c *Copier) copy(ctx context.Context, reader client.Reader, there *corev1.Secret, to backupstrategy.Destination) error {
+func (c *Copier) copy(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
 	source := &corev1.Secret{}
 	if err := reader.Get(ctx, c.Source, source); err != nil {
 		return err
 	}
-	data, err := forEveryDriver(source.Data, to)
-	if err != nil || maps.EqualFunc(data, there.Data, func(a, b []byte) bool { return string(a) == string(b) }) {
+	data, err := secretData(source.Data, to)
+	if err != nil || maps.EqualFunc(data, existing.Data, bytes.Equal) {
 		return err
 	}
-	wanted := corev1ac.Secret(CopyName, there.Namespace).WithResourceVersion(cmp.Or(there.ResourceVersion, noVersion)).
+	wanted := corev1ac.Secret(CopyName, existing.Namespace).WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
 		WithLabels(map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}).
 		WithType(corev1.SecretTypeOpaque).WithData(data)
 	if err := c.Client.Apply(ctx, wanted, client.FieldOwner(fieldManager), client.ForceOwnership); err != nil {
 		return err
 	}
-	there.ResourceVersion, there.Data = *wanted.ResourceVersion, wanted.Data
+	existing.ResourceVersion, existing.Data = *wanted.ResourceVersion, wanted.Data
 	return nil
 }
 
-// forEveryDriver has the credentials in the forms in which the operators of all applications read them. What the source does not say of the store, the strategy does.
-func forEveryDriver(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
+// secretData returns the credentials in the formats of all applications' operators. The strategy supplies what the source lacks.
+func secretData(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
 	for _, key := range []string{keyID, keySecret} {
 		if problem := backupstrategy.CredentialProblem(source[key]); problem != "" {
 			return nil, fmt.Errorf("key %s %s", key, problem)
@@ -126,7 +128,8 @@ func forEveryDriver(source map[string][]byte, to backupstrategy.Destination) (ma
 	}
 	data := map[string][]byte{
 		etcdv1alpha2.AccessKeyIDKey: []byte(id), etcdv1alpha2.SecretAccessKeyKey: []byte(secret), // etcd, Postgres, MariaDB
-		keyID: []byte(id), keySecret: []byte(secret), keyEndpoint: []byte(host), "forcePathStyle": []byte(strconv.FormatBool(to.ForcePathStyle)), // ClickHouse
+		keyID: []byte(id), keySecret: []byte(secret), keyEndpoint: []byte(host), // ClickHouse
+		"forcePathStyle":        []byte(strconv.FormatBool(to.ForcePathStyle)),                                               // ClickHouse
 		"cloud":                 fmt.Appendf(nil, "[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n", id, secret), // Velero
 		"blob_credentials.json": blob,                                                                                        // FoundationDB
 	}

@@ -24,20 +24,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-var plane = &shared.ControlPlane{Name: "credentials"}
+var controlPlane = &shared.ControlPlane{Name: "credentials"}
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	plane.Stop()
+	controlPlane.Stop()
 	os.Exit(code)
 }
 
-var destination = backupstrategy.Destination{Endpoint: "https://s3.example", Region: "us-east-1", ForcePathStyle: true, CredentialsSecretName: CopyName}
+var destination = backupstrategy.Destination{
+	Endpoint: "https://s3.example", Region: "us-east-1", ForcePathStyle: true, CredentialsSecretName: CopyName,
+}
 
-// platform has the administrator's Secret where Cozystack keeps it.
-func platform(t *testing.T) (*Copier, client.Client) {
+// newCopier creates the administrator's Secret where Cozystack keeps it.
+func newCopier(t *testing.T) (*Copier, client.Client) {
 	t.Helper()
-	e := plane.Env(t)
+	e := controlPlane.Env(t)
 	require.NoError(t, e.Namespace(t.Context(), stockdriver.SourceNamespace))
 	source := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
@@ -45,12 +47,12 @@ func platform(t *testing.T) (*Copier, client.Client) {
 	}
 	require.NoError(t, e.Client.Create(t.Context(), source))
 	t.Cleanup(func() { _ = e.Client.Delete(context.Background(), source) })
-	allowed := withRights(t, e)
+	allowed := clientWithChartRBAC(t, e)
 	return &Copier{Client: allowed, Reader: allowed, Source: client.ObjectKeyFromObject(source)}, e.Client
 }
 
-// withRights acts with no more than what the chart grants where copies are made.
-func withRights(t *testing.T, e *env.Env) client.Client {
+// clientWithChartRBAC returns a client that has only the permissions that the chart grants.
+func clientWithChartRBAC(t *testing.T, e *env.Env) client.Client {
 	t.Helper()
 	root, err := env.Root()
 	require.NoError(t, err)
@@ -77,21 +79,24 @@ func read(t *testing.T, c client.Client, namespace string) *corev1.Secret {
 	return secret
 }
 
-// The copy is the one that Cozystack's driver makes, so either may refresh the other's, and Postgres and the rest read on.
-func TestTheCopyIsThatOfCozystacksDriver(t *testing.T) {
+// Both drivers must be able to refresh each other's copy without breaking Postgres and other applications.
+func TestCopyMatchesTheBuiltInDriver(t *testing.T) {
 	ctx := t.Context()
-	copier, c := platform(t)
-	d, err := stockdriver.Start(ctx, stockdriver.Options{Config: plane.Env(t).Config, NoLease: true})
+	copier, c := newCopier(t)
+	d, err := stockdriver.Start(ctx, stockdriver.Options{Config: controlPlane.Env(t).Config, NoLease: true})
 	require.NoError(t, err)
-	theirs, ours, group := plane.Namespace(t), plane.Namespace(t), strategyv1alpha1.Group
-	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "others"}, Spec: backupsv1alpha1.BackupClassSpec{
-		Strategies: []backupsv1alpha1.BackupClassStrategy{{
-			Application: backupsv1alpha1.ApplicationSelector{Kind: "Postgres"}, StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "CNPG", Name: "x"},
-		}},
-	}}))
-	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: theirs, Name: "b"}, Spec: backupsv1alpha1.BackupJobSpec{
-		BackupClassName: "others", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"},
-	}}))
+	theirs, ours, group := controlPlane.Namespace(t), controlPlane.Namespace(t), strategyv1alpha1.Group
+	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "others"},
+		Spec: backupsv1alpha1.BackupClassSpec{
+			Strategies: []backupsv1alpha1.BackupClassStrategy{{
+				Application: backupsv1alpha1.ApplicationSelector{Kind: "Postgres"},
+				StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "CNPG", Name: "x"},
+			}},
+		}}))
+	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: theirs, Name: "b"},
+		Spec: backupsv1alpha1.BackupJobSpec{
+			BackupClassName: "others", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"},
+		}}))
 	require.Eventually(t, func() bool {
 		return c.Get(ctx, types.NamespacedName{Namespace: theirs, Name: CopyName}, &corev1.Secret{}) == nil
 	}, time.Minute, 20*time.Millisecond)
@@ -103,7 +108,9 @@ func TestTheCopyIsThatOfCozystacksDriver(t *testing.T) {
 	require.Equal(t, want.Labels, got.Labels)
 	require.Equal(t, want.Type, got.Type)
 
-	require.NoError(t, c.Patch(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name}},
+	require.NoError(t, c.Patch(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name},
+	},
 		client.RawPatch(types.MergePatchType, []byte(`{"stringData":{"secretKey":"second"}}`))))
 	for _, namespace := range []string{theirs, ours} {
 		require.NoError(t, copier.Refresh(ctx, namespace, destination))
@@ -111,10 +118,10 @@ func TestTheCopyIsThatOfCozystacksDriver(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotCopied(t *testing.T) {
+func TestOtherSecretsAreNotChanged(t *testing.T) {
 	ctx := t.Context()
-	copier, c := platform(t)
-	namespace := plane.Namespace(t)
+	copier, c := newCopier(t)
+	namespace := controlPlane.Namespace(t)
 	other := destination
 	other.CredentialsSecretName = "of-the-tenant"
 	require.NoError(t, copier.Refresh(ctx, namespace, other))
@@ -124,22 +131,26 @@ func TestWhatIsNotCopied(t *testing.T) {
 	require.NoError(t, c.List(ctx, secrets, client.InNamespace(namespace)))
 	require.Empty(t, secrets.Items)
 
-	own := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"}}
+	own := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"},
+	}
 	require.NoError(t, c.Create(ctx, own))
 	require.NoError(t, copier.Refresh(ctx, namespace, destination))
-	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion, "somebody else has made it")
+	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion, "a user created it")
 	err := copier.copy(ctx, c, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}, destination)
-	require.True(t, apierrors.IsConflict(err), "also where it came to be just now: %v", err)
+	require.True(t, apierrors.IsConflict(err), "even if it was created concurrently: %v", err)
 	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion)
 }
 
-// Without its source a copy still opens the store, and a restore needs no more.
-func TestASourceThatIsGone(t *testing.T) {
+// An existing copy is enough for a restore.
+func TestMissingSourceKeepsExistingCopies(t *testing.T) {
 	ctx := t.Context()
-	copier, c := platform(t)
-	with, without := plane.Namespace(t), plane.Namespace(t)
+	copier, c := newCopier(t)
+	with, without := controlPlane.Namespace(t), controlPlane.Namespace(t)
 	require.NoError(t, copier.Refresh(ctx, with, destination))
-	require.NoError(t, c.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name}}))
+	require.NoError(t, c.Delete(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name},
+	}))
 	require.NoError(t, copier.Refresh(ctx, with, destination))
 	require.Equal(t, "first", string(read(t, c, with).Data["AWS_SECRET_ACCESS_KEY"]))
 	require.ErrorContains(t, copier.Refresh(ctx, without, destination), copier.Source.String())

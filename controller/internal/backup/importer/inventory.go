@@ -1,4 +1,4 @@
-// Package importer tells what a bucket holds, and makes Backups of it where the Kubernetes cluster that knew them is gone.
+// Package importer lists the snapshots in a bucket and creates Backups for them, for disaster recovery in a new Kubernetes cluster.
 package importer
 
 import (
@@ -18,28 +18,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Bucket is read and listed, and never written.
+// Bucket gives read-only access to a bucket.
 type Bucket interface {
 	store.Reader
 	store.Lister
 }
 
-// Outcome is what became of an object.
+// Outcome is the result of importing one object.
 type Outcome string
 
-// Outcomes.
+// Values of Outcome.
 const (
 	Found    Outcome = "Found"    // it can be imported
-	Imported Outcome = "Imported" // there is a Backup of it now
-	Present  Outcome = "Present"  // there was one before
-	Refused  Outcome = "Refused"  // Problem says why
+	Imported Outcome = "Imported" // this run created it
+	Present  Outcome = "Present"  // it already existed
+	Refused  Outcome = "Refused"  // see Problem
 )
 
 // Item is one snapshot in the bucket.
 type Item struct {
 	Key       string `json:"key"`
 	SizeBytes int64  `json:"sizeBytes"`
-	// Manifest tells that what follows comes from the manifest, and not from the snapshot's own content.
+	// Manifest means that the following fields come from the manifest instead of the snapshot's content.
 	Manifest      bool                                  `json:"manifest"`
 	Namespace     string                                `json:"namespace,omitempty"`
 	Application   string                                `json:"application,omitempty"`
@@ -51,52 +51,52 @@ type Item struct {
 	Lineage string `json:"lineage,omitempty"`
 	// SafetyFor names the RestoreJob whose safety snapshot it is.
 	SafetyFor string `json:"safetyFor,omitempty"`
-	// Sealed tells that the Secrets of the control planes lie beside it, encrypted.
+	// Sealed means that the encrypted Secrets of the control planes are stored with the snapshot.
 	Sealed  bool    `json:"sealed,omitempty"`
 	Outcome Outcome `json:"outcome"`
 	Problem string  `json:"problem,omitempty"`
 
 	request backupstrategy.BackupRequest
-	// beside has the sizes of the objects that belong to the snapshot, by their suffix.
-	beside map[string]int64
+	// companions holds the sizes of the manifest and the sealed keys, by suffix.
+	companions map[string]int64
 }
 
 func (i *Item) refuse(format string, args ...any) {
 	i.Outcome, i.Problem = Refused, fmt.Sprintf(format, args...)
 }
 
-// Inventory looks through the part of a bucket that a strategy writes to.
+// Inventory lists the part of a bucket that a strategy writes to.
 type Inventory struct {
-	Bucket Bucket
-	Places Places
+	Bucket       Bucket
+	Destinations Destinations
 	// Newest limits the snapshots of each lineage, and skips safety snapshots and half-restored ones; 0 means all.
 	Newest int
-	// Namespace, where it is set, is the only one.
+	// Namespace, if set, selects one namespace.
 	Namespace string
-	// Lineage, if set, is the only one.
+	// Lineage, if set, selects one lineage.
 	Lineage string
 
-	// Skipped lists the objects that the last call of Find passed over.
+	// Skipped lists the objects that the last call of Find skipped.
 	Skipped []Skip
 }
 
-// readers is how many objects are looked at side by side.
-const readers = 16
+// concurrentReads is the number of objects that are inspected in parallel.
+const concurrentReads = 16
 
 const snapshotSuffix = ".db"
 
-// Find lists the snapshots, by namespace and time.
+// Find lists the snapshots, sorted by namespace and time.
 func (v *Inventory) Find(ctx context.Context) ([]*Item, error) {
 	v.Skipped = nil
 	items, err := v.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	items = v.limitUndescribed(items)
+	items = v.limitWithoutManifest(items)
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(readers)
+	group.SetLimit(concurrentReads)
 	for _, item := range items {
-		group.Go(func() error { return v.look(groupCtx, item) })
+		group.Go(func() error { return v.inspect(groupCtx, item) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (v *Inventory) Find(ctx context.Context) ([]*Item, error) {
 
 // list returns an item for each snapshot in the bucket.
 func (v *Inventory) list(ctx context.Context) (items []*Item, err error) {
-	prefix, err := v.Places.Prefix(v.Namespace)
+	prefix, err := v.Destinations.Prefix(v.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (v *Inventory) list(ctx context.Context) (items []*Item, err error) {
 		}
 		switch _, prepared := artifact.PreparedFor(o.Key); {
 		case prepared:
-			v.skip(o.Key, "temporary copy made by a restore")
+			v.skip(o.Key, "staged snapshot of a restore")
 		case strings.HasSuffix(o.Key, snapshotSuffix):
 			items = append(items, &Item{Key: o.Key, SizeBytes: o.Size, TakenAt: o.Modified.UTC(), Outcome: Found})
 		case !strings.HasSuffix(o.Key, "/"): // some stores list folders
@@ -144,24 +144,24 @@ func (v *Inventory) list(ctx context.Context) (items []*Item, err error) {
 
 // claim takes the manifest and the sealed keys of a snapshot out of the other objects.
 func (i *Item) claim(others map[string]int64) {
-	i.beside = map[string]int64{}
+	i.companions = map[string]int64{}
 	for _, suffix := range []string{backupstrategy.ManifestSuffix, backupstrategy.SecretsSuffix} {
-		if size, there := others[i.Key+suffix]; there {
-			i.beside[suffix] = size
+		if size, ok := others[i.Key+suffix]; ok {
+			i.companions[suffix] = size
 			delete(others, i.Key+suffix)
 		}
 	}
-	_, i.Sealed = i.beside[backupstrategy.SecretsSuffix]
+	_, i.Sealed = i.companions[backupstrategy.SecretsSuffix]
 }
 
-func (i *Item) described() bool {
-	_, there := i.beside[backupstrategy.ManifestSuffix]
-	return there
+func (i *Item) hasManifest() bool {
+	_, ok := i.companions[backupstrategy.ManifestSuffix]
+	return ok
 }
 
-// readBeside reads an object that belongs to a snapshot. One that is too large is a terminal error, which affects this snapshot only.
-func (v *Inventory) readBeside(ctx context.Context, item *Item, suffix string, limit int64) ([]byte, error) {
-	if size := item.beside[suffix]; size > limit {
+// readCompanion reads a manifest or sealed keys. An oversized file is a terminal error, which affects this snapshot only.
+func (v *Inventory) readCompanion(ctx context.Context, item *Item, suffix string, limit int64) ([]byte, error) {
+	if size := item.companions[suffix]; size > limit {
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid, "its %s file has %d bytes; the limit is %d", suffix, size, limit)
 	}
 	return store.Text(ctx, v.Bucket, item.Key+suffix, limit)

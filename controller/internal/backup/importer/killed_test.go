@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
 
-// An import that dies after any write is ended by the next one.
+// An import that is killed after any write is completed by the next one.
 func TestKilledAfterEachWrite(t *testing.T) {
 	ctx, c := t.Context(), controlPlane.Env(t).Client
 	pair, err := age.GenerateX25519Identity()
@@ -29,26 +29,29 @@ func TestKilledAfterEachWrite(t *testing.T) {
 		for _, name := range []string{"one", "two"} {
 			key := fmt.Sprintf("here/%s/etcd/%s-1.db", namespace, name)
 			stored(t, m, key, namespace, name, backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"})
-			sealed, err := sealing.Seal([]sealing.Secret{{Namespace: namespace, Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("x")}}}, []age.Recipient{pair.Recipient()})
+			sealed, err := sealing.Seal([]sealing.Secret{{Namespace: namespace, Name: "kube-ca", ControlPlane: "kube",
+				Data: map[string][]byte{"ca.key": []byte("x")}}}, []age.Recipient{pair.Recipient()})
 			require.NoError(t, err)
 			require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(sealed)))
 		}
-		bring := func(c client.Client) error {
-			v, k := &Inventory{Bucket: m, Places: places()}, Keeper{Client: c, Keys: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
+		runImport := func(c client.Client) error {
+			v, k := &Inventory{Bucket: m, Destinations: destinations()}, Importer{
+				Client: c, Credentials: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")},
+			}
 			items, err := v.Find(ctx)
 			require.NoError(t, err)
-			if _, err := k.Keep(ctx, items); err != nil {
+			if _, err := k.CreateBackups(ctx, items); err != nil {
 				return err
 			}
 			secrets, err := v.Unseal(ctx, items, []age.Identity{pair})
 			require.NoError(t, err)
-			return k.Return(ctx, secrets)
+			return k.CreateSecrets(ctx, secrets)
 		}
-		err := bring(faults.Mortal(c, writes))
+		err := runImport(faults.Mortal(c, writes))
 		if dead = errors.Is(err, faults.ErrDead); !dead {
 			require.NoError(t, err)
 		}
-		require.NoError(t, bring(c))
+		require.NoError(t, runImport(c))
 		backups, secrets := &backupsv1alpha1.BackupList{}, &corev1.SecretList{}
 		require.NoError(t, c.List(ctx, backups, client.InNamespace(namespace)))
 		require.NoError(t, c.List(ctx, secrets, client.InNamespace(namespace)))

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// Skip is an object in the bucket that the import passes over.
+// Skip is an object in the bucket that the import skips.
 type Skip struct {
 	Key    string `json:"key"`
 	Reason string `json:"reason"`
@@ -25,11 +25,11 @@ func newestFirst(a, b *Item) int {
 	return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(a.Key, b.Key))
 }
 
-// limitUndescribed applies Newest to the snapshots without a manifest before they are opened. Their lineage is unknown anyway.
-func (v *Inventory) limitUndescribed(items []*Item) []*Item {
+// limitWithoutManifest applies Newest to the snapshots without a manifest before they are opened. Their lineage is unknown anyway.
+func (v *Inventory) limitWithoutManifest(items []*Item) []*Item {
 	counts := map[string]int{}
 	return v.filter(items, func(item *Item) string {
-		if item.described() {
+		if item.hasManifest() {
 			return ""
 		}
 		return v.count(counts, path.Dir(item.Key))

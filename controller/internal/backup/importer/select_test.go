@@ -61,8 +61,10 @@ func (b *fakeBucket) snapshot(folder, namespace, name string, facts backupstrate
 // sealed stores a snapshot that lists control plane a/kube. Its schema and CA key are both the snapshot's name.
 func (b *fakeBucket) sealed(folder, namespace, name, lineage string) string {
 	b.Helper()
-	planes := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStore: "a", DataStoreSchema: name}}
-	key := b.snapshot(folder, namespace, name, backupstrategy.Facts{Lineage: lineage, ControlPlanes: backupstrategy.EncodeControlPlanes(planes)})
+	controlPlanes := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStore: "a", DataStoreSchema: name}}
+	key := b.snapshot(folder, namespace, name, backupstrategy.Facts{
+		Lineage: lineage, ControlPlanes: backupstrategy.EncodeControlPlanes(controlPlanes),
+	})
 	secret := sealing.Secret{Namespace: "a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte(name)}}
 	text, err := sealing.Seal([]sealing.Secret{secret}, []age.Recipient{b.identity.Recipient()})
 	require.NoError(b, err)
@@ -73,7 +75,7 @@ func (b *fakeBucket) sealed(folder, namespace, name, lineage string) string {
 // find returns the names of the Backups and the CA keys that would be imported, and the table.
 func (b *fakeBucket) find(v *Inventory) (backups, keys []string, table string) {
 	b.Helper()
-	v.Bucket, v.Places = b.Memory, places()
+	v.Bucket, v.Destinations = b.Memory, destinations()
 	items, err := v.Find(b.Context())
 	require.NoError(b, err)
 	secrets, err := v.Unseal(b.Context(), items, []age.Identity{b.identity})
@@ -97,7 +99,9 @@ func TestNewestWorksPerLineageAndSkipsSafetySnapshots(t *testing.T) {
 	b := newFakeBucket(t)
 	b.snapshot("a", "a", "older", backupstrategy.Facts{Lineage: withData})
 	b.snapshot("a", "a", "data", backupstrategy.Facts{Lineage: withData})
-	b.snapshot("a", "a", "half", backupstrategy.Facts{Lineage: withData, ControlPlanes: `[{"namespace":"a","name":"kube","halfRestored":true}]`})
+	b.snapshot("a", "a", "half", backupstrategy.Facts{
+		Lineage: withData, ControlPlanes: `[{"namespace":"a","name":"kube","halfRestored":true}]`,
+	})
 	b.put(b.snapshot("a", "a", "truncated", backupstrategy.Facts{Lineage: withData}), []byte("x"))
 	b.snapshot("a", "a", "undo", backupstrategy.Facts{Lineage: empty, SafetyFor: "undo"})
 	backups, _, table := b.find(&Inventory{Newest: 1})
@@ -125,7 +129,7 @@ func TestEverySkippedObjectHasAReason(t *testing.T) {
 		{"here/a/etcd/\x1b[2J", "not a snapshot: the name does not end in .db"},
 		{"here/a/etcd/copy.db.gz", "not a snapshot: the name does not end in .db"},
 		{"here/a/etcd/lost.db.json", "its snapshot is missing"},
-		{"here/a/etcd/one.prepared-0b7a.db", "temporary copy made by a restore"},
+		{"here/a/etcd/one.prepared-0b7a.db", "staged snapshot of a restore"},
 	}, v.Skipped)
 	require.Contains(t, table, "\n1 snapshot: ")
 	require.NotContains(t, table, "\x1b")
@@ -168,5 +172,5 @@ func TestManifestsOfAnEarlierReleaseAreImported(t *testing.T) {
 	}
 	backups, _, table := b.find(&Inventory{})
 	require.Len(t, backups, 2)
-	require.Regexp(t, `(?m)^a/kube +a +a_kube +a_kube +a/etcd +0b7a1f0e$`, table, "the cluster's UID stands for the lineage")
+	require.Regexp(t, `(?m)^a/kube +a +a_kube +a_kube +a/etcd +0b7a1f0e$`, table, "the cluster's UID serves as the lineage")
 }

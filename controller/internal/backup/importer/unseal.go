@@ -20,12 +20,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// PlaneSecret is a Secret without which a control plane would be another one to its nodes and users.
-type PlaneSecret struct {
+// ControlPlaneSecret holds CA or service-account keys. Without them, nodes and users would not trust a recreated control plane.
+type ControlPlaneSecret struct {
 	Namespace    string  `json:"namespace"`
 	Name         string  `json:"name,omitempty"`
 	ControlPlane string  `json:"controlPlane,omitempty"`
-	Backup       string  `json:"backup"` // beside whose object it lies
+	Backup       string  `json:"backup"` // the Backup with which it is stored
 	Lineage      string  `json:"lineage,omitempty"`
 	Outcome      Outcome `json:"outcome"`
 	Problem      string  `json:"problem,omitempty"`
@@ -33,14 +33,14 @@ type PlaneSecret struct {
 	content sealing.Secret
 }
 
-func (s *PlaneSecret) refuse(format string, args ...any) {
+func (s *ControlPlaneSecret) refuse(format string, args ...any) {
 	s.Outcome, s.Problem = Refused, fmt.Sprintf(format, args...)
 }
 
-// Unseal reads the Secrets beside the snapshots. For each control plane it takes the latest of each lineage that lists it.
-// Each namespace is read on its own, so a manifest in one tenant's folder cannot hide the keys in another's.
-func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identity) ([]*PlaneSecret, error) {
-	var found []*PlaneSecret
+// Unseal decrypts the Secrets that are stored with the snapshots. For each control plane it takes the latest of each lineage. Each
+// namespace is read on its own, so a manifest in one tenant's folder cannot hide the keys in another's.
+func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identity) ([]*ControlPlaneSecret, error) {
+	var found []*ControlPlaneSecret
 	known := map[[4]string]bool{}
 	for _, item := range slices.SortedFunc(slices.Values(items), newestFirst) {
 		id := func(p backupstrategy.ManifestControlPlane) [4]string {
@@ -58,32 +58,36 @@ func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identi
 			found = append(found, refused)
 		}
 		for _, p := range item.ControlPlanes {
-			of := slices.DeleteFunc(slices.Clone(secrets), func(s sealing.Secret) bool { return s.Namespace != p.Namespace || s.ControlPlane != p.Name })
+			of := slices.DeleteFunc(slices.Clone(secrets), func(s sealing.Secret) bool {
+				return s.Namespace != p.Namespace || s.ControlPlane != p.Name
+			})
 			if len(of) == 0 || !unknown(p) {
 				continue
 			}
 			known[id(p)] = true
 			for _, s := range of {
-				found = append(found, v.planeSecret(item, s))
+				found = append(found, v.checkSecret(item, s))
 			}
 		}
 	}
 	found = reconcileLineages(found)
-	slices.SortStableFunc(found, func(a, b *PlaneSecret) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
+	slices.SortStableFunc(found, func(a, b *ControlPlaneSecret) int {
+		return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name)
+	})
 	return found, nil
 }
 
 // reconcileLineages keeps one copy of each Secret. If lineages disagree on a control plane's keys, all its Secrets are refused:
 // the newest may belong to a control plane that was recreated on an empty etcd.
-func reconcileLineages(secrets []*PlaneSecret) []*PlaneSecret {
-	var kept []*PlaneSecret
-	first, disputed := map[string]*PlaneSecret{}, map[string]bool{}
+func reconcileLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
+	var kept []*ControlPlaneSecret
+	first, disputed := map[string]*ControlPlaneSecret{}, map[string]bool{}
 	for _, s := range secrets {
 		if s.Outcome == Found {
 			switch other := first[s.Namespace+"/"+s.Name]; {
 			case other == nil:
 				first[s.Namespace+"/"+s.Name] = s
-			case holds(other.content.Data, s.content.Data):
+			case containsAll(other.content.Data, s.content.Data):
 				continue
 			default:
 				disputed[s.Namespace+"/"+s.ControlPlane] = true
@@ -99,9 +103,9 @@ func reconcileLineages(secrets []*PlaneSecret) []*PlaneSecret {
 	return kept
 }
 
-// unsealOne reads what lies beside one snapshot. Only a store that does not answer is an error.
-func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identity) ([]sealing.Secret, *PlaneSecret, error) {
-	text, err := v.readBeside(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
+// unsealOne decrypts the Secrets of one snapshot. It returns an error only if the object store is unavailable.
+func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identity) ([]sealing.Secret, *ControlPlaneSecret, error) {
+	text, err := v.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
 	if err != nil && fault.ClassOf(err) != fault.Terminal {
 		return nil, nil, err
 	}
@@ -112,65 +116,71 @@ func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identi
 	if err == nil {
 		return secrets, nil, nil
 	}
-	refused := &PlaneSecret{Namespace: item.Namespace, Backup: item.Backup}
+	refused := &ControlPlaneSecret{Namespace: item.Namespace, Backup: item.Backup}
 	refused.refuse("%s%s: %v", item.Key, backupstrategy.SecretsSuffix, err)
 	return nil, refused, nil
 }
 
-// maxSealed bounds what is read of an encrypted document. A control plane takes about 10 KiB of it.
+// maxSealed bounds the size of an encrypted document. A control plane takes about 10 KiB of it.
 const maxSealed = 64 << 20
 
-// planeSecret trusts a document no more than the folder that it lies in: whoever writes there could give a control plane keys of his own.
-func (v *Inventory) planeSecret(item *Item, content sealing.Secret) *PlaneSecret {
-	s := &PlaneSecret{Namespace: content.Namespace, Name: content.Name, ControlPlane: content.ControlPlane, Backup: item.Backup, Outcome: Found, content: content}
-	s.Lineage = item.Lineage
+// checkSecret trusts a document only as far as its folder: a client with write access there could plant its own keys.
+func (v *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPlaneSecret {
+	s := &ControlPlaneSecret{
+		Namespace: content.Namespace, Name: content.Name, ControlPlane: content.ControlPlane, Backup: item.Backup, Outcome: Found,
+		Lineage: item.Lineage, content: content,
+	}
 	switch {
-	case !named(s.Name) || !strings.HasPrefix(s.Name, s.ControlPlane+"-"):
+	case !validNames(s.Name) || !strings.HasPrefix(s.Name, s.ControlPlane+"-"):
 		s.Name = ""
-		s.refuse("no Secret of this control plane is called so")
+		s.refuse("the name is not valid for a Secret of this control plane")
 	case s.Namespace != item.Namespace && v.Namespace == "":
-		s.refuse("its etcd is of namespace %q: where you trust everybody who could write to that one's folder, import it with --tenant %s", item.Namespace, item.Namespace)
+		s.refuse("its etcd is in namespace %q: if you trust every writer of that namespace's folder, import it with --tenant %s",
+			item.Namespace, item.Namespace)
 	}
 	return s
 }
 
-// Return writes the Secrets that are not there. None is ever overwritten.
-func (k Keeper) Return(ctx context.Context, secrets []*PlaneSecret) error {
+// CreateSecrets creates the missing Secrets. It never overwrites one.
+func (k Importer) CreateSecrets(ctx context.Context, secrets []*ControlPlaneSecret) error {
 	for _, s := range secrets {
 		if s.Outcome != Found {
 			continue
 		}
-		if err := k.giveBack(ctx, s); err != nil {
+		if err := k.createSecret(ctx, s); err != nil {
 			return fmt.Errorf("secret %s/%s: %w", s.Namespace, s.Name, err)
 		}
 	}
 	return nil
 }
 
-func (k Keeper) giveBack(ctx context.Context, s *PlaneSecret) error {
-	there := &corev1.Secret{}
-	err := k.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, there)
+func (k Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) error {
+	existing := &corev1.Secret{}
+	err := k.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)
 	switch {
-	case err == nil && holds(there.Data, s.content.Data):
+	case err == nil && containsAll(existing.Data, s.content.Data):
 		s.Outcome = Present
 		return nil
 	case err == nil:
-		s.refuse("there is one with other keys, as the control plane was created before this import: delete both, import again, and create it after that")
+		s.refuse("it exists with different keys, because the control plane was created before this import: " +
+			"delete both, import again, and then create the control plane")
 		return nil
 	case client.IgnoreNotFound(err) != nil:
 		return err
 	}
-	if there, err := k.home(ctx, s.Namespace); err != nil || !there {
+	if exists, err := k.namespaceExists(ctx, s.Namespace); err != nil || !exists {
 		s.refuse(noNamespace)
 		return err
 	}
 	if k.DryRun {
 		return nil
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: maps.Clone(s.content.Labels)}, Data: s.content.Data}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: maps.Clone(s.content.Labels)}, Data: s.content.Data,
+	}
 	maps.DeleteFunc(secret.Labels, func(label, _ string) bool { return !strings.HasPrefix(label, "kamaji.clastix.io/") })
 	if err := k.Client.Create(ctx, secret); apierrors.IsInvalid(err) {
-		s.refuse("the API server does not take it")
+		s.refuse("the API server rejected it")
 		return nil
 	} else if err != nil {
 		return err
@@ -179,8 +189,8 @@ func (k Keeper) giveBack(ctx context.Context, s *PlaneSecret) error {
 	return nil
 }
 
-// holds tells that all of the wanted keys are there. Kamaji adds some of its own.
-func holds(data, wanted map[string][]byte) bool {
+// containsAll reports whether data has all the wanted keys and values. Kamaji adds keys of its own.
+func containsAll(data, wanted map[string][]byte) bool {
 	for key, value := range wanted {
 		if !bytes.Equal(data[key], value) {
 			return false

@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
-// The keys of control planes come back once, and never in the place of others. Who writes to the folder of one tenant gives no other tenant keys.
-func TestKeysOfControlPlanesComeBack(t *testing.T) {
+// Keys are imported once and overwrite nothing. A writer of one tenant's folder cannot plant keys in another tenant.
+func TestControlPlaneKeysAreImported(t *testing.T) {
 	ctx, namespace, c := t.Context(), controlPlane.Namespace(t), controlPlane.Env(t).Client
 	other := controlPlane.Namespace(t)
 	pair, err := age.GenerateX25519Identity()
@@ -32,19 +32,20 @@ func TestKeysOfControlPlanesComeBack(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(text)))
 	}
-	plane := backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"}
+	cp := backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"}
 	const folder = "here/"
-	stored(t, m, folder+namespace+"/etcd/one-1.db", namespace, "one", plane, backupstrategy.ManifestControlPlane{Namespace: other, Name: "kube"})
-	seal(folder+namespace+"/etcd/one-1.db", pair.Recipient(), secret(namespace, "kube-ca", "old"), secret(namespace, "etcd-keys", "x"), secret(other, "kube-ca", "foreign"))
+	stored(t, m, folder+namespace+"/etcd/one-1.db", namespace, "one", cp, backupstrategy.ManifestControlPlane{Namespace: other, Name: "kube"})
+	seal(folder+namespace+"/etcd/one-1.db", pair.Recipient(), secret(namespace, "kube-ca", "old"), secret(namespace, "etcd-keys", "x"),
+		secret(other, "kube-ca", "foreign"))
 
-	bring := func(only string, k Keeper) map[string]string {
-		v := &Inventory{Bucket: m, Places: places(), Namespace: only}
+	runImport := func(only string, k Importer) map[string]string {
+		v := &Inventory{Bucket: m, Destinations: destinations(), Namespace: only}
 		items, err := v.Find(ctx)
 		require.NoError(t, err)
 		secrets, err := v.Unseal(ctx, items, []age.Identity{pair})
 		require.NoError(t, err)
 		k.Client = c
-		require.NoError(t, k.Return(ctx, secrets))
+		require.NoError(t, k.CreateSecrets(ctx, secrets))
 		got := map[string]string{}
 		for _, s := range secrets {
 			got[s.Namespace+"/"+s.Name] = string(s.Outcome)
@@ -52,20 +53,23 @@ func TestKeysOfControlPlanesComeBack(t *testing.T) {
 		return got
 	}
 	ca, foreign, odd := namespace+"/kube-ca", other+"/kube-ca", namespace+"/"
-	require.Equal(t, map[string]string{ca: "Found", foreign: "Refused", odd: "Refused"}, bring("", Keeper{DryRun: true}))
-	require.Equal(t, map[string]string{ca: "Imported", foreign: "Refused", odd: "Refused"}, bring("", Keeper{}))
+	require.Equal(t, map[string]string{ca: "Found", foreign: "Refused", odd: "Refused"}, runImport("", Importer{DryRun: true}))
+	require.Equal(t, map[string]string{ca: "Imported", foreign: "Refused", odd: "Refused"}, runImport("", Importer{}))
 	got := &corev1.Secret{}
 	require.NoError(t, c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "kube-ca"}, got))
 	require.Equal(t, "old", string(got.Data["ca.key"]))
 	require.Equal(t, map[string]string{"kamaji.clastix.io/name": "kube"}, got.Labels)
 
-	require.NoError(t, c.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}, Data: map[string][]byte{"ca.key": []byte("new")}}))
-	require.Equal(t, map[string]string{ca: "Present", foreign: "Refused", odd: "Refused"}, bring(namespace, Keeper{}), "none is overwritten")
+	require.NoError(t, c.Create(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}, Data: map[string][]byte{"ca.key": []byte("new")},
+	}))
+	require.Equal(t, map[string]string{ca: "Present", foreign: "Refused", odd: "Refused"}, runImport(namespace, Importer{}),
+		"none is overwritten")
 	require.NoError(t, c.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}}))
-	require.Equal(t, "Imported", bring(namespace, Keeper{})[foreign], "where the administrator names the namespace of the etcd")
+	require.Equal(t, "Imported", runImport(namespace, Importer{})[foreign], "if the administrator names the namespace of the etcd")
 
 	stranger, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	seal(folder+namespace+"/etcd/one-1.db", stranger.Recipient(), secret(namespace, "kube-ca", "old"))
-	require.Equal(t, map[string]string{odd: "Refused"}, bring("", Keeper{}), "it is for another key")
+	require.Equal(t, map[string]string{odd: "Refused"}, runImport("", Importer{}), "it was encrypted for another recipient")
 }

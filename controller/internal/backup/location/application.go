@@ -17,19 +17,20 @@ import (
 
 // ApplicationKind is what Cozystack's aggregated API serves.
 var ApplicationKind = schema.GroupVersionKind{
-	Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: backupsv1alpha1.EtcdApplicationKind,
+	Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
+	Kind: backupsv1alpha1.EtcdApplicationKind,
 }
 
-// Applications finds etcds as templates see them: the object itself where Cozystack serves it, else one made from the HelmRelease, as a restore sees it. Cozystack serves those
-// that were made through it, and not what was installed by plain Helm or Flux.
+// Applications reads the application object for strategy templates. Cozystack serves only the applications that were created through its
+// API. For those installed with plain Flux the object is built from the HelmRelease, as it is for a restore.
 type Applications struct {
-	Cached client.Reader // of whole HelmReleases
+	Cached client.Reader // for unstructured HelmReleases
 	Reader client.Reader // uncached
-	// Apps and Flux tell which of both kinds are served.
+	// Apps and Flux report whether Cozystack's applications and HelmReleases are served.
 	Apps, Flux bool
 }
 
-// Of is nil where there is neither.
+// Get returns the application, or nil if neither it nor a HelmRelease exists.
 func (a Applications) Of(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
 	if a.Apps {
 		u := &unstructured.Unstructured{}
@@ -54,7 +55,7 @@ func (a Applications) Of(ctx context.Context, ref corev1.TypedLocalObjectReferen
 	given, _, err := unstructured.NestedFieldNoCopy(release.Object, "spec", "values")
 	values, fits := given.(map[string]any)
 	if err != nil || given != nil && !fits {
-		return nil, fmt.Errorf("HelmRelease %s: spec.values is no object", key)
+		return nil, fmt.Errorf("HelmRelease %s: spec.values is not an object", key)
 	}
 	return backupstrategy.Application(ref, key.Namespace, values), nil
 }

@@ -10,51 +10,54 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// NeedsOnlyNames tells that the strategy's places, the former ones too, are the same whatever an application has besides its name and namespace. So it need not be read.
+// NeedsOnlyNames reports whether the current and previous destinations of a strategy use only the name and namespace of an application. The
+// application then does not have to be read.
 func NeedsOnlyNames(strategy *strategyv1alpha1.Etcd) bool {
 	template, err := json.Marshal(strategy.Spec.Template)
 	if err != nil {
 		return false
 	}
-	former := strategy.Annotations[backupstrategy.AnnotationFormerDestinations]
-	for _, text := range []string{string(template), former} {
+	previous := strategy.Annotations[backupstrategy.AnnotationFormerDestinations]
+	for _, text := range []string{string(template), previous} {
 		var document any
-		if text != "" && json.Unmarshal([]byte(text), &document) != nil || !namesIn(document) {
+		if text != "" && json.Unmarshal([]byte(text), &document) != nil || !allUseOnlyNames(document) {
 			return false
 		}
 	}
 	return true
 }
 
-// namesIn looks at every string of a document: each may be a template.
-func namesIn(document any) bool {
+// allUseOnlyNames checks every string of a JSON document, because each may be a template.
+func allUseOnlyNames(document any) bool {
 	switch d := document.(type) {
 	case map[string]any:
 		for _, value := range d {
-			if !namesIn(value) {
+			if !allUseOnlyNames(value) {
 				return false
 			}
 		}
 	case []any:
-		return !slices.ContainsFunc(d, func(value any) bool { return !namesIn(value) })
+		return !slices.ContainsFunc(d, func(value any) bool { return !allUseOnlyNames(value) })
 	case string:
 		tree := parse.New("")
 		tree.Mode = parse.SkipFuncCheck
 		_, err := tree.Parse(d, "", "", map[string]*parse.Tree{})
-		return err == nil && (tree.Root == nil || asksForNames(tree.Root))
+		return err == nil && (tree.Root == nil || usesOnlyNames(tree.Root))
 	}
 	return true
 }
 
-// asksForNames knows the nodes that templates of places are usually made of. Of any other it says no: a variable or a condition may hide what is read.
-func asksForNames(node parse.Node) bool {
+// usesOnlyNames returns false for any unusual node, because a variable or a condition may hide what is read.
+func usesOnlyNames(node parse.Node) bool {
 	switch n := node.(type) {
 	case *parse.ListNode:
-		return !slices.ContainsFunc(n.Nodes, asksForMore)
+		return !slices.ContainsFunc(n.Nodes, usesMoreThanNames)
 	case *parse.ActionNode:
-		return asksForNames(n.Pipe)
+		return usesOnlyNames(n.Pipe)
 	case *parse.PipeNode:
-		return len(n.Decl) == 0 && !slices.ContainsFunc(n.Cmds, func(c *parse.CommandNode) bool { return slices.ContainsFunc(c.Args, asksForMore) })
+		return len(n.Decl) == 0 && !slices.ContainsFunc(n.Cmds, func(c *parse.CommandNode) bool {
+			return slices.ContainsFunc(c.Args, usesMoreThanNames)
+		})
 	case *parse.FieldNode:
 		path := strings.Join(n.Ident, ".")
 		return n.Ident[0] == "Parameters" || path == "Application.metadata.namespace" || path == "Application.metadata.name"
@@ -64,4 +67,4 @@ func asksForNames(node parse.Node) bool {
 	return false
 }
 
-func asksForMore(node parse.Node) bool { return !asksForNames(node) }
+func usesMoreThanNames(node parse.Node) bool { return !usesOnlyNames(node) }

@@ -32,6 +32,8 @@ func TestNeedsOnlyNames(t *testing.T) {
 		require.Equal(t, want, NeedsOnlyNames(s), key)
 	}
 	s := &strategyv1alpha1.Etcd{}
-	s.Annotations = map[string]string{backupstrategy.AnnotationFormerDestinations: `[{"endpoint":"http://s3","bucket":"b","key":"{{ .Application.spec.place }}/"}]`}
-	require.False(t, NeedsOnlyNames(s), "a former place counts as well")
+	s.Annotations = map[string]string{
+		backupstrategy.AnnotationFormerDestinations: `[{"endpoint":"http://s3","bucket":"b","key":"{{ .Application.spec.place }}/"}]`,
+	}
+	require.False(t, NeedsOnlyNames(s), "a previous destination counts as well")
 }

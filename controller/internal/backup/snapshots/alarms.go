@@ -27,19 +27,19 @@ func (m Maker) Alarms(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, me
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan *etcd.Status, len(members))
+	statuses := make(chan *etcd.Status, len(members))
 	for i := range members {
 		host := members[i].Host()
 		go func() {
-			if s, err := m.ask(ctx, host, access.TLS); err == nil {
-				answers <- &s
+			if s, err := m.memberStatus(ctx, host, access.TLS); err == nil {
+				statuses <- &s
 			} else {
-				answers <- nil
+				statuses <- nil
 			}
 		}()
 	}
 	for range members {
-		if s := <-answers; s != nil {
+		if s := <-statuses; s != nil {
 			return AlarmsOf(*s, members)
 		}
 	}
@@ -48,12 +48,12 @@ func (m Maker) Alarms(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, me
 
 // AlarmsOf reads the alarms from the status of a member.
 func AlarmsOf(s etcd.Status, members []etcdv1alpha2.EtcdMember) Alarms {
-	return Alarms{NoSpace: complains(s, "NOSPACE"), Corrupt: complains(s, "CORRUPT"), CorruptMember: corruptMember(s, members)}
+	return Alarms{NoSpace: hasAlarm(s, "NOSPACE"), Corrupt: hasAlarm(s, "CORRUPT"), CorruptMember: corruptMember(s, members)}
 }
 
 func corruptMember(s etcd.Status, members []etcdv1alpha2.EtcdMember) string {
-	for _, complaint := range s.Errors {
-		match := corruptAlarm.FindStringSubmatch(complaint)
+	for _, message := range s.Errors {
+		match := corruptAlarm.FindStringSubmatch(message)
 		for i := range members {
 			id, err := strconv.ParseUint(members[i].Status.MemberID, 16, 64)
 			if err == nil && match != nil && match[1] == strconv.FormatUint(id, 10) {

@@ -24,49 +24,54 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Cozystack's chart calls the server's Certificate so.
+// Cozystack's chart names the server Certificate etcd-server.
 // +kubebuilder:rbac:groups=cert-manager.io,resources=certificates,resourceNames=etcd-server,verbs=get;patch
 
 var certificateKind = schema.GroupVersionKind{Group: "cert-manager.io", Version: "v1", Kind: "Certificate"}
 
-// certificateRecheck is how often a new certificate is looked for: nothing tells when one has reached a member.
+// certificateRecheck is the polling interval for a reissued certificate. No watch reports when it has reached a member.
 const certificateRecheck = 5 * time.Second
 
-// snapshotHost is what the operator's snapshot Job dials.
+// snapshotHost returns the host to which the operator's snapshot Job connects.
 func snapshotHost(cluster *etcdv1alpha2.EtcdCluster) string {
 	return cluster.Name + "-client." + cluster.Namespace + ".svc"
 }
 
-// mend adds the name that snapshot Jobs dial to the Certificate that lacks it. A chart that leaves it out takes it away again with each upgrade, so that each snapshot may need it. The error says what is
-// waited for then, or why the server stays refused.
-func (m Maker) mend(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, access etcd.Access, refused error) error {
+// fixCertificate adds the snapshot host to a Certificate that lacks it. Each upgrade of a chart that omits the name removes it again, so
+// any snapshot may need this. It always returns an error: either what to wait for, or why the certificate cannot be fixed.
+func (m Maker) fixCertificate(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, access etcd.Access, refused error) error {
 	if m.MendCertificates && access.Certificate != "" && errors.As(refused, new(x509.HostnameError)) {
-		issuing, err := m.addName(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: access.Certificate}, access.Secret, snapshotHost(cluster))
+		issuing, err := m.addName(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: access.Certificate}, access.Secret,
+			snapshotHost(cluster))
 		switch {
 		case err == nil:
-			return awaitCertificate("the operator's snapshot Job dials %s, which the server certificate lacks: the name was added to spec.dnsNames of Certificate %q, and cert-manager has to issue it anew%s",
+			return awaitCertificate("the operator's snapshot Job connects to %s, which is missing from the server certificate. "+
+				"The name was added to spec.dnsNames of Certificate %q; waiting for cert-manager to reissue it%s",
 				snapshotHost(cluster), access.Certificate, issuing)
-		case !hopeless(err):
+		case !isPermanent(err):
 			return err
 		}
 		refused = fmt.Errorf("%w; the name cannot be added to Certificate %q: %w", refused, access.Certificate, err)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonServerCertificateInvalid,
-		"the operator's snapshot Job would hang for half an hour: %w. Correct the certificate, as by an upgrade of the tenant's chart, and try again", refused)
+		"the operator's snapshot Job would hang for half an hour: %w. "+
+			"Fix the certificate, for example by upgrading the tenant's chart, and try again", refused)
 }
 
 func awaitCertificate(format string, args ...any) error {
-	return statemachine.NewBackoffError(fault.Waitingf(backupsv1alpha1.ReasonWaitingForCertificate, format, args...), time.Now().Add(certificateRecheck))
+	return statemachine.NewBackoffError(fault.Waitingf(backupsv1alpha1.ReasonWaitingForCertificate, format, args...),
+		time.Now().Add(certificateRecheck))
 }
 
-// hopeless tells that the Certificate is not there, or not for us to change.
-func hopeless(err error) bool {
-	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || meta.IsNoMatchError(err) || errors.Is(err, errOtherSecret)
+// isPermanent reports whether the Certificate is missing or cannot be changed.
+func isPermanent(err error) bool {
+	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
+		meta.IsNoMatchError(err) || errors.Is(err, errOtherSecret)
 }
 
-var errOtherSecret = errors.New("it fills another Secret")
+var errOtherSecret = errors.New("it is for another Secret")
 
-// addName adds a name to a Certificate that does not have it yet, and tells what cert-manager says of its work on it.
+// addName adds a DNS name to a Certificate. If the name is already there, it returns cert-manager's progress.
 func (m Maker) addName(ctx context.Context, key client.ObjectKey, secret, name string) (issuing string, err error) {
 	certificate := &unstructured.Unstructured{}
 	certificate.SetGroupVersionKind(certificateKind)
@@ -81,7 +86,7 @@ func (m Maker) addName(ctx context.Context, key client.ObjectKey, secret, name s
 		return "", err
 	}
 	if slices.Contains(names, name) {
-		return issuingOf(certificate), nil
+		return issuingMessage(certificate), nil
 	}
 	before := certificate.DeepCopy()
 	if err := unstructured.SetNestedStringSlice(certificate.Object, append(names, name), "spec", "dnsNames"); err != nil {
@@ -90,20 +95,20 @@ func (m Maker) addName(ctx context.Context, key client.ObjectKey, secret, name s
 	return "", m.Client.Patch(ctx, certificate, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
-// issuingOf is what cert-manager says of a certificate that it is to issue, as where its issuer refuses.
-func issuingOf(certificate *unstructured.Unstructured) string {
+// issuingMessage returns the message of the Issuing condition, which shows for example that the issuer refused.
+func issuingMessage(certificate *unstructured.Unstructured) string {
 	conditions, _, _ := unstructured.NestedSlice(certificate.Object, "status", "conditions")
 	for _, c := range conditions {
 		if c, ok := c.(map[string]any); ok && c["type"] == "Issuing" {
-			return fmt.Sprintf(" (it says: %v)", c["message"])
+			return fmt.Sprintf(" (cert-manager reports: %v)", c["message"])
 		}
 	}
 	return ""
 }
 
-// askReady asks the ready members, which are those that a snapshot Job may meet, and gives the answer of one. While one of them still serves a certificate without the
-// name that the Job dials, it is waited for: a changed Secret takes a minute or two to reach a Pod.
-func (m Maker) askReady(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, config *tls.Config) (etcd.Status, error) {
+// statusOfReadyMember queries all ready members, because a snapshot Job may reach any of them, and returns one status. It returns a waiting
+// error while a member still serves a certificate without the snapshot host: a changed Secret takes a minute or two to reach a Pod.
+func (m Maker) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, config *tls.Config) (etcd.Status, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	if err := m.Client.List(ctx, list, client.InNamespace(cluster.Namespace)); err != nil {
 		return etcd.Status{}, fmt.Errorf("list EtcdMembers: %w", err)
@@ -111,28 +116,29 @@ func (m Maker) askReady(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, 
 	ready := slices.DeleteFunc(list.Items, func(e etcdv1alpha2.EtcdMember) bool {
 		return !metav1.IsControlledBy(&e, cluster) || !meta.IsStatusConditionTrue(e.Status.Conditions, etcdv1alpha2.ConditionReady)
 	})
-	answers := make([]etcd.Status, len(ready))
+	statuses := make([]etcd.Status, len(ready))
 	refused, failed := make([]error, len(ready)), make([]error, len(ready))
 	var group sync.WaitGroup
 	for i := range ready {
 		group.Go(func() {
-			answers[i], refused[i], failed[i] = m.askServed(ctx, ready[i].Host(), config, snapshotHost(cluster))
+			statuses[i], refused[i], failed[i] = m.statusAndHostCheck(ctx, ready[i].Host(), config, snapshotHost(cluster))
 		})
 	}
 	group.Wait()
 	for i := range ready {
 		if refused[i] != nil {
-			return etcd.Status{}, awaitCertificate("the operator's snapshot Job would refuse member %s, which still serves its former certificate: %w; the new one takes a minute or two to reach it", ready[i].Name, refused[i])
+			return etcd.Status{}, awaitCertificate("the operator's snapshot Job would reject member %s, "+
+				"which still serves its previous certificate: %w; the new one takes a minute or two to reach it", ready[i].Name, refused[i])
 		}
 	}
 	if i := slices.Index(failed, nil); i >= 0 {
-		return answers[i], nil
+		return statuses[i], nil
 	}
-	return etcd.Status{}, errors.Join(append(failed, errors.New("no ready member answers"))...)
+	return etcd.Status{}, errors.Join(append(failed, errors.New("no ready member responds"))...)
 }
 
-// askServed asks a member, and tells why the certificate that it serves is not good for another name. Of a member that does not answer, nothing is known.
-func (m Maker) askServed(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
+// statusAndHostCheck returns the status of a member, and an error if its certificate is not valid for the other host name.
+func (m Maker) statusAndHostCheck(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
 	var served error
 	if config != nil {
 		config = config.Clone()
@@ -141,7 +147,7 @@ func (m Maker) askServed(ctx context.Context, host string, config *tls.Config, o
 			return nil
 		}
 	}
-	if s, err = m.ask(ctx, host, config); err != nil {
+	if s, err = m.memberStatus(ctx, host, config); err != nil {
 		return s, nil, err
 	}
 	return s, served, nil

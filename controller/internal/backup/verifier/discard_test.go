@@ -16,23 +16,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// A prepared copy holds all data of a tenant: a bucket that keeps versions must not keep those.
-func TestDiscardLeavesNoVersionBehind(t *testing.T) {
+// A staged snapshot holds all data of a tenant, so a versioned bucket must not keep old versions of it.
+func TestDiscardDeletesAllVersions(t *testing.T) {
 	bucket := &s3.Versioned{}
 	front := httptest.NewServer(bucket)
 	defer front.Close()
-	p := &Prover{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+	v := &Prover{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
 		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}
 	source := location.Source{Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds"}
-	to, err := p.store(t.Context(), "tenant", source)
+	to, err := v.store(t.Context(), "tenant", source)
 	require.NoError(t, err)
 	key := artifact.PreparedKey(source.Key, "u")
-	for range 2 { // as by a controller that died before it recorded the first
+	for range 2 { // as if a controller had been killed before it recorded the first upload
 		require.NoError(t, to.Put(t.Context(), key, storetest.Content([]byte("all data"))))
 	}
-	require.NoError(t, p.Discard(t.Context(), "tenant", "u", source, key))
+	require.NoError(t, v.Discard(t.Context(), "tenant", "u", source, key))
 	_, data := bucket.Versions()
 	require.Zero(t, data)
 }

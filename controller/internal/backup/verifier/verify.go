@@ -2,28 +2,82 @@ package verifier
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
-// Boot starts a proven snapshot, and reads it back.
-type Boot func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error
+// Verified describes a snapshot that was read completely. It is stored in the checkpoint.
+type Verified struct {
+	SizeBytes int64  `json:"sizeBytes"`
+	Checksum  string `json:"checksum"` // sha256:<hex> over all bytes
 
-// Verify proves the object as Prove does, but in room that nobody needs, and for no longer than that. Unless boot is nil, the snapshot is started as well.
-func (p *Prover) Verify(ctx context.Context, namespace string, source location.Source, boot Boot) (artifact.Facts, error) {
-	from, err := p.store(ctx, namespace, source)
+	DatabaseBytes int64 `json:"databaseBytes"` // without the trailing sha256
+	InUseBytes    int64 `json:"inUseBytes"`    // in pages that are not free
+	// Minor is the etcd minor version, such as 3.6. It is empty if neither the database nor the Backup records it.
+	Minor     string `json:"minor,omitempty"`
+	Revision  int64  `json:"revision"`
+	Revisions int64  `json:"revisions"` // entries, history included
+	Keys      int64  `json:"keys"`      // live keys
+	// UnleasedKeys counts the live keys without a lease. It is recorded only for the option unwritten.
+	UnleasedKeys *int64 `json:"unleasedKeys,omitempty"`
+	AuthEnabled  bool   `json:"authEnabled,omitempty"`
+	// CorruptMember is the hex ID of a member with a CORRUPT alarm in the snapshot, if there is one.
+	CorruptMember string `json:"corruptMember,omitempty"`
+}
+
+// Verify downloads a snapshot and checks its size and sha256 against the Backup, etcd's own sha256, and every page and entry of the
+// database. If authentication is on, it also checks the login. It fails early if there is not enough space to stage the snapshot.
+func (v *Prover) Prove(ctx context.Context, namespace string, source location.Source, login Login) (Verified, error) {
+	verified, _, err := v.Examine(ctx, namespace, source, login, nil)
+	return verified, err
+}
+
+// Examine is Verify, and also returns all facts of the snapshot. If live is not nil, they include the difference from those keys.
+func (v *Prover) Examine(
+	ctx context.Context, namespace string, source location.Source, login Login, live iter.Seq2[[]byte, error],
+) (Verified, artifact.Facts, error) {
+	file, w, err := v.fetch(ctx, namespace, source)
+	if err != nil {
+		return Verified{}, artifact.Facts{}, err
+	}
+	defer func() { _ = w.Close() }()
+	if err := w.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
+		return Verified{}, artifact.Facts{}, err
+	}
+	facts, err := artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize(), Compare: live})
+	if err != nil {
+		return Verified{}, artifact.Facts{}, fmt.Errorf("%s: %w", source.Key, err)
+	}
+	if err := v.checkLogin(ctx, namespace, facts.Auth, login); err != nil {
+		return Verified{}, artifact.Facts{}, err
+	}
+	return verifiedOf(file, facts), facts, nil
+}
+
+// TestRestoreFunc starts a verified snapshot and reads it back.
+type TestRestoreFunc func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error
+
+// VerifyInBackground checks a snapshot as Verify does, but is cancelled as soon as a restore needs the scratch directory. If testRestore is
+// not nil, it runs it as well.
+func (v *Prover) VerifyInBackground(
+	ctx context.Context, namespace string, source location.Source, testRestore TestRestoreFunc,
+) (artifact.Facts, error) {
+	from, err := v.store(ctx, namespace, source)
 	if err != nil {
 		return artifact.Facts{}, err
 	}
 	need := source.SizeBytes
-	if boot != nil {
+	if testRestore != nil {
 		need += artifact.PrepareNeed(need)
 	}
-	ctx, w, err := p.Scratch.Borrow(ctx, need)
+	ctx, w, err := v.Scratch.Borrow(ctx, need)
 	if err != nil {
 		return artifact.Facts{}, err
 	}
@@ -37,10 +91,82 @@ func (p *Prover) Verify(ctx context.Context, namespace string, source location.S
 		return artifact.Facts{}, fmt.Errorf("%s: %w", source.Key, err)
 	}
 	if member := corruptMember(facts.Alarms); member != "" {
-		return facts, fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm, "the snapshot was taken under a CORRUPT alarm of member %s, and no restore takes it", member)
+		return facts, fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm,
+			"the snapshot was taken under a CORRUPT alarm of member %s, so it cannot be restored", member)
 	}
-	if boot != nil {
-		err = boot(ctx, w, file, facts)
+	if testRestore != nil {
+		err = testRestore(ctx, w, file, facts)
 	}
 	return facts, err
+}
+
+// OpenSnapshot is a verified snapshot that stays in the scratch directory until it is closed.
+type Opened struct {
+	Proof Verified
+	Facts artifact.Facts
+	// Keys are the keys below the requested prefix.
+	Keys *keyspace.Snapshot
+
+	Release func() error // frees the scratch space
+}
+
+// Close frees the scratch space.
+func (o *Opened) Close() error { return errors.Join(o.Keys.Close(), o.Release()) }
+
+// Open verifies a snapshot as Verify does, without the login check, and keeps it open for reading keys. It does not block other snapshots
+// from being unpacked.
+func (v *Prover) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*Opened, error) {
+	file, w, err := v.fetch(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	o := &Opened{Release: w.Close}
+	if o.Facts, err = artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()}); err == nil {
+		o.Keys, err = keyspace.Open(ctx, file.Path, keyspace.Options{DatabaseBytes: file.Sums.DatabaseSize(), Prefix: prefix})
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", source.Key, err), w.Close())
+	}
+	o.Proof = verifiedOf(file, o.Facts)
+	w.Keep()
+	return o, nil
+}
+
+func verifiedOf(file artifact.File, facts artifact.Facts) Verified {
+	return Verified{
+		SizeBytes: file.Sums.Size, Checksum: file.Sums.Checksum(), DatabaseBytes: facts.DatabaseBytes, InUseBytes: facts.InUseBytes,
+		Minor:    facts.Minor(),
+		Revision: facts.Revision, Revisions: facts.Revisions, Keys: facts.Keys.Keys, AuthEnabled: facts.Auth.Enabled,
+		CorruptMember: corruptMember(facts.Alarms),
+	}
+}
+
+func corruptMember(alarms []artifact.Alarm) string {
+	for _, a := range alarms {
+		if a.Type == artifact.AlarmCorrupt {
+			return a.MemberID
+		}
+	}
+	return ""
+}
+
+func (v *Prover) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
+	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	if err != nil {
+		return artifact.File{}, nil, err
+	}
+	need := source.SizeBytes
+	if need > 0 {
+		// Do not download a snapshot if there is no space to stage it.
+		need += artifact.PrepareNeed(need)
+	}
+	w, err := v.Scratch.Open(ctx, need)
+	if err != nil {
+		return artifact.File{}, nil, err
+	}
+	file, err := artifact.Fetch(ctx, from, source.Key, artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
+	if err != nil {
+		return artifact.File{}, nil, errors.Join(err, w.Close())
+	}
+	return file, w, nil
 }

@@ -57,13 +57,13 @@ func (p *reconcileContext) saveAttempts(ctx context.Context, after *backupsv1alp
 func (p *reconcileContext) abandon(context.Context) error {
 	p.abandoned = true
 	if p.failed() {
-		p.plan(p.Now().Add(longestRecheck))
+		p.schedule(p.Now().Add(longestRecheck))
 		return nil
 	}
-	p.note(p.stage, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, fmt.Sprintf(
+	p.setCondition(p.condition, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, fmt.Sprintf(
 		"the controller was killed %d times while it verified this Backup, and has stopped trying. The Backup is unchanged. "+
 			"If the controller ran out of memory, raise resources.limits.memory of its chart. Then annotate the Backup with %s=now",
 		p.interrupted, backupsv1alpha1.AnnotationNextProof))
-	p.plan(time.Time{})
+	p.schedule(time.Time{})
 	return nil
 }

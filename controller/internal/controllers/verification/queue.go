@@ -3,6 +3,7 @@ package verification
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,59 +13,70 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// kept is what the metadata of a Backup say. There may be years of them, so nothing else of them is in the cache.
-type kept struct {
+// entry summarizes the metadata of a Backup. Only metadata is cached, because there may be years of Backups.
+type entry struct {
 	uid         types.UID
 	key         client.ObjectKey
 	application client.ObjectKey
 	created     time.Time
-	proof       string
+	level       string
 	imported    bool
-	// wanted tells that it is to be proven, and next when; asked that a person wrote something that is no time, such as "now".
-	wanted, asked bool
-	next          time.Time
+	// scheduled means that a verification is due at next. requested means that a user set a value that is not a time, such as "now".
+	scheduled, requested bool
+	next                 time.Time
 }
 
-func keptOf(o *metav1.PartialObjectMetadata) (kept, bool) {
-	k := kept{
-		uid: o.UID, key: client.ObjectKeyFromObject(o), application: client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]},
-		created: o.CreationTimestamp.Time, proof: o.Labels[backupsv1alpha1.LabelProof],
+func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
+	k := entry{
+		uid: o.UID, key: client.ObjectKeyFromObject(o),
+		application: client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]},
+		created:     o.CreationTimestamp.Time, level: o.Labels[backupsv1alpha1.LabelProof],
 		imported: backupsv1alpha1.IsImported(o),
 	}
 	text, wanted := o.Annotations[backupsv1alpha1.AnnotationNextProof]
 	next, err := time.Parse(time.RFC3339, text)
 	// Earlier releases planned no further check of a failed Backup.
-	k.wanted, k.next, k.asked = wanted || k.proof == backupsv1alpha1.ProofFailed, next, wanted && err != nil
-	return k, (k.proof != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o)
+	k.scheduled, k.next, k.requested = wanted || k.level == backupsv1alpha1.ProofFailed, next, wanted && err != nil
+	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o)
 }
 
-// all are the Backups that anybody ever wanted proven.
-func (r *Reconciler) all(ctx context.Context) ([]kept, error) {
+// listMetadata returns the cache's own objects, which must not be modified.
+func (r *Reconciler) listMetadata(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-	if err := r.Backups.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil { // they are only read
+	if err := r.Backups.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
-	found := make([]kept, 0, len(list.Items))
-	for i := range list.Items {
-		if k, ok := keptOf(&list.Items[i]); ok {
+	return list.Items, nil
+}
+
+// entries returns the Backups that are subject to verification.
+func (r *Reconciler) entries(ctx context.Context) ([]entry, error) {
+	items, err := r.listMetadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := make([]entry, 0, len(items))
+	for i := range items {
+		if k, ok := entryOf(&items[i]); ok {
 			found = append(found, k)
 		}
 	}
 	return found, nil
 }
 
-// next is the Backup whose turn it is, or else how long there is none. What a person asks for goes first, then what was never verified, the newest first, then what has waited longest.
-func next(all []kept, held map[types.UID]time.Time, now time.Time) (*kept, time.Duration) {
-	var first *kept
-	wait := longest
+// nextInQueue returns the Backup to verify now, or else how long to wait. Requested Backups come first, then unverified ones (newest
+// first), then those that have been due the longest.
+func nextInQueue(all []entry, postponed map[types.UID]time.Time, now time.Time) (*entry, time.Duration) {
+	var first *entry
+	wait := maxRetry
 	for i := range all {
 		k := &all[i]
-		if !k.wanted || k.proof == backupsv1alpha1.ProofPending {
+		if !k.scheduled || k.level == backupsv1alpha1.ProofPending {
 			continue
 		}
 		at := k.next
-		if until := held[k.uid]; until.After(at) {
+		if until := postponed[k.uid]; until.After(at) {
 			at = until
 		}
 		if left := at.Sub(now); left > 0 {
@@ -76,11 +88,11 @@ func next(all []kept, held map[types.UID]time.Time, now time.Time) (*kept, time.
 	return first, wait
 }
 
-func (k *kept) before(other *kept) bool {
-	if k.asked != other.asked {
-		return k.asked
+func (k *entry) before(other *entry) bool {
+	if k.requested != other.requested {
+		return k.requested
 	}
-	fresh, otherFresh := k.proof == backupsv1alpha1.ProofStored, other.proof == backupsv1alpha1.ProofStored
+	fresh, otherFresh := k.level == backupsv1alpha1.ProofStored, other.level == backupsv1alpha1.ProofStored
 	switch {
 	case fresh != otherFresh:
 		return fresh
@@ -90,30 +102,26 @@ func (k *kept) before(other *kept) bool {
 	return k.next.Before(other.next)
 }
 
-// among compares a Backup with the others of its application: whether it is the newest good one, and until when one of the others counts as started lately.
-func among(all []kept, self types.UID) (newest bool, drilled time.Time) {
-	var me *kept
-	for i := range all {
-		if all[i].uid == self {
-			me = &all[i]
-		}
-	}
-	if me == nil {
+// compareWithSiblings reports whether a Backup is the newest good one of its application, and until when the test restore of another counts
+// as recent.
+func compareWithSiblings(all []entry, self types.UID) (newest bool, testRestoreDue time.Time) {
+	index := slices.IndexFunc(all, func(k entry) bool { return k.uid == self })
+	if index < 0 {
 		return false, time.Time{}
 	}
-	newest = true
+	me, newest := &all[index], true
 	for i := range all {
 		k := &all[i]
 		if k.uid == self || k.application != me.application || k.imported && !me.imported { // an import creates Backups of old snapshots
 			continue
 		}
-		good := k.proof == backupsv1alpha1.ProofStored || k.proof == backupsv1alpha1.ProofVerified || k.proof == backupsv1alpha1.ProofRestorable
+		good := k.level == backupsv1alpha1.ProofStored || k.level == backupsv1alpha1.ProofVerified || k.level == backupsv1alpha1.ProofRestorable
 		if good && k.created.After(me.created) {
 			newest = false
 		}
-		if k.proof == backupsv1alpha1.ProofRestorable && k.next.After(drilled) {
-			drilled = k.next
+		if k.level == backupsv1alpha1.ProofRestorable && k.next.After(testRestoreDue) {
+			testRestoreDue = k.next
 		}
 	}
-	return newest, drilled
+	return newest, testRestoreDue
 }

@@ -13,7 +13,7 @@ import (
 
 var now = time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
 
-func backup(uid, proof string, age time.Duration, next string) kept {
+func backup(uid, proof string, age time.Duration, next string) entry {
 	o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "a", Name: uid, UID: types.UID(uid), CreationTimestamp: metav1.NewTime(now.Add(-age)),
 		Labels: map[string]string{backupsv1alpha1.LabelProof: proof, backupsv1alpha1.LabelApplication: "etcd"},
@@ -21,42 +21,43 @@ func backup(uid, proof string, age time.Duration, next string) kept {
 	if next != "" {
 		o.Annotations = map[string]string{backupsv1alpha1.AnnotationNextProof: next}
 	}
-	k, _ := keptOf(o)
+	k, _ := entryOf(o)
 	return k
 }
 
-func TestWhoseTurnItIs(t *testing.T) {
-	past, future := stamp(now.Add(-time.Hour)), stamp(now.Add(time.Minute))
-	all := []kept{
+func TestQueueOrder(t *testing.T) {
+	past, future := formatTime(now.Add(-time.Hour)), formatTime(now.Add(time.Minute))
+	all := []entry{
 		backup("never", "Verified", time.Hour, ""), backup("pending", "Pending", 0, past), backup("later", "Verified", time.Hour, future),
 		backup("old", "Restorable", 48*time.Hour, past), backup("first", "Stored", time.Hour, past), backup("newer", "Stored", time.Minute, past),
 		backup("asked", "Verified", 72*time.Hour, "now"),
 	}
-	held := map[types.UID]time.Time{}
+	postponed := map[types.UID]time.Time{}
 	var order []string
 	for {
-		k, wait := next(all, held, now)
+		k, wait := nextInQueue(all, postponed, now)
 		if k == nil {
 			require.Equal(t, time.Minute, wait)
 			break
 		}
 		order = append(order, k.key.Name)
-		held[k.uid] = now.Add(time.Hour)
+		postponed[k.uid] = now.Add(time.Hour)
 	}
 	require.Equal(t, []string{"asked", "newer", "first", "old"}, order)
 }
 
-func TestAmongOthers(t *testing.T) {
-	future := stamp(now.Add(time.Hour))
-	all := []kept{
-		backup("old", "Restorable", 24*time.Hour, future), backup("good", "Verified", time.Hour, ""), backup("bad", "Failed", time.Minute, ""), backup("new", "Pending", time.Second, ""),
+func TestCompareWithSiblings(t *testing.T) {
+	future := formatTime(now.Add(time.Hour))
+	all := []entry{
+		backup("old", "Restorable", 24*time.Hour, future), backup("good", "Verified", time.Hour, ""), backup("bad", "Failed", time.Minute, ""),
+		backup("new", "Pending", time.Second, ""),
 	}
-	newest, drilled := among(all, "good")
-	require.True(t, newest, "what is damaged, or not looked at yet, takes nobody's place")
-	require.Equal(t, now.Add(time.Hour), drilled)
-	newest, drilled = among(all, "old")
+	newest, testRestoreDue := compareWithSiblings(all, "good")
+	require.True(t, newest, "damaged and unchecked Backups do not count")
+	require.Equal(t, now.Add(time.Hour), testRestoreDue)
+	newest, testRestoreDue = compareWithSiblings(all, "old")
 	require.False(t, newest)
-	require.Zero(t, drilled, "one does not count for itself")
-	newest, _ = among(all, "gone")
+	require.Zero(t, testRestoreDue, "its own test restore does not count")
+	newest, _ = compareWithSiblings(all, "gone")
 	require.False(t, newest)
 }

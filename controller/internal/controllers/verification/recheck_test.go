@@ -26,15 +26,15 @@ var (
 	verified   = map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"}
 )
 
-func (w *world) stored(name string) *backupsv1alpha1.Backup {
+func (w *fixture) stored(name string) *backupsv1alpha1.Backup {
 	w.t.Helper()
 	b := w.backup(name, verifyOnly)
-	_, err := w.look(b)
+	_, err := w.reconcile(b)
 	require.NoError(w.t, err)
 	return b
 }
 
-func (w *world) annotate(b *backupsv1alpha1.Backup, name, value string) {
+func (w *fixture) annotate(b *backupsv1alpha1.Backup, name, value string) {
 	w.t.Helper()
 	w.read(b)
 	metav1.SetMetaDataAnnotation(&b.ObjectMeta, name, value)
@@ -42,15 +42,15 @@ func (w *world) annotate(b *backupsv1alpha1.Backup, name, value string) {
 }
 
 func TestBackupRecoversWhenItsObjectReappears(t *testing.T) {
-	w := newWorld(t)
-	w.confirm = store.Failed("HEAD", store.ErrNotFound, "")
+	w := newFixture(t)
+	w.existsErr = store.Failed("HEAD", store.ErrNotFound, "")
 	b := w.stored("b")
 	require.Equal(t, backupsv1alpha1.BackupFailed, b.Status.Phase)
 
-	w.confirm, w.now = nil, w.now.Add(15*time.Second)
-	w.turn(b)
+	w.existsErr, w.now = nil, w.now.Add(15*time.Second)
+	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
-	require.Contains(t, w.beside, backupstrategy.ManifestSuffix, "it was not written while the object was missing")
+	require.Contains(t, w.companions, backupstrategy.ManifestSuffix, "it was not written while the object was missing")
 	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextProof)
 }
 
@@ -63,13 +63,13 @@ func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
 		"corrupt": {fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch, "another hash"), 7 * 24 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			b := w.stored("b")
-			w.prove = c.err
+			w.verifyErr = c.err
 			var pauses []time.Duration
 			for len(pauses) < 60 {
-				w.turn(b)
-				next, planned := timeOf(b.Annotations[backupsv1alpha1.AnnotationNextProof])
+				w.dequeue(b)
+				next, planned := parseTime(b.Annotations[backupsv1alpha1.AnnotationNextProof])
 				require.True(t, planned)
 				pauses = append(pauses, next.Sub(w.now))
 				if w.now = next; pauses[len(pauses)-1] == c.longest {
@@ -79,8 +79,8 @@ func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
 			require.Equal(t, c.longest, pauses[len(pauses)-1], "%v", pauses)
 			require.LessOrEqual(t, pauses[0], 5*time.Minute)
 			require.Len(t, w.r.Events.(*events.FakeRecorder).Events, 1, "only the first failure is an event")
-			w.prove = nil
-			w.turn(b)
+			w.verifyErr = nil
+			w.dequeue(b)
 			w.requireState(b, "Verified", "Ready", verified)
 		})
 	}
@@ -89,36 +89,36 @@ func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
 func TestBackupsOfEarlierReleaseAreVerified(t *testing.T) {
 	for name, reads := range map[string]int{"pending": 1, "stored": 1, "verified": 0, "failed": 1} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			text, err := os.ReadFile("testdata/f25a9c6/" + name + ".yaml")
 			require.NoError(t, err)
 			b := &backupsv1alpha1.Backup{}
 			require.NoError(t, yaml.UnmarshalStrict(text, b))
 			b.Namespace, w.now = w.namespace, b.Spec.TakenAt.Add(time.Hour)
 			require.NoError(t, w.r.Create(t.Context(), b))
-			_, err = w.look(b)
+			_, err = w.reconcile(b)
 			require.NoError(t, err)
-			w.turn(b)
+			w.dequeue(b)
 			w.requireState(b, "Verified", "Ready", verified)
 			require.Equal(t, reads, w.reads)
 		})
 	}
 }
 
-// killDuringVerification ends the goroutine of a pass while it reads the snapshot, so that nothing after that point runs.
-func (w *world) killDuringVerification() {
+// killDuringVerification ends the goroutine of a reconcile while it reads the snapshot, so that nothing after that point runs.
+func (w *fixture) killDuringVerification() {
 	w.reading = runtime.Goexit
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_, _ = w.r.takeTurn(w.t.Context(), reconcile.Request{})
+		_, _ = w.r.verifyNext(w.t.Context(), reconcile.Request{})
 	}()
 	<-ended
 	w.reading, w.now = nil, w.now.Add(time.Minute)
 }
 
 func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	b := w.stored("b")
 	for range 4 {
 		w.killDuringVerification()
@@ -130,23 +130,23 @@ func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
 
 	w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
 	w.killDuringVerification()
-	w.turn(b)
+	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
 	require.Empty(t, b.Annotations, "a single kill leaves no trace")
 }
 
 func TestAttemptsThatEndAreNotCountedAsInterrupted(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	b := w.stored("b")
 	for i := range 6 {
-		w.prove, w.reading = context.Canceled, nil // a restore needs the scratch folder, or the controller shuts down
+		w.verifyErr, w.reading = context.Canceled, nil // a restore needs the scratch folder, or the controller shuts down
 		if i >= 3 {
-			w.prove, w.reading = nil, func() { w.annotate(b, "example.org/edited", w.now.String()) }
+			w.verifyErr, w.reading = nil, func() { w.annotate(b, "example.org/edited", w.now.String()) }
 		}
-		w.turn(b)
+		w.dequeue(b)
 		w.now = w.now.Add(time.Minute)
 	}
 	w.reading = nil
-	w.turn(b)
+	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
 }

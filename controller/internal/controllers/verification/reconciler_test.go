@@ -27,57 +27,57 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// world plays the store and the scratch folder. The API server is real.
-type world struct {
-	t                        *testing.T
-	r                        *Reconciler
-	namespace                string
-	confirm, describe, prove error
-	reads                    int
-	reading                  func()            // called while the snapshot is read
-	beside                   map[string][]byte // what was put beside the object, by suffix
-	now                      time.Time
-	writes                   atomic.Int32
-	lose                     atomic.Int32 // answers to writes that are lost
+// fixture fakes the object store and the scratch directory. The API server is real.
+type fixture struct {
+	t                            *testing.T
+	r                            *Reconciler
+	namespace                    string
+	existsErr, putErr, verifyErr error
+	reads                        int
+	reading                      func()            // called while the snapshot is read
+	companions                   map[string][]byte // the objects written next to the snapshot, by suffix
+	now                          time.Time
+	writes                       atomic.Int32
+	lose                         atomic.Int32 // number of responses to drop
 }
 
-func (w *world) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
+func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
 	return location.Source{Key: "a/s.db", SizeBytes: 1}, nil
 }
 
-func (w *world) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
-	return w.confirm
+func (w *fixture) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
+	return w.existsErr
 }
 
-func (w *world) Describe(_ context.Context, _ string, _ location.Source, suffix string, text []byte) error {
-	if w.beside == nil {
-		w.beside = map[string][]byte{}
+func (w *fixture) PutIfAbsent(_ context.Context, _ string, _ location.Source, suffix string, text []byte) error {
+	if w.companions == nil {
+		w.companions = map[string][]byte{}
 	}
-	if w.describe == nil && w.beside[suffix] == nil {
-		w.beside[suffix] = text
+	if w.putErr == nil && w.companions[suffix] == nil {
+		w.companions[suffix] = text
 	}
-	return w.describe
+	return w.putErr
 }
 
-func (w *world) Exists(_ context.Context, _ string, _ location.Source, suffix string) (bool, error) {
-	return w.beside[suffix] != nil, nil
+func (w *fixture) Exists(_ context.Context, _ string, _ location.Source, suffix string) (bool, error) {
+	return w.companions[suffix] != nil, nil
 }
 
-func (w *world) Verify(context.Context, string, location.Source, verifier.Boot) (artifact.Facts, error) {
+func (w *fixture) VerifyInBackground(context.Context, string, location.Source, verifier.TestRestoreFunc) (artifact.Facts, error) {
 	w.reads++
 	if w.reading != nil {
 		w.reading()
 	}
-	return artifact.Facts{Revision: 7}, w.prove
+	return artifact.Facts{Revision: 7}, w.verifyErr
 }
 
-var errLost = errors.New("the answer is lost")
+var errLost = errors.New("the response was lost")
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	w := &world{t: t, namespace: controlPlane.Namespace(t), now: time.Now()}
+	w := &fixture{t: t, namespace: controlPlane.Namespace(t), now: time.Now()}
 	e := controlPlane.Env(t)
-	// The queue spans all namespaces, so the Backups of one test must not get the turns of the next.
+	// The queue spans all namespaces, so the Backups of one test must not remain for the next.
 	t.Cleanup(func() {
 		require.NoError(t, e.Client.DeleteAllOf(context.Background(), &backupsv1alpha1.Backup{}, client.InNamespace(w.namespace)))
 	})
@@ -91,43 +91,46 @@ func newWorld(t *testing.T) *world {
 		},
 	})
 	w.r = &Reconciler{
-		Client: c, Reader: e.Client, Backups: e.Client, Sources: w, Objects: w, Proofs: w, Events: events.NewFakeRecorder(100), Now: func() time.Time { return w.now },
+		Client: c, Reader: e.Client, Backups: e.Client, Sources: w, Objects: w, Verifier: w, Events: events.NewFakeRecorder(100),
+		Now: func() time.Time { return w.now },
 	}
 	return w
 }
 
-func (w *world) backup(name string, parameters map[string]string) *backupsv1alpha1.Backup {
+func (w *fixture) backup(name string, parameters map[string]string) *backupsv1alpha1.Backup {
 	w.t.Helper()
 	b, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
-		Name: name, Namespace: w.namespace, Strategy: "s3", Snapshot: name, ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, PlanRef: &corev1.LocalObjectReference{Name: "nightly"},
-		Parameters: parameters, Artifact: backupsv1alpha1.BackupArtifact{URI: "s3://b/a/s.db", SizeBytes: 1, Checksum: "sha256:00"}, TakenAt: metav1.NewTime(w.now),
+		Name: name, Namespace: w.namespace, Strategy: "s3", Snapshot: name,
+		ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, PlanRef: &corev1.LocalObjectReference{Name: "nightly"},
+		Parameters: parameters, Artifact: backupsv1alpha1.BackupArtifact{URI: "s3://b/a/s.db", SizeBytes: 1, Checksum: "sha256:00"},
+		TakenAt: metav1.NewTime(w.now),
 	})
 	require.NoError(w.t, err)
 	require.NoError(w.t, w.r.Reader.(client.Client).Create(w.t.Context(), b))
 	return b
 }
 
-// look makes a quick pass, and turn one that may take its time.
-func (w *world) look(b *backupsv1alpha1.Backup) (reconcile.Result, error) {
+// reconcile runs the metadata check, and dequeue runs the verification worker once.
+func (w *fixture) reconcile(b *backupsv1alpha1.Backup) (reconcile.Result, error) {
 	result, err := w.r.Reconcile(w.t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(b)})
 	w.read(b)
 	return result, err
 }
 
-func (w *world) turn(b *backupsv1alpha1.Backup) reconcile.Result {
+func (w *fixture) dequeue(b *backupsv1alpha1.Backup) reconcile.Result {
 	w.t.Helper()
-	result, err := w.r.takeTurn(w.t.Context(), reconcile.Request{})
+	result, err := w.r.verifyNext(w.t.Context(), reconcile.Request{})
 	require.NoError(w.t, err)
 	w.read(b)
 	return result
 }
 
-func (w *world) read(b *backupsv1alpha1.Backup) {
+func (w *fixture) read(b *backupsv1alpha1.Backup) {
 	w.t.Helper()
 	require.NoError(w.t, w.r.Reader.Get(w.t.Context(), client.ObjectKeyFromObject(b), b))
 }
 
-func (w *world) requireState(b *backupsv1alpha1.Backup, label string, phase backupsv1alpha1.BackupPhase, conditions map[string]string) {
+func (w *fixture) requireState(b *backupsv1alpha1.Backup, label string, phase backupsv1alpha1.BackupPhase, conditions map[string]string) {
 	w.t.Helper()
 	require.Equal(w.t, label, b.Labels[backupsv1alpha1.LabelProof])
 	require.Equal(w.t, phase, b.Status.Phase)
@@ -142,70 +145,75 @@ func (w *world) requireState(b *backupsv1alpha1.Backup, label string, phase back
 
 const good = "True SnapshotStored"
 
-func TestABackupIsProven(t *testing.T) {
-	w := newWorld(t)
+func TestBackupIsVerified(t *testing.T) {
+	w := newFixture(t)
 	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})
-	w.confirm = store.Failed("HEAD", store.ErrUnavailable, "")
-	result, err := w.look(b)
+	w.existsErr = store.Failed("HEAD", store.ErrUnavailable, "")
+	result, err := w.reconcile(b)
 	require.NoError(t, err)
-	require.Equal(t, shortest, result.RequeueAfter)
+	require.Equal(t, minRetry, result.RequeueAfter)
 	w.requireState(b, "Pending", "Ready", map[string]string{"Ready": good, "Stored": "Unknown StoreUnavailable"})
 	w.writes.Store(0)
-	_, err = w.look(b)
+	_, err = w.reconcile(b)
 	require.NoError(t, err)
-	require.Zero(t, w.writes.Load(), "a write wakes the next look, so one without news would have no end")
+	require.Zero(t, w.writes.Load(), "each write triggers a reconcile, so a redundant one would loop")
 
-	w.confirm = nil
+	w.existsErr = nil
 	w.writes.Store(0)
 	w.lose.Store(1)
-	_, err = w.look(b)
+	_, err = w.reconcile(b)
 	require.ErrorIs(t, err, errLost)
-	_, err = w.look(b)
+	_, err = w.reconcile(b)
 	require.NoError(t, err, "what was written is not done again")
 	require.EqualValues(t, 1, w.writes.Load(), "conditions, label and annotation are one write")
 	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
 	ready := meta.FindStatusCondition(b.Status.Conditions, "Ready")
 
-	w.prove = fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "a restore works")
-	require.Equal(t, busyPause, w.turn(b).RequeueAfter)
+	w.verifyErr = fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "a restore is running")
+	require.Equal(t, scratchRetry, w.dequeue(b).RequeueAfter)
 	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
-	w.prove, w.now = nil, w.now.Add(time.Minute)
-	w.turn(b)
+	w.verifyErr, w.now = nil, w.now.Add(time.Minute)
+	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"})
-	require.Equal(t, ready.LastTransitionTime, meta.FindStatusCondition(b.Status.Conditions, "Ready").LastTransitionTime, "its time is that of the backup")
+	require.Equal(t, ready.LastTransitionTime, meta.FindStatusCondition(b.Status.Conditions, "Ready").LastTransitionTime,
+		"its time is that of the backup")
 	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextProof)
 	w.now = w.now.Add(time.Minute)
-	require.Equal(t, longest, w.turn(b).RequeueAfter, "nothing is left to do")
+	require.Equal(t, maxRetry, w.dequeue(b).RequeueAfter, "nothing is left to do")
 }
 
-func TestADamagedBackupIsTakenAgainOnce(t *testing.T) {
-	w := newWorld(t)
+func TestDamagedBackupIsRetakenOnce(t *testing.T) {
+	w := newFixture(t)
 	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "nightly"}}
 	plan.Spec.ApplicationRef, plan.Spec.BackupClassName = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, "class"
 	require.NoError(t, w.r.Create(t.Context(), plan))
 	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})
-	_, err := w.look(b)
+	_, err := w.reconcile(b)
 	require.NoError(t, err)
-	w.prove = fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch, "another sum")
-	w.turn(b)
-	require.Equal(t, 2, w.reads, "one damaged download ends no Backup")
+	w.verifyErr = fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch, "another sum")
+	w.dequeue(b)
+	require.Equal(t, 2, w.reads, "a single damaged download does not fail a Backup")
 	bad := "False ArtifactChecksumMismatch"
-	w.requireState(b, "Failed", "Failed", map[string]string{"Ready": bad, "Stalled": "True ArtifactChecksumMismatch", "Stored": good, "Verified": bad})
+	w.requireState(b, "Failed", "Failed", map[string]string{
+		"Ready": bad, "Stalled": "True ArtifactChecksumMismatch", "Stored": good, "Verified": bad,
+	})
 	job := &backupsv1alpha1.BackupJob{}
 	require.NoError(t, w.r.Get(t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "b-again"}, job))
 	require.Equal(t, "class", job.Spec.BackupClassName)
 
 	again := w.backup("b-again", map[string]string{proving.ParameterLevel: "Verified"})
-	w.confirm = store.Failed("HEAD", store.ErrNotFound, "")
-	_, err = w.look(again)
+	w.existsErr = store.Failed("HEAD", store.ErrNotFound, "")
+	_, err = w.reconcile(again)
 	require.NoError(t, err)
-	w.requireState(again, "Failed", "Failed", map[string]string{"Ready": "False ObjectNotFound", "Stalled": "True ObjectNotFound", "Stored": "False ObjectNotFound"})
+	w.requireState(again, "Failed", "Failed", map[string]string{
+		"Ready": "False ObjectNotFound", "Stalled": "True ObjectNotFound", "Stored": "False ObjectNotFound",
+	})
 	require.Error(t, w.r.Get(t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "b-again-again"}, job))
 
 	// A user has repaired the first one, and requests a verification.
-	w.prove, w.now = nil, w.now.Add(time.Minute)
+	w.verifyErr, w.now = nil, w.now.Add(time.Minute)
 	asked := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationNextProof+`":"now"}}}`))
 	require.NoError(t, w.r.Patch(t.Context(), b, asked))
-	w.turn(b)
+	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"})
 }

@@ -28,7 +28,7 @@ var errUnavailable = errors.New("is not available")
 
 // seal stores the encrypted keys of the control planes with the snapshot, and sets the KeysSealed condition. Only the strategy names
 // the recipients: a Backup's author could name their own key, and control planes of other tenants may use the same etcd.
-func (p *reconcileContext) seal(ctx context.Context, planes []backupstrategy.ManifestControlPlane) error {
+func (p *reconcileContext) seal(ctx context.Context, controlPlanes []backupstrategy.ManifestControlPlane) error {
 	strategy := &strategyv1alpha1.Etcd{}
 	if err := p.Get(ctx, client.ObjectKey{Name: p.backup.Spec.StrategyRef.Name}, strategy); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read strategy %q: %w", p.backup.Spec.StrategyRef.Name, err)
@@ -39,20 +39,23 @@ func (p *reconcileContext) seal(ctx context.Context, planes []backupstrategy.Man
 		return err
 	case len(recipients) == 0:
 		return p.findSealedKeys(ctx, backupsv1alpha1.ReasonNoRecipients, fmt.Sprintf(
-			"no CA and service-account keys are stored: strategy %q has no annotation %s", p.backup.Spec.StrategyRef.Name, sealing.AnnotationRecipients))
-	case len(planes) == 0:
+			"no CA and service-account keys are stored: strategy %q has no annotation %s",
+			p.backup.Spec.StrategyRef.Name, sealing.AnnotationRecipients))
+	case len(controlPlanes) == 0:
 		return p.findSealedKeys(ctx, backupsv1alpha1.ReasonNoControlPlanes, "no control plane used this etcd, so there are no keys to store")
 	}
-	return p.sealFor(ctx, planes, recipients)
+	return p.sealFor(ctx, controlPlanes, recipients)
 }
 
-func (p *reconcileContext) sealFor(ctx context.Context, planes []backupstrategy.ManifestControlPlane, recipients []age.Recipient) error {
+func (p *reconcileContext) sealFor(
+	ctx context.Context, controlPlanes []backupstrategy.ManifestControlPlane, recipients []age.Recipient,
+) error {
 	var items []sealing.Secret
 	var missing []string
-	for _, plane := range planes {
-		secrets, err := p.keysOf(ctx, plane)
+	for _, cp := range controlPlanes {
+		secrets, err := p.keysOf(ctx, cp)
 		if errors.Is(err, errUnavailable) {
-			missing = append(missing, fmt.Sprintf("%s/%s (%s)", plane.Namespace, plane.Name, err))
+			missing = append(missing, fmt.Sprintf("%s/%s (%s)", cp.Namespace, cp.Name, err))
 		} else if err != nil {
 			return err
 		}
@@ -63,31 +66,31 @@ func (p *reconcileContext) sealFor(ctx context.Context, planes []backupstrategy.
 		if err != nil {
 			return err
 		}
-		if err := p.Objects.Describe(ctx, p.backup.Namespace, p.source, backupstrategy.SecretsSuffix, sealed); err != nil {
+		if err := p.Objects.PutIfAbsent(ctx, p.backup.Namespace, p.source, backupstrategy.SecretsSuffix, sealed); err != nil {
 			return err
 		}
 	}
-	stored := "the CA and service-account keys of " + text.Count(len(planes)-len(missing), "control plane") + " are stored, encrypted"
+	stored := "the CA and service-account keys of " + text.Count(len(controlPlanes)-len(missing), "control plane") + " are stored, encrypted"
 	if len(missing) > 0 {
-		p.note(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonKeysMissing,
+		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonKeysMissing,
 			stored+". Missing: "+strings.Join(missing, ", ")+". Fix the cause and take a new backup")
 	} else {
-		p.note(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed, stored)
+		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed, stored)
 	}
 	return nil
 }
 
 // keysOf returns both Secrets of a control plane or neither: an import takes all of its keys from one snapshot.
 func (p *reconcileContext) keysOf(ctx context.Context, of backupstrategy.ManifestControlPlane) ([]sealing.Secret, error) {
-	plane := &kamajiv1alpha1.TenantControlPlane{}
-	if err := p.fetch(ctx, "TenantControlPlane", of.Namespace, of.Name, plane); err != nil {
+	cp := &kamajiv1alpha1.TenantControlPlane{}
+	if err := p.fetch(ctx, "TenantControlPlane", of.Namespace, of.Name, cp); err != nil {
 		return nil, err
 	}
-	if of.UID != "" && of.UID != string(plane.UID) {
+	if of.UID != "" && of.UID != string(cp.UID) {
 		return nil, fmt.Errorf("it was recreated, and its predecessor %w", errUnavailable)
 	}
 	var secrets []sealing.Secret
-	for _, name := range []string{plane.Status.Certificates.CA.SecretName, plane.Status.Certificates.SA.SecretName} {
+	for _, name := range []string{cp.Status.Certificates.CA.SecretName, cp.Status.Certificates.SA.SecretName} {
 		if name == "" {
 			return nil, fmt.Errorf("one of its keys %w yet", errUnavailable)
 		}
@@ -121,10 +124,10 @@ func (p *reconcileContext) findSealedKeys(ctx context.Context, reason, message s
 	case err != nil:
 		return err
 	case exists:
-		p.note(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
+		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
 			"encrypted keys of control planes were already stored with the snapshot")
 	default:
-		p.note(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, reason, message)
+		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, reason, message)
 	}
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// withRecipient creates the strategy of the world's Backups, and a DataStore for its etcd.
-func (w *world) withRecipient() age.Identity {
+// withRecipient creates the strategy of the fixture's Backups, and a DataStore for its etcd.
+func (w *fixture) withRecipient() age.Identity {
 	w.t.Helper()
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(w.t, err)
@@ -44,23 +44,23 @@ func (w *world) withRecipient() age.Identity {
 }
 
 // controlPlane creates a TenantControlPlane whose status names two Secrets, and those of the Secrets that are listed.
-func (w *world) controlPlane(name string, secrets ...string) {
+func (w *fixture) controlPlane(name string, secrets ...string) {
 	w.t.Helper()
-	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name}}
-	plane.Spec.DataStore, plane.Spec.Kubernetes.Version, plane.Spec.ControlPlane.Service.ServiceType = w.namespace, "v1.34.0", "ClusterIP"
-	plane.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
-	require.NoError(w.t, w.r.Create(w.t.Context(), plane))
-	plane.Status.Certificates.CA.SecretName, plane.Status.Certificates.SA.SecretName = name+"-ca", name+"-sa"
-	require.NoError(w.t, w.r.Status().Update(w.t.Context(), plane))
+	cp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name}}
+	cp.Spec.DataStore, cp.Spec.Kubernetes.Version, cp.Spec.ControlPlane.Service.ServiceType = w.namespace, "v1.34.0", "ClusterIP"
+	cp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
+	require.NoError(w.t, w.r.Create(w.t.Context(), cp))
+	cp.Status.Certificates.CA.SecretName, cp.Status.Certificates.SA.SecretName = name+"-ca", name+"-sa"
+	require.NoError(w.t, w.r.Status().Update(w.t.Context(), cp))
 	for _, suffix := range secrets {
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name + "-" + suffix}}
 		secret.Data = map[string][]byte{"key": []byte(suffix)}
 		require.NoError(w.t, w.r.Create(w.t.Context(), secret))
 	}
-	w.now = plane.CreationTimestamp.Add(time.Second)
+	w.now = cp.CreationTimestamp.Add(time.Second)
 }
 
-func (w *world) requireKeys(b *backupsv1alpha1.Backup, want string) string {
+func (w *fixture) requireKeys(b *backupsv1alpha1.Backup, want string) string {
 	w.t.Helper()
 	c := meta.FindStatusCondition(b.Status.Conditions, "KeysSealed")
 	require.NotNil(w.t, c)
@@ -69,18 +69,18 @@ func (w *world) requireKeys(b *backupsv1alpha1.Backup, want string) string {
 }
 
 func TestBackupShowsWhetherKeysAreSealed(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	require.Contains(t, w.requireKeys(w.stored("no-recipient"), "False NoRecipients"), sealing.AnnotationRecipients)
 	identity := w.withRecipient()
 	w.controlPlane("kube", "ca", "sa")
 
-	w.now, w.r.planes.at = w.now.Add(-time.Hour), time.Time{}
+	w.now, w.r.controlPlanes.at = w.now.Add(-time.Hour), time.Time{}
 	w.requireKeys(w.stored("before-the-control-plane"), "False NoControlPlanes")
-	require.NotContains(t, w.beside, backupstrategy.SecretsSuffix)
+	require.NotContains(t, w.companions, backupstrategy.SecretsSuffix)
 
 	w.now = w.now.Add(time.Hour)
 	w.requireKeys(w.stored("sealed"), "True Sealed")
-	secrets, err := sealing.Open(w.beside[backupstrategy.SecretsSuffix], []age.Identity{identity})
+	secrets, err := sealing.Open(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
 	require.NoError(t, err)
 	require.Equal(t, []sealing.Secret{
 		{Namespace: w.namespace, Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"key": []byte("ca")}},
@@ -89,12 +89,12 @@ func TestBackupShowsWhetherKeysAreSealed(t *testing.T) {
 }
 
 func TestMissingSecretAffectsOnlyItsControlPlane(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	identity := w.withRecipient()
 	w.controlPlane("broken", "ca")
 	w.controlPlane("complete", "ca", "sa")
 	b := w.stored("b")
-	secrets, err := sealing.Open(w.beside[backupstrategy.SecretsSuffix], []age.Identity{identity})
+	secrets, err := sealing.Open(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
 	require.NoError(t, err)
 	require.Len(t, secrets, 2, "half of the keys of a control plane would look like all of them")
 	require.Equal(t, []string{"complete-ca", "complete-sa"}, []string{secrets[0].Name, secrets[1].Name})
@@ -104,20 +104,20 @@ func TestMissingSecretAffectsOnlyItsControlPlane(t *testing.T) {
 
 // In a rehearsal, the bucket is that of the production cluster.
 func TestNothingIsWrittenForAnImportedBackup(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	w.withRecipient()
 	w.controlPlane("kube", "ca", "sa")
 	imported := func(name string) *backupsv1alpha1.Backup {
 		b := w.backup(name, verifyOnly)
 		b.Labels["cozy-etcd.io/imported"] = "true"
 		require.NoError(t, w.r.Update(t.Context(), b))
-		_, err := w.look(b)
+		_, err := w.reconcile(b)
 		require.NoError(t, err)
 		return b
 	}
 	b := imported("without-keys")
-	require.Empty(t, w.beside)
+	require.Empty(t, w.companions)
 	w.requireKeys(b, "False KeysMissing")
-	w.beside = map[string][]byte{backupstrategy.SecretsSuffix: []byte("sealed")}
+	w.companions = map[string][]byte{backupstrategy.SecretsSuffix: []byte("sealed")}
 	w.requireKeys(imported("with-keys"), "True Sealed")
 }

@@ -23,20 +23,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-type place location.Source
+type fixedSource location.Source
 
-func (p place) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
+func (p fixedSource) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
 	return location.Source(p), nil
 }
 
-// A snapshot of a real etcd in a real store climbs to Restorable, with its manifest beside it. One byte that is flipped afterwards is found.
-func TestAStoredSnapshot(t *testing.T) {
+// Uses a real etcd and a real object store.
+func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	ctx := t.Context()
 	server, err := s3.Start(ctx, s3.Options{Dir: t.TempDir(), Binary: snapshots.Tool(t, "versitygw")})
 	require.NoError(t, err)
 	t.Cleanup(server.Stop)
-	w := newWorld(t)
-	keys := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "keys"}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": server.AccessKey, "AWS_SECRET_ACCESS_KEY": server.SecretKey}}
+	w := newFixture(t)
+	keys := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "keys"},
+		StringData: map[string]string{"AWS_ACCESS_KEY_ID": server.AccessKey, "AWS_SECRET_ACCESS_KEY": server.SecretKey},
+	}
 	require.NoError(t, w.r.Create(ctx, keys))
 	content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	const key = "a/etcd/s.db"
@@ -44,15 +47,19 @@ func TestAStoredSnapshot(t *testing.T) {
 	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
-	prover := &verifier.Prover{Reader: w.r.Reader, Scratch: folder, Tools: tools}
+	objects := &verifier.Prover{Reader: w.r.Reader, Scratch: folder, Tools: tools}
 	r := &Reconciler{
-		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: prover, Proofs: prover, Drill: verifier.TestRestore{Tools: tools, Dialer: etcd.NetDialer{}},
-		Sources: place{Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content))},
-		Events:  events.NewFakeRecorder(10), Now: func() time.Time { return w.now },
+		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: objects, Verifier: objects,
+		TestRestore: verifier.TestRestore{Tools: tools, Dialer: etcd.NetDialer{}},
+		Sources: fixedSource{
+			Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys",
+			SizeBytes: int64(len(content)),
+		},
+		Events: events.NewFakeRecorder(10), Now: func() time.Time { return w.now },
 	}
 	w.r = r
 	b := w.backup("b", nil)
-	_, err = w.look(b)
+	_, err = w.reconcile(b)
 	require.NoError(t, err)
 	require.Equal(t, backupsv1alpha1.ProofStored, b.Labels[backupsv1alpha1.LabelProof], "%+v", b.Status.Conditions)
 	text, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
@@ -61,23 +68,28 @@ func TestAStoredSnapshot(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "b", m.Name)
 	imported := w.backup("imported", nil)
-	_, err = w.look(imported)
+	_, err = w.reconcile(imported)
 	require.NoError(t, err)
 	require.Equal(t, backupsv1alpha1.ProofStored, imported.Labels[backupsv1alpha1.LabelProof])
 	again, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
-	require.Equal(t, string(text), string(again), "the first manifest knows most")
+	require.Equal(t, string(text), string(again), "the first manifest is never overwritten")
 	require.NoError(t, w.r.Reader.(client.Client).Delete(ctx, imported))
 
-	w.turn(b)
-	w.requireState(b, "Restorable", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded", "Restorable": "True Succeeded"})
-	t.Log(meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "\n", meta.FindStatusCondition(b.Status.Conditions, "Restorable").Message)
-	require.Equal(t, stamp(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
+	w.dequeue(b)
+	w.requireState(b, "Restorable", "Ready", map[string]string{
+		"Ready": good, "Stored": good, "Verified": "True Succeeded", "Restorable": "True Succeeded",
+	})
+	t.Log(meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "\n",
+		meta.FindStatusCondition(b.Status.Conditions, "Restorable").Message)
+	require.Equal(t, formatTime(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
 
 	content[len(content)/2] ^= 1
 	require.NoError(t, server.Put(ctx, key, content, nil))
 	w.now = w.now.Add(25 * time.Hour)
-	w.turn(b)
+	w.dequeue(b)
 	bad := "False ArtifactHashMismatch"
-	w.requireState(b, "Failed", "Failed", map[string]string{"Ready": bad, "Stalled": "True ArtifactHashMismatch", "Stored": good, "Verified": bad, "Restorable": bad})
+	w.requireState(b, "Failed", "Failed", map[string]string{
+		"Ready": bad, "Stalled": "True ArtifactHashMismatch", "Stored": good, "Verified": bad, "Restorable": bad,
+	})
 }

@@ -1,0 +1,93 @@
+package credentials
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// cacheTTL is how long a cached Secret is used.
+const cacheTTL = time.Minute
+
+// SecretCache shares Secrets between jobs, so that many jobs that wait for one application cause one read. The zero value is ready.
+type Looks struct {
+	mu      sync.Mutex
+	secrets map[client.ObjectKey]cachedSecret
+}
+
+type cachedSecret struct {
+	secret *corev1.Secret
+	at     time.Time
+}
+
+// CachedReader reads for one job. It uses a cached Secret only if that was read after the job was created, so a job that a user creates
+// after fixing a Secret sees the fix.
+type Look struct {
+	client.Reader // uncached
+	cache         *Looks
+	created, now  time.Time
+	read          map[client.ObjectKey]cachedSecret
+}
+
+// NewReader returns the reader for a job that was created at the given time.
+func (l *Looks) For(reader client.Reader, created, now time.Time) *Look {
+	return &Look{reader, l, created, now, map[client.ObjectKey]cachedSecret{}}
+}
+
+// Get implements client.Reader.
+func (l *Look) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	secret, ok := o.(*corev1.Secret)
+	if !ok {
+		return l.Reader.Get(ctx, key, o, opts...)
+	}
+	if known := l.cache.get(key); known.secret != nil && l.isFresh(known) {
+		known.secret.DeepCopyInto(secret)
+		return nil
+	}
+	err := l.Reader.Get(ctx, key, secret, opts...)
+	if err == nil {
+		l.read[key] = cachedSecret{secret, l.now}
+	}
+	return err
+}
+
+// isFresh allows for creation timestamps, which are truncated to seconds.
+func (l *Look) isFresh(by cachedSecret) bool {
+	return !by.at.Before(l.created.Add(time.Second)) && l.now.Sub(by.at) < cacheTTL
+}
+
+// Share adds the Secrets that were read to the cache. Call it only if they were valid.
+func (l *Look) Share() {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	if l.cache.secrets == nil {
+		l.cache.secrets = map[client.ObjectKey]cachedSecret{}
+	}
+	maps.DeleteFunc(l.cache.secrets, func(_ client.ObjectKey, f cachedSecret) bool { return l.now.Sub(f.at) >= cacheTTL })
+	maps.Copy(l.cache.secrets, l.read)
+}
+
+func (l *Looks) get(key client.ObjectKey) cachedSecret {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.secrets[key]
+}
+
+// RecentReader caches Secrets for a minute. Use it only for work that deletes nothing and is retried if a Secret was wrong.
+type RecentReader struct {
+	client.Reader // uncached
+	Now           func() time.Time
+
+	cache Looks
+}
+
+// Get implements client.Reader.
+func (r *RecentReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	reader := r.cache.For(r.Reader, time.Time{}, r.Now())
+	defer reader.Share()
+	return reader.Get(ctx, key, o, opts...)
+}

@@ -1,0 +1,62 @@
+package credentials
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+)
+
+func TestNewJobReadsACorrectedSecret(t *testing.T) {
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"}, Data: map[string][]byte{"key": []byte("wrong")},
+	}
+	c, cache, began := fake.NewClientBuilder().WithObjects(secret).Build(), &Looks{}, time.Now()
+	reader := func(created, now time.Duration) (*Look, string) {
+		l, got := cache.For(c, began.Add(created), began.Add(now)), &corev1.Secret{}
+		require.NoError(t, l.Get(t.Context(), client.ObjectKeyFromObject(secret), got))
+		return l, string(got.Data["key"])
+	}
+	first, _ := reader(0, 10*time.Second)
+	secret.Data["key"] = []byte("right")
+	require.NoError(t, c.Update(t.Context(), secret))
+	_, got := reader(0, 11*time.Second)
+	require.Equal(t, "right", got, "the first job has not shared what it read")
+
+	first.Share()
+	for _, read := range []struct {
+		created, now time.Duration
+		want, why    string
+	}{
+		{9 * time.Second, 20 * time.Second, "wrong", "the job existed before the Secret was cached"},
+		{10 * time.Second, 20 * time.Second, "right", "the job may be newer than the fix: its timestamp is truncated"},
+		{0, 71 * time.Second, "right", "the cached Secret has expired"},
+	} {
+		_, got := reader(read.created, read.now)
+		require.Equal(t, read.want, got, read.why)
+	}
+}
+
+func TestRecentReadsOnceAMinute(t *testing.T) {
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"}, Data: map[string][]byte{"key": []byte("first")},
+	}
+	now := time.Now()
+	c := fake.NewClientBuilder().WithObjects(secret).Build()
+	recent := &RecentReader{Reader: c, Now: func() time.Time { return now }}
+	for _, step := range []struct {
+		after time.Duration
+		want  string
+	}{{0, "first"}, {59 * time.Second, "first"}, {time.Second, "second"}} {
+		now = now.Add(step.after)
+		got := &corev1.Secret{}
+		require.NoError(t, recent.Get(t.Context(), client.ObjectKeyFromObject(secret), got))
+		require.Equal(t, step.want, string(got.Data["key"]))
+		secret.Data["key"] = []byte("second")
+		require.NoError(t, c.Update(t.Context(), secret))
+	}
+}

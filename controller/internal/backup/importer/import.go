@@ -1,0 +1,110 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+)
+
+// Importer creates Backups and Secrets for what an Inventory found. It is idempotent.
+type Importer struct {
+	Client client.Client // uncached
+	// DryRun only checks whether they exist.
+	DryRun bool
+	// Credentials, if set, are written to the missing Secrets that the strategy refers to.
+	Credentials map[string][]byte
+}
+
+// CreateBackups creates the Backups, and returns the missing credentials Secrets that restores need, as namespace/name.
+func (k Importer) CreateBackups(ctx context.Context, items []*Item) (missing []string, err error) {
+	secrets := map[client.ObjectKey]bool{}
+	for _, item := range items {
+		if item.Outcome != Found {
+			continue
+		}
+		if err := k.createBackup(ctx, item); err != nil {
+			return missing, err
+		}
+		secret := client.ObjectKey{Namespace: item.Namespace, Name: item.request.Destination.CredentialsSecretName}
+		if item.Outcome == Refused || secrets[secret] {
+			continue
+		}
+		secrets[secret] = true
+		exists, err := k.ensureCredentials(ctx, secret)
+		if err != nil {
+			return missing, err
+		}
+		if !exists {
+			missing = append(missing, secret.String())
+		}
+	}
+	return missing, nil
+}
+
+func (k Importer) createBackup(ctx context.Context, item *Item) error {
+	existing := &backupsv1alpha1.Backup{}
+	err := k.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
+	switch {
+	case err == nil && snapshots.Holds(existing, item.request.Snapshot) && existing.Status.Phase != "":
+		item.Outcome = Present
+		return nil
+	case err == nil && !snapshots.Holds(existing, item.request.Snapshot):
+		item.refuse("Backup %q of this namespace holds another snapshot", item.Backup)
+		return nil
+	case client.IgnoreNotFound(err) != nil:
+		return fmt.Errorf("read Backup %s/%s: %w", item.Namespace, item.Backup, err)
+	}
+	if exists, err := k.namespaceExists(ctx, item.Namespace); err != nil || !exists {
+		item.refuse(noNamespace)
+		return err
+	}
+	if k.DryRun {
+		return nil
+	}
+	err = snapshots.Maker{Client: k.Client, Reader: k.Client}.Keep(ctx, item.request)
+	if fault.ClassOf(err) == fault.Terminal {
+		item.refuse("%v", err)
+		return nil
+	}
+	if err == nil {
+		item.Outcome = Imported
+	}
+	return err
+}
+
+const noNamespace = "the namespace does not exist: create the tenant, and import again"
+
+func (k Importer) namespaceExists(ctx context.Context, namespace string) (bool, error) {
+	err := k.Client.Get(ctx, client.ObjectKey{Name: namespace}, &corev1.Namespace{})
+	if client.IgnoreNotFound(err) != nil {
+		return false, fmt.Errorf("read namespace %q: %w", namespace, err)
+	}
+	return err == nil, nil
+}
+
+// ensureCredentials reports whether the Secret exists or was created. The copy of the platform's credentials is left to the controller.
+func (k Importer) ensureCredentials(ctx context.Context, key client.ObjectKey) (bool, error) {
+	err := k.Client.Get(ctx, key, &corev1.Secret{})
+	switch {
+	case client.IgnoreNotFound(err) != nil:
+		return false, fmt.Errorf("read Secret %s: %w", key, err)
+	case err == nil:
+		return true, nil
+	case k.DryRun || k.Credentials == nil || key.Name == credentials.CopyName:
+		return false, nil
+	}
+	err = k.Client.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Data: k.Credentials})
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		return false, fmt.Errorf("create Secret %s: %w", key, err)
+	}
+	return true, nil
+}

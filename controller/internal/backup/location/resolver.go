@@ -1,0 +1,183 @@
+// Package location finds the object of a Backup in S3. It trusts only the administrator's strategy, never the Backup alone.
+package location
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// Resolver derives locations from strategies and BackupClasses.
+type Strategies struct {
+	Client client.Client // cached: strategies and classes rarely change
+	Reader client.Reader // uncached
+}
+
+// Source returns the object of a Backup. The error is terminal if the location cannot be trusted.
+func (s Strategies) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
+	return s.find(ctx, backup, backupstrategy.TrustedSource)
+}
+
+// Removable is Source for a deletion. It also requires that no other tenant's objects can be in the same location.
+func (s Strategies) Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
+	return s.find(ctx, backup, backupstrategy.RemovableSource)
+}
+
+// RestoreMethod returns the default restore method that the BackupClasses set for a Backup, or "".
+func (s Strategies) Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
+	classes := &backupsv1alpha1.BackupClassList{}
+	if err := s.Client.List(ctx, classes); err != nil {
+		return "", fmt.Errorf("list BackupClasses: %w", err)
+	}
+	var parameters []map[string]string
+	for i := range classes.Items {
+		for _, entry := range classes.Items[i].Spec.Strategies {
+			if backupstrategy.IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == backup.Spec.StrategyRef.Name &&
+				backupstrategy.Selects(entry.Application, backup.Spec.ApplicationRef) {
+				parameters = append(parameters, entry.Parameters)
+			}
+		}
+	}
+	return restoring.Method(parameters), nil
+}
+
+func (s Strategies) find(
+	ctx context.Context, backup *backupsv1alpha1.Backup,
+	of func(*backupsv1alpha1.Backup, backupstrategy.Trust) (backupstrategy.S3Object, error),
+) (Source, error) {
+	if _, err := backupstrategy.RestoreSource(backup); err != nil {
+		return Source{}, err
+	}
+	strategy := &strategyv1alpha1.Etcd{}
+	err := s.Client.Get(ctx, types.NamespacedName{Name: backup.Spec.StrategyRef.Name}, strategy)
+	if apierrors.IsNotFound(err) {
+		return Source{}, fault.Terminalf(backupsv1alpha1.ReasonStrategyNotFound,
+			"Backup %q was created by strategy %q, which no longer exists, so its location cannot be checked. Create the strategy again",
+			backup.Name, backup.Spec.StrategyRef.Name)
+	}
+	if err != nil {
+		return Source{}, fmt.Errorf("read strategy %q: %w", backup.Spec.StrategyRef.Name, err)
+	}
+	classes := &backupsv1alpha1.BackupClassList{}
+	if err := s.Client.List(ctx, classes); err != nil {
+		return Source{}, fmt.Errorf("list BackupClasses: %w", err)
+	}
+	application, err := s.application(ctx, strategy, backup.Spec.ApplicationRef, backup.Namespace)
+	if err != nil {
+		return Source{}, err
+	}
+	object, err := of(backup, backupstrategy.Trust{Strategy: strategy, Classes: classes.Items, Application: application})
+	if err != nil {
+		return Source{}, err
+	}
+	return Source{
+		Endpoint: object.Endpoint, Bucket: object.Bucket, Key: object.Key, Region: object.Region, ForcePathStyle: object.ForcePathStyle,
+		CredentialsSecretName: object.CredentialsSecretName, SizeBytes: object.SizeBytes, Checksum: object.Checksum,
+	}, nil
+}
+
+// application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
+// not serve it, the values of the HelmRelease are used.
+func (s Strategies) application(
+	ctx context.Context, strategy *strategyv1alpha1.Etcd, ref corev1.TypedLocalObjectReference, namespace string,
+) (map[string]any, error) {
+	if NeedsOnlyNames(strategy) {
+		return backupstrategy.Application(ref, namespace, nil), nil
+	}
+	group := backupsv1alpha1.DefaultApplicationGroup
+	if ref.APIGroup != nil && *ref.APIGroup != "" {
+		group = *ref.APIGroup
+	}
+	u := &unstructured.Unstructured{}
+	u.SetGroupVersionKind(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
+	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, u)
+	switch {
+	case err == nil:
+		return u.Object, nil
+	case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
+		values, err := s.releaseValues(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name})
+		return backupstrategy.Application(ref, namespace, values), err
+	}
+	return nil, fmt.Errorf("read application %q: %w", ref.Name, err)
+}
+
+func (s Strategies) releaseValues(ctx context.Context, name types.NamespacedName) (map[string]any, error) {
+	release := &fluxv2.HelmRelease{}
+	err := s.Reader.Get(ctx, name, release)
+	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read HelmRelease %s: %w", name, err)
+	}
+	values, err := backupstrategy.Values(release.Spec.Values)
+	if err != nil {
+		return nil, fmt.Errorf("HelmRelease %s: %w", name, err)
+	}
+	return values, nil
+}
+
+// Source is an object in S3.
+type Source struct {
+	Endpoint              string `json:"endpoint"`
+	Bucket                string `json:"bucket"`
+	Key                   string `json:"key"`
+	Region                string `json:"region,omitempty"`
+	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string `json:"credentialsSecretName"`
+	SizeBytes             int64  `json:"sizeBytes,omitempty"` // as recorded in the Backup, or 0
+	Checksum              string `json:"checksum,omitempty"`  // sha256:<hex> as recorded in the Backup, or empty
+}
+
+// BackupRequest returns a request with the strategy, parameters and destination that a BackupClass gives an application. Invalid
+// configuration is a terminal error.
+func (s Strategies) Place(
+	ctx context.Context, className, namespace string, ref corev1.TypedLocalObjectReference,
+) (backupstrategy.BackupRequest, error) {
+	r := backupstrategy.BackupRequest{Namespace: namespace, ApplicationRef: ref}
+	class, strategy := &backupsv1alpha1.BackupClass{}, &strategyv1alpha1.Etcd{}
+	err := s.Client.Get(ctx, types.NamespacedName{Name: className}, class)
+	if apierrors.IsNotFound(err) {
+		return r, fault.Terminalf(backupsv1alpha1.ReasonBackupClassNotFound, "BackupClass %q not found", className)
+	}
+	if err != nil {
+		return r, fmt.Errorf("read BackupClass %q: %w", className, err)
+	}
+	entry, err := backupstrategy.Resolve(class, ref)
+	if err != nil {
+		return r, fault.Terminalf(backupsv1alpha1.ReasonBackupClassNotFound, "%w", err)
+	}
+	if !backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+		return r, fault.Terminalf(backupsv1alpha1.ReasonStrategyNotFound, "BackupClass %q uses the unsupported strategy kind %q for etcd",
+			className, entry.StrategyRef.Kind)
+	}
+	err = s.Client.Get(ctx, types.NamespacedName{Name: entry.StrategyRef.Name}, strategy)
+	if apierrors.IsNotFound(err) {
+		return r, fault.Terminalf(backupsv1alpha1.ReasonStrategyNotFound, "strategy %q of BackupClass %q not found", entry.StrategyRef.Name,
+			className)
+	}
+	if err != nil {
+		return r, fmt.Errorf("read strategy %q: %w", entry.StrategyRef.Name, err)
+	}
+	application, err := s.application(ctx, strategy, ref, namespace)
+	if err != nil {
+		return r, err
+	}
+	r.Strategy, r.Parameters = strategy.Name, entry.Parameters
+	r.Destination, err = backupstrategy.Render(strategy.Spec.Template, application, entry.Parameters)
+	return r, err
+}

@@ -1,0 +1,73 @@
+package verifier
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/cert"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// rootUser is the user that etcd requires for authentication. The operator creates it.
+const rootUser = "root"
+
+// Login describes how the operator logs in to etcd. The zero value skips the check.
+type Login struct {
+	// SecretName names the Secret with the password.
+	SecretName string
+	// CertificateSecretName names the Secret with the client certificate, if there is one.
+	CertificateSecretName string
+	// OwnCertificate means that the operator requests its certificate from cert-manager, so it cannot be checked in advance.
+	OwnCertificate bool
+}
+
+// checkLogin compares the cluster's password with that in the snapshot, because a restore also restores the users.
+func (v *Prover) checkLogin(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
+	if login.SecretName == "" || !auth.Enabled {
+		return nil
+	}
+	if err := v.CheckCertificate(ctx, namespace, login); err != nil {
+		return err
+	}
+	secret, err := v.secret(ctx, namespace, login.SecretName,
+		"spec.auth of the EtcdCluster refers to it; create it with the root password from the time of the snapshot")
+	if err != nil {
+		return err
+	}
+	user := string(secret.Data[corev1.BasicAuthUsernameKey])
+	if user == "" {
+		user = rootUser
+	}
+	return auth.CheckPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
+}
+
+// CheckCertificate checks that the operator can connect to a restored cluster. The operator sends no password until it has discovered the
+// cluster, so etcd takes the user from the common name of the client certificate. If that fails, the operator gives up on the cluster, and
+// a rollback fails in the same way.
+func (v *Prover) CheckCertificate(ctx context.Context, namespace string, login Login) error {
+	if login.OwnCertificate {
+		return nil
+	}
+	const advice = "the snapshot has authentication enabled, so the operator needs a client certificate with the common name root " +
+		"to discover the restored cluster"
+	if login.CertificateSecretName == "" {
+		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch, "%s: spec.tls.client.operatorClientSecretRef is not set", advice)
+	}
+	secret := &corev1.Secret{}
+	if err := v.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: login.CertificateSecretName}, secret); err != nil {
+		return fmt.Errorf("read Secret %q: %w", login.CertificateSecretName, err)
+	}
+	chain, err := cert.ParseCertsPEM(secret.Data[corev1.TLSCertKey])
+	if err != nil {
+		return fmt.Errorf("Secret %q: %s: %w", secret.Name, corev1.TLSCertKey, err)
+	}
+	if name := chain[0].Subject.CommonName; name != rootUser {
+		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch, "%s: the certificate in Secret %q has %q", advice, secret.Name, name)
+	}
+	return nil
+}

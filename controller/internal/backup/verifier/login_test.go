@@ -1,0 +1,63 @@
+package verifier
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/cert"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// The operator needs this Secret to log in. The restored member does not.
+func TestMissingRootPasswordSecretIsReported(t *testing.T) {
+	v := &Prover{Reader: fake.NewClientBuilder().Build()}
+	err := v.checkLogin(t.Context(), "tenant", artifact.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true})
+	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
+		"create it with the root password from the time of the snapshot")
+	require.Equal(t, backupsv1alpha1.ReasonCredentialsSecretInvalid, fault.ReasonOf(err, ""))
+}
+
+// A restore also restores the authentication settings, and the operator has to connect before it sends a password.
+func TestOperatorCertificateMustBeForRoot(t *testing.T) {
+	secret := func(name, user string) client.Object {
+		pem, _, err := cert.GenerateSelfSignedCertKey(user, nil, nil)
+		require.NoError(t, err)
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name}, Data: map[string][]byte{corev1.TLSCertKey: pem}}
+	}
+	root := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "login"}, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
+	}
+	v := &Prover{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
+	on := artifact.Auth{Enabled: true}
+	for _, c := range []struct {
+		name    string
+		auth    artifact.Auth
+		login   Login
+		wantErr string
+	}{
+		{"no certificate", on, Login{SecretName: "login"}, "spec.tls.client.operatorClientSecretRef is not set"},
+		{
+			"another common name", on, Login{SecretName: "login", CertificateSecretName: "other"}, `the certificate in Secret "other" has "operator`,
+		},
+		{"a cert-manager certificate is not checked", on, Login{SecretName: "login", OwnCertificate: true}, `no user "root"`},
+		{"auth off in the snapshot", artifact.Auth{}, Login{SecretName: "login"}, ""},
+		{"auth off in the spec, which another check covers", on, Login{}, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			err := v.checkLogin(t.Context(), "tenant", c.auth, c.login)
+			if c.wantErr == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.ErrorContains(t, err, c.wantErr)
+			require.Equal(t, backupsv1alpha1.ReasonAuthMismatch, fault.ReasonOf(err, ""))
+		})
+	}
+}

@@ -1,0 +1,85 @@
+package verifier
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+)
+
+// Stage creates the planned staged snapshot and uploads it. It downloads the source again, which must still have the verified sha256.
+func (v *Prover) Prepare(
+	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan Prepared,
+) (Prepared, error) {
+	source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
+	file, w, err := v.fetch(ctx, namespace, source)
+	if err != nil {
+		return plan, err
+	}
+	defer func() { _ = w.Close() }()
+	facts := artifact.Facts{
+		DatabaseBytes: verified.DatabaseBytes, InUseBytes: verified.InUseBytes, Revision: verified.Revision, Revisions: verified.Revisions,
+	}
+	prepared, err := artifact.Prepare(ctx, file, facts, artifact.PrepareOptions{
+		Workspace: w, Tools: v.Tools, Bump: plan.Bump, Minor: verified.Minor,
+	})
+	if err != nil {
+		return plan, err
+	}
+	to, err := v.store(ctx, namespace, source)
+	if err != nil {
+		return plan, err
+	}
+	// Free the slot before the upload, so that a slow object store does not block other restores.
+	if err := os.Remove(file.Path); err != nil {
+		return plan, fmt.Errorf("free scratch space: %w", err)
+	}
+	w.Keep()
+	if err := artifact.Upload(ctx, to, plan.Key, owner, prepared); err != nil {
+		return plan, err
+	}
+	plan.Revision, plan.SizeBytes, plan.Checksum, plan.Etcdutl = prepared.Revision, prepared.SizeBytes, prepared.Checksum, prepared.Etcdutl
+	return plan, nil
+}
+
+// Discard deletes a staged snapshot and all its versions. It refuses a key that does not belong to the owner.
+func (v *Prover) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
+	if uid, ok := artifact.PreparedFor(key); !ok || uid != owner {
+		return fmt.Errorf("%s is not a staged snapshot of RestoreJob %s", key, owner)
+	}
+	from, err := v.store(ctx, namespace, source)
+	if err != nil {
+		return err
+	}
+	return store.Purge(ctx, from, key)
+}
+
+// StagedSnapshot is the copy of a snapshot from which the restored cluster starts. It is saved in the checkpoint before the upload, so that
+// the object can be found after a controller restart.
+type Prepared struct {
+	Key string `json:"key"` // next to the source's key
+	// Bump is added to the revision. Live is the highest revision that a member reported, or 0.
+	Bump int64 `json:"bump"`
+	Live int64 `json:"live,omitempty"`
+
+	// Revision is the initial revision of the cluster. It is 0 until the upload has finished.
+	Revision  int64  `json:"revision,omitempty"`
+	SizeBytes int64  `json:"sizeBytes,omitempty"`
+	Checksum  string `json:"checksum,omitempty"`
+	Etcdutl   string `json:"etcdutl,omitempty"`
+	// Discarded means that the object needs no further cleanup.
+	Discarded bool `json:"discarded,omitempty"`
+	// FailedAt is the time of the first failed deletion. From then on, the periodic sweep retries it.
+	FailedAt *metav1.Time `json:"failedAt,omitempty"`
+}
+
+// Stored reports whether the upload has finished.
+func (p *Prepared) Stored() bool { return p != nil && p.Revision > 0 }
+
+// Pending reports whether the restore has not yet tried to delete the object.
+func (p *Prepared) Pending() bool { return p != nil && !p.Discarded && p.FailedAt == nil }

@@ -1,0 +1,79 @@
+// Package verifier downloads and checks snapshots for the controllers. It is their only access to the object store, the scratch
+// directory and etcdutl.
+//
+//   - verify.go checks the hashes and pages of a snapshot, before a restore or in the background.
+//   - testrestore.go starts a snapshot in a temporary etcd.
+//   - login.go checks that the operator can log in to the restored cluster.
+//   - stage.go uploads the staged snapshot from which a restored cluster starts.
+//   - upload.go stores a snapshot that a member streams.
+//   - objects.go checks, writes and deletes objects without downloading them.
+//
+// Package verification decides when each Backup is verified.
+package verifier
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+)
+
+// Verifier works in a scratch directory, whose slots limit how many snapshots are unpacked at a time.
+type Prover struct {
+	Reader  client.Reader // uncached, for Secrets
+	Scratch *artifact.Scratch
+	Tools   artifact.Tools
+	// Credentials, if set, copies the platform's S3 credentials into the namespace. The first restored member needs them too.
+	Credentials *credentials.Copier
+}
+
+func (v *Prover) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+	if err := v.Credentials.Refresh(ctx, namespace, backupstrategy.Destination{
+		Endpoint: source.Endpoint, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
+		CredentialsSecretName: source.CredentialsSecretName,
+	}); err != nil {
+		return nil, err
+	}
+	return v.store(ctx, namespace, source)
+}
+
+func (v *Prover) store(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+	secret, err := v.secret(ctx, namespace, source.CredentialsSecretName,
+		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
+	if err != nil {
+		return nil, err
+	}
+	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "Secret %q with the S3 credentials: key %s %s", secret.Name,
+			key, problem)
+	}
+	return s3.New(s3.Config{
+		Endpoint: source.Endpoint, Bucket: source.Bucket, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
+		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
+		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name),
+	}), nil
+}
+
+func (v *Prover) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
+	secret := &corev1.Secret{}
+	err := v.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
+	if apierrors.IsNotFound(err) {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "Secret %q was not found in this namespace: %s", name, advice)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read Secret %q: %w", name, err)
+	}
+	return secret, nil
+}

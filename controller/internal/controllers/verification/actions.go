@@ -1,0 +1,146 @@
+package verification
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+)
+
+const storedMessage = "the object exists and has the recorded size"
+
+// reconcileContext holds the inputs and results of one reconcile.
+type reconcileContext struct {
+	*Reconciler
+	backup          *backupsv1alpha1.Backup
+	source          location.Source
+	locationProblem *Problem
+	policy          proving.Policy
+	newest          bool
+	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.
+	testRestoreDue time.Time
+	// interrupted counts the earlier attempts during which the controller was killed.
+	interrupted int
+	// abandoned resets that count together with the result.
+	abandoned bool
+
+	condition string // the condition that is being checked
+	updates   []conditionUpdate
+	level     string // the new value of LabelProof; empty leaves it unchanged
+	// scheduled means that next is set. A zero next means no further verification.
+	scheduled bool
+	next      time.Time
+}
+
+// conditionUpdate is a condition to write with the next status patch.
+type conditionUpdate struct {
+	condition       string
+	status          metav1.ConditionStatus
+	reason, message string
+}
+
+func (p *reconcileContext) setCondition(condition string, status metav1.ConditionStatus, reason, message string) {
+	p.updates = append(p.updates, conditionUpdate{condition, status, reason, message})
+}
+
+func (p *reconcileContext) schedule(at time.Time) { p.scheduled, p.next = true, at }
+
+func (p *reconcileContext) reportLocation(context.Context) error {
+	p.setCondition(p.condition, metav1.ConditionUnknown, p.locationProblem.Reason, p.locationProblem.Message)
+	return nil
+}
+
+// unschedule ends the verification of a Backup that has reached its required level.
+func (p *reconcileContext) unschedule(context.Context) error {
+	p.schedule(time.Time{})
+	return nil
+}
+
+// manifestTimeout is how long the manifest upload is retried before the Backup counts as stored without it.
+const manifestTimeout = maxRetry
+
+// checkStored checks that the object of a new Backup exists, and writes its manifest and sealed keys.
+func (p *reconcileContext) checkStored(ctx context.Context) error {
+	if err := p.checkObject(ctx); err != nil {
+		return err
+	}
+	p.level = backupsv1alpha1.ProofStored
+	if p.policy.Wants(backupsv1alpha1.ProofVerified) {
+		p.schedule(p.Now())
+	}
+	return nil
+}
+
+// checkObject sets the Stored and KeysSealed conditions. Nothing is written for an imported Backup: the bucket may be another cluster's.
+func (p *reconcileContext) checkObject(ctx context.Context) error {
+	wanted := verifier.Prepared{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
+	err := p.Objects.Confirm(ctx, p.backup.Namespace, p.source, wanted)
+	if err != nil {
+		return err
+	}
+	reason, message := backupsv1alpha1.ReasonSnapshotStored, storedMessage
+	if backupsv1alpha1.IsImported(p.backup) {
+		err = p.findSealedKeys(ctx, backupsv1alpha1.ReasonKeysMissing, "the imported snapshot has no encrypted keys of control planes")
+	} else if err = p.writeManifest(ctx); err == nil {
+		message += ", and its manifest is stored"
+	}
+	if err != nil {
+		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonSealingFailed, err.Error())
+		if p.Now().Sub(p.backup.CreationTimestamp.Time) < manifestTimeout {
+			return &manifestError{err}
+		}
+		reason, message = backupsv1alpha1.ReasonManifestMissing, "the object exists, but its manifest or sealed keys are missing: "+err.Error()
+	}
+	p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, reason, message)
+	return nil
+}
+
+// failed reports whether the Backup had failed verification before this reconcile.
+func (p *reconcileContext) failed() bool {
+	return p.backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
+}
+
+// manifestError concerns only the manifest or the sealed keys, not the snapshot.
+type manifestError struct{ error }
+
+// Unwrap returns the cause.
+func (u *manifestError) Unwrap() error { return u.error }
+
+func (p *reconcileContext) writeManifest(ctx context.Context) error {
+	controlPlanes, err := p.controlPlanes.usersOf(ctx, p.Reader, p.Now(), p.backup.Namespace, p.backup.Spec.ApplicationRef.Name)
+	if err != nil {
+		return err
+	}
+	// A control plane that is newer than the snapshot is not in it.
+	controlPlanes = slices.DeleteFunc(controlPlanes, func(c kamajiv1alpha1.TenantControlPlane) bool {
+		return p.backup.Spec.TakenAt.Before(&c.CreationTimestamp)
+	})
+	manifest := backupstrategy.NewManifest(p.backup, p.source.Key, manifestEntries(controlPlanes))
+	text, err := manifest.Encode()
+	if err != nil {
+		return err
+	}
+	if err := p.Objects.PutIfAbsent(ctx, p.backup.Namespace, p.source, backupstrategy.ManifestSuffix, text); err != nil {
+		return err
+	}
+	return p.seal(ctx, manifest.ControlPlanes)
+}
+
+// damageReasons mean that the snapshot itself is damaged. All other reasons only mean that it could not be checked.
+var damageReasons = []string{
+	backupsv1alpha1.ReasonObjectNotFound, backupsv1alpha1.ReasonObjectChanged, backupsv1alpha1.ReasonArtifactInvalid,
+	backupsv1alpha1.ReasonArtifactTruncated, backupsv1alpha1.ReasonArtifactSizeMismatch, backupsv1alpha1.ReasonArtifactChecksumMismatch,
+	backupsv1alpha1.ReasonArtifactHashMismatch, backupsv1alpha1.ReasonArtifactBroken, backupsv1alpha1.ReasonArtifactPacked,
+	backupsv1alpha1.ReasonCorruptAlarm, backupsv1alpha1.ReasonDataMismatch, backupsv1alpha1.ReasonBootstrapFailed,
+}
+
+func isDamage(err error) bool { return slices.Contains(damageReasons, fault.ReasonOf(err, "")) }

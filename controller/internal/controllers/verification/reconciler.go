@@ -1,0 +1,118 @@
+// Package verification verifies Backups in the background, at three levels: the object exists (Stored), its content is intact (Verified),
+// and etcd starts from it (Restorable). It also writes each snapshot's manifest and sealed keys. This package decides what to check and
+// when, and package verifier does the checking.
+package verification
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// Sources locates the object of a Backup through the administrator's strategy.
+type Sources interface {
+	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
+}
+
+// Objects checks objects in the object store, and writes their accompanying files.
+type Objects interface {
+	// CheckExists checks that an object exists and has the expected size.
+	Confirm(ctx context.Context, namespace string, source location.Source, wanted verifier.Prepared) error
+	// PutIfAbsent writes an object whose key is that of the source plus the suffix, unless it exists.
+	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
+	// Exists reports whether the store has an object whose key is that of the source plus the suffix.
+	Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error)
+}
+
+// Verifier downloads and checks a snapshot, and runs testRestore unless that is nil. Restores take priority over it.
+type Verifier interface {
+	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore verifier.TestRestoreFunc) (artifact.Facts,
+		error)
+}
+
+// Reconciler verifies Backups.
+type Reconciler struct {
+	client.Client // reads Backups from the API server
+	Reader        client.Reader
+	// Backups reads the metadata of Backups from the cache.
+	Backups     client.Reader
+	Sources     Sources
+	Objects     Objects
+	Verifier    Verifier
+	TestRestore verifier.TestRestore
+	Events      events.EventRecorder
+	Now         func() time.Time
+	// Concurrency applies to the first check of new Backups. Snapshots are downloaded one at a time.
+	Concurrency int
+	// Wrap, if set, wraps each reconciler.
+	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+
+	controlPlanes controlPlaneCache
+	worker        worker
+	damaged       damagedGauge
+	backfill      backfill
+
+	once                     sync.Once
+	firstCheck, verification operation
+}
+type operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups/status,verbs=patch
+
+// Reconcile runs the first check of a new Backup, which downloads nothing.
+func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+	r.once.Do(r.initOperations)
+	return r.firstCheck.Reconcile(ctx, request)
+}
+
+func (r *Reconciler) initOperations() {
+	r.firstCheck, r.verification = r.newOperation(r.observeNew), r.newOperation(r.observeDequeued)
+}
+
+func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)) operation {
+	return operation{
+		Client: status.Together(r.Client), Now: r.Now, Table: Table, Observe: observe,
+		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
+		Status: func(b *backupsv1alpha1.Backup) statemachine.Status {
+			return statemachine.Status{Conditions: &b.Status.Conditions}
+		},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
+			OnActionError: onActionError, Message: statusMessage, UpdateStatus: updateStatus, AfterStatusPatch: r.recordFailure,
+		},
+	}
+}
+
+// SetupWithManager adds two controllers that watch the metadata of Backups: one for new Backups, and the verification worker.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	pending := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
+		return o.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && o.GetDeletionTimestamp().IsZero()
+	}))
+	b := ctrl.NewControllerManagedBy(mgr).Named("verify").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, pending)
+	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r)),
+		r.setupWorker(mgr))
+}
+
+func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
+	if r.Wrap == nil {
+		return inner
+	}
+	return r.Wrap(inner)
+}

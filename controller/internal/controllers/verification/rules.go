@@ -1,0 +1,83 @@
+package verification
+
+import (
+	"context"
+	"time"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+const (
+	// minRetry and maxRetry bound the interval between attempts to check an unreachable object.
+	minRetry = 10 * time.Second
+	maxRetry = time.Hour
+	// longestRecheck is the longest interval between two checks of a Backup that failed verification.
+	longestRecheck = 7 * 24 * time.Hour
+	// maxInterruptions is above 1 because a single kill may have another cause, such as a lost node.
+	maxInterruptions = 2
+)
+
+// Decision is the result of a rule.
+type Decision = statemachine.Decision[*reconcileContext, struct{}]
+
+type (
+	rule   = statemachine.Rule[Observed, *reconcileContext, struct{}]
+	action = statemachine.Action[*reconcileContext]
+)
+
+var decide statemachine.Decider[*reconcileContext, struct{}]
+
+// Table holds the rules for verifying a Backup. STATES.md describes them.
+var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{
+	{Name: "not verifiable", Rules: []rule{
+		statemachine.On("OtherStrategy", func(s Observed) bool { return !s.EtcdStrategy }, idle),
+		statemachine.On("Deleting", func(s Observed) bool { return s.Deleting }, idle),
+		statemachine.On("Incomplete", func(s Observed) bool { return !s.usable() }, idle),
+		statemachine.On("LocationUnknown", func(s Observed) bool { return s.LocationProblem != nil }, locationUnknown),
+	}},
+	{Name: "new", When: Observed.pending, Rules: []rule{
+		statemachine.On("CheckStored", Observed.pending, run("CheckStored", (*reconcileContext).checkStored)),
+	}},
+	{Name: "dequeued", When: func(s Observed) bool { return s.Dequeued }, Rules: []rule{
+		statemachine.On("Abandon", func(s Observed) bool { return s.Interrupted >= maxInterruptions }, abandon),
+		statemachine.On("TestRestore", Observed.needsTestRestore, run("TestRestore", (*reconcileContext).testRestore)),
+		statemachine.On("Verify", Observed.needsVerification, run("Verify", (*reconcileContext).verify)),
+		statemachine.On("Unschedule", func(s Observed) bool { return s.Dequeued }, run("Unschedule", (*reconcileContext).unschedule)),
+	}},
+	{Name: "checked", Rules: []rule{
+		statemachine.On("UpToDate", func(s Observed) bool { return !s.pending() }, idle),
+	}},
+}
+
+func idle(Observed) Decision { return decide.Idle() }
+
+// staysReady keeps the Backup in phase Ready. statusMessage supplies the message.
+func staysReady() Decision { return decide.Succeed(backupsv1alpha1.ReasonSnapshotStored, "") }
+
+// retryAfter leaves the status unchanged.
+func retryAfter(interval time.Duration) Decision {
+	return decide.Wait(interval, "", "").WithoutStatus()
+}
+
+func run(name string, do func(*reconcileContext, context.Context) error) func(Observed) Decision {
+	return func(Observed) Decision { return staysReady().WithAction(action{Name: name, Do: do}) }
+}
+
+// abandon leaves the Backup in its phase.
+func abandon(s Observed) Decision {
+	d := staysReady()
+	if s.Level == backupsv1alpha1.ProofFailed {
+		d = decide.Fail(backupsv1alpha1.ReasonVerificationInterrupted,
+			"the Backup failed verification, and the controller was killed while it checked it again")
+	}
+	return d.WithAction(action{Name: "Abandon", Do: (*reconcileContext).abandon})
+}
+
+// locationUnknown reports why the object cannot be located. A failed Backup keeps its status.
+func locationUnknown(s Observed) Decision {
+	if s.Level == backupsv1alpha1.ProofFailed {
+		return retryAfter(s.retryInterval())
+	}
+	return staysReady().WithAction(action{Name: "ReportLocation", Do: (*reconcileContext).reportLocation}).Requeue(s.retryInterval())
+}

@@ -1,0 +1,91 @@
+package verification
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+const (
+	// cacheLag is how long the cache may take to show a write.
+	cacheLag = 5 * time.Second
+	// scratchRetry is the interval between checks whether a restore still uses the scratch directory.
+	scratchRetry = 30 * time.Second
+)
+
+// worker is the state of the single worker that downloads snapshots.
+type worker struct {
+	mu          sync.Mutex
+	notBefore   map[types.UID]time.Time
+	scratchBusy atomic.Bool // a restore needed the scratch directory during the last verification
+}
+
+// setupWorker adds the worker. All events map to one empty request, because the worker picks the next Backup itself.
+func (r *Reconciler) setupWorker(mgr ctrl.Manager) error {
+	enqueue := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request { return []reconcile.Request{{}} })
+	wanted := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
+		level := o.GetLabels()[backupsv1alpha1.LabelProof]
+		return o.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != "" || level == backupsv1alpha1.ProofFailed ||
+			level == "" && o.GetLabels()[backupsv1alpha1.LabelBackupJobNamespace] != ""
+	}))
+	b := ctrl.NewControllerManagedBy(mgr).Named("verify-turns").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, wanted)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.verifyNext)))
+}
+
+// verifyNext verifies the next Backup in the queue. One that returns an error is postponed, so that it does not block the others.
+func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
+	r.once.Do(r.initOperations)
+	all, err := r.entries(ctx)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	r.damaged.update(all)
+	now := r.Now()
+	k, wait := nextInQueue(all, r.worker.postponed(now), now)
+	if k == nil {
+		again, err := r.backfillNext(ctx)
+		return reconcile.Result{RequeueAfter: min(wait, again)}, err
+	}
+	result, err := r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
+	if err != nil {
+		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", k.key)
+		result.RequeueAfter = max(result.RequeueAfter, time.Minute)
+	}
+	r.worker.postpone(k.uid, r.Now().Add(max(result.RequeueAfter, cacheLag)))
+	if r.worker.scratchBusy.Swap(false) {
+		return reconcile.Result{RequeueAfter: scratchRetry}, nil
+	}
+	return reconcile.Result{RequeueAfter: time.Millisecond}, nil
+}
+
+// postponed returns the Backups that must not be verified yet.
+func (w *worker) postponed(now time.Time) map[types.UID]time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.notBefore, func(_ types.UID, until time.Time) bool { return !until.After(now) })
+	return maps.Clone(w.notBefore)
+}
+
+func (w *worker) postpone(uid types.UID, until time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.notBefore == nil {
+		w.notBefore = map[types.UID]time.Time{}
+	}
+	w.notBefore[uid] = until
+}
