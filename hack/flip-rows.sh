@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Negates each row's predicate of every table in turn and runs the table's tests: at least one must fail for each row.
-# The tests themselves flip the row that FLIP_ROW names, and list all with FLIP_ROW=?; the product knows nothing of it.
+# Mutation test of the rule tables: forces each rule to false in turn, and expects at least one TestDecide* test to fail.
+# tabletest.Flip, called from TestMain, disables the rule named in FLIP_ROW and lists all rules with FLIP_ROW=?.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
@@ -9,17 +9,17 @@ survivors=0
 for pkg in $(git grep -l -E 'tabletest[.]Flip[(]' -- 'controller/**/*_test.go' | xargs -n1 dirname | sort -u); do
   go test -ldflags=-w -c -o "$scratch/table.test" "./$pkg"
   run() { (cd "$pkg" && FLIP_ROW=${1:-} "$scratch/table.test" -test.run '^TestDecide' -test.failfast -test.v) >"$scratch/log" 2>&1; }
-  run || { cat "$scratch/log"; echo "$pkg: the tests fail without any flip"; exit 1; }
+  run || { cat "$scratch/log"; echo "$pkg: the tests fail with all rules enabled"; exit 1; }
   grep -q '^--- PASS: TestDecide' "$scratch/log" || { echo "$pkg: no test is called TestDecide…"; exit 1; }
-  rows=0
-  for row in $(cd "$pkg" && FLIP_ROW='?' "$scratch/table.test"); do
-    rows=$((rows + 1))
-    if run "$row"; then
-      echo "$pkg: no test fails with row $row flipped"
+  rules=0
+  for rule in $(cd "$pkg" && FLIP_ROW='?' "$scratch/table.test"); do
+    rules=$((rules + 1))
+    if run "$rule"; then
+      echo "$pkg: no test fails with rule $rule disabled"
       survivors=$((survivors + 1))
     fi
   done
-  [ "$rows" -gt 0 ] || { echo "$pkg: no rows found"; exit 1; }
-  echo "$pkg: $rows rows flipped"
+  [ "$rules" -gt 0 ] || { echo "$pkg: no rules found"; exit 1; }
+  echo "$pkg: $rules rules checked"
 done
-[ "$survivors" = 0 ] || { echo "$survivors rows are not tested"; exit 1; }
+[ "$survivors" = 0 ] || { echo "$survivors rules are not tested"; exit 1; }

@@ -1,4 +1,4 @@
-// Package cron reads the schedules of Plans, in UTC or in a zone that they name.
+// Package cron parses and evaluates the schedules of Plans, in UTC or in a named time zone.
 package cron
 
 import (
@@ -7,7 +7,7 @@ import (
 	"hash/fnv"
 	"strings"
 	"time"
-	_ "time/tzdata" // the image has no zones of its own
+	_ "time/tzdata" // the image has no time zone database
 
 	"github.com/robfig/cron/v3"
 	"k8s.io/apimachinery/pkg/types"
@@ -15,19 +15,19 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// parser takes five fields, a question mark for a star, and the names of calendar times.
+// parser accepts five fields, ? for *, and descriptors such as @daily.
 var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
-// Schedule is a Plan's. Whatever the zone of the process is does not matter.
+// Schedule is a parsed schedule. It does not depend on the time zone of the process.
 type Schedule struct {
 	ticks cron.Schedule
 	zone  *time.Location // nil: UTC
 }
 
-// Parse reads a schedule or says what to write instead.
+// Parse parses a schedule. Its errors include the remedy.
 func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 	if s.Type != "" && s.Type != backupsv1alpha1.PlanScheduleCron {
-		return Schedule{}, fmt.Errorf("spec.schedule.type: %q is not known: write %q", s.Type, backupsv1alpha1.PlanScheduleCron)
+		return Schedule{}, fmt.Errorf("spec.schedule.type: %q is not supported: use %q", s.Type, backupsv1alpha1.PlanScheduleCron)
 	}
 	zone, expression, err := zoneOf(strings.TrimSpace(s.Cron))
 	if err != nil {
@@ -35,27 +35,28 @@ func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 	}
 	switch {
 	case expression == "":
-		return Schedule{}, errors.New("spec.schedule.cron is empty: write five fields, such as \"30 2 * * *\"")
+		return Schedule{}, errors.New("spec.schedule.cron is empty: use five fields, such as \"30 2 * * *\"")
 	case strings.HasPrefix(expression, "@every"):
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: write five fields, such as \"0 */6 * * *\"", expression)
+		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: "+
+			"use five fields, such as \"0 */6 * * *\"", expression)
 	case len(strings.Fields(expression)) == 6:
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q has six fields: leave the seconds out", expression)
+		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q has six fields: omit the seconds", expression)
 	}
 	parsed, err := parser.Parse(expression)
 	if err != nil {
 		advice := ""
 		if fields := strings.Fields(expression); len(fields) == 5 && strings.Contains(fields[4], "7") {
-			advice = ": write 0 or SUN for Sunday"
+			advice = ": use 0 or SUN for Sunday"
 		}
 		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q: %w%s", expression, err, advice)
 	}
 	if parsed.Next(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero() {
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q never comes true", expression)
+		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q never matches a date", expression)
 	}
 	return Schedule{parsed, zone}, nil
 }
 
-// zoneOf takes the zone off an expression, as in "CRON_TZ=Europe/Berlin 30 2 * * *".
+// zoneOf splits the time zone off an expression such as "CRON_TZ=Europe/Berlin 30 2 * * *".
 func zoneOf(expression string) (*time.Location, string, error) {
 	text, named := strings.CutPrefix(strings.TrimPrefix(expression, "CRON_"), "TZ=")
 	if !named {
@@ -64,16 +65,18 @@ func zoneOf(expression string) (*time.Location, string, error) {
 	name, rest, _ := strings.Cut(text, " ")
 	zone, err := time.LoadLocation(name)
 	if err != nil || name == "" || name == "Local" {
-		return nil, "", fmt.Errorf("spec.schedule.cron: %q is no time zone: write one such as CRON_TZ=Europe/Berlin before the five fields, or leave it out for UTC", name)
+		return nil, "", fmt.Errorf("spec.schedule.cron: %q is not a time zone: "+
+			"put one such as CRON_TZ=Europe/Berlin before the five fields, or omit it for UTC", name)
 	}
 	return zone, strings.TrimSpace(rest), nil
 }
 
-// shift is more than any change of the clock.
-const shift = 3 * time.Hour
+// maxClockShift exceeds any daylight saving change.
+const maxClockShift = 3 * time.Hour
 
-// After is the first tick later than t; zero if there is none. Ticks are times on the wall of the zone, and each comes once: where the clock is put forward over one, it
-// comes later by as much, and where it is put back, the first of the two counts. A schedule of every hour goes by real hours instead.
+// After returns the first run later than t, or zero if there is none. Runs are wall-clock times in the zone, and each occurs once. A
+// time that a daylight saving change skips is delayed by the size of the change, and a repeated time runs at its first occurrence. A
+// schedule that matches every hour follows elapsed time instead.
 func (s Schedule) After(t time.Time) time.Time {
 	if s.zone == nil {
 		return s.ticks.Next(t.UTC())
@@ -82,8 +85,8 @@ func (s Schedule) After(t time.Time) time.Time {
 		return s.ticks.Next(t.In(s.zone)).UTC()
 	}
 	first := time.Time{}
-	for wall := s.ticks.Next(wallOf(t.In(s.zone)).Add(-shift)); !wall.IsZero(); wall = s.ticks.Next(wall) {
-		if !first.IsZero() && wall.After(wallOf(first.In(s.zone)).Add(shift)) {
+	for wall := s.ticks.Next(wallClock(t.In(s.zone)).Add(-maxClockShift)); !wall.IsZero(); wall = s.ticks.Next(wall) {
+		if !first.IsZero() && wall.After(wallClock(first.In(s.zone)).Add(maxClockShift)) {
 			break
 		}
 		if tick := s.instant(wall); tick.After(t) && (first.IsZero() || tick.Before(first)) {
@@ -95,23 +98,23 @@ func (s Schedule) After(t time.Time) time.Time {
 
 const everyHour = 1<<24 - 1
 
-// wallOf is what a clock on the wall shows, as if it were UTC.
-func wallOf(t time.Time) time.Time {
+// wallClock returns the wall-clock reading of t as a time in UTC.
+func wallClock(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 }
 
-// instant is when the clock on the wall shows a time first. One that is passed over is counted on from before the change.
+// instant returns the first instant with a wall-clock reading. A skipped reading uses the offset from before the change.
 func (s Schedule) instant(wall time.Time) time.Time {
 	_, before := wall.Add(-24 * time.Hour).In(s.zone).Zone()
 	_, after := wall.Add(24 * time.Hour).In(s.zone).Zone()
 	by := func(offset int) time.Time { return wall.Add(-time.Duration(offset) * time.Second) }
-	if late := by(after); !wallOf(by(before).In(s.zone)).Equal(wall) && wallOf(late.In(s.zone)).Equal(wall) {
+	if late := by(after); !wallClock(by(before).In(s.zone)).Equal(wall) && wallClock(late.In(s.zone)).Equal(wall) {
 		return late
 	}
 	return by(before)
 }
 
-// Jitter is a time below the bound that is always the same for a Plan, and another for most others.
+// Jitter returns a duration below bound that is fixed for a Plan and differs between most Plans.
 func Jitter(plan types.UID, bound time.Duration) time.Duration {
 	if bound < time.Second {
 		return 0
@@ -121,8 +124,8 @@ func Jitter(plan types.UID, bound time.Duration) time.Duration {
 	return time.Duration(h.Sum32()%uint32(bound/time.Second)) * time.Second
 }
 
-// Turn is when a Plan's run may start whose job was created at a time, so that those of many Plans are spread over a window. Its place there is always the same for a Plan,
-// and never later than half of the way to the next run. Zero: at once.
+// StartTime returns when a Plan's job may start, to spread the jobs of many Plans over a window. The offset from the job's creation is
+// fixed per Plan, and at most half the schedule's interval. Zero means immediately.
 func Turn(plan *backupsv1alpha1.Plan, created time.Time, window time.Duration) time.Time {
 	ticks, err := Parse(plan.Spec.Schedule)
 	if err != nil || window == 0 {

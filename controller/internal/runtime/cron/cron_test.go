@@ -16,8 +16,8 @@ func parsed(t *testing.T, expression string) Schedule {
 	return s
 }
 
-// Over both changes of the clock in two zones, whatever the hour, a daily schedule comes once on each local day.
-func TestC44OncePerLocalDay(t *testing.T) {
+// Covers both daylight saving changes in two time zones.
+func TestDailyScheduleRunsOncePerLocalDay(t *testing.T) {
 	for zone, changes := range map[string][]time.Time{
 		"Europe/Berlin":       {time.Date(2026, 3, 29, 0, 0, 0, 0, time.UTC), time.Date(2026, 10, 25, 0, 0, 0, 0, time.UTC)},
 		"America/Los_Angeles": {time.Date(2026, 3, 8, 0, 0, 0, 0, time.UTC), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)},
@@ -42,15 +42,15 @@ func TestC44OncePerLocalDay(t *testing.T) {
 	}
 }
 
-func TestTheHourOfAChange(t *testing.T) {
+func TestRunsDuringADaylightSavingChange(t *testing.T) {
 	for _, c := range []struct{ cron, from, want string }{
 		{"CRON_TZ=Europe/Berlin 30 2 * * *", "2026-03-28T12:00:00Z", "2026-03-29T01:30:00Z"}, // 3:30, as there is no 2:30
 		{"TZ=Europe/Berlin 30 2 * * *", "2026-10-24T12:00:00Z", "2026-10-25T00:30:00Z"},      // the first 2:30 of two
 		{"CRON_TZ=America/Los_Angeles 30 2 * * *", "2026-03-07T12:00:00Z", "2026-03-08T10:30:00Z"},
 		{"CRON_TZ=America/Los_Angeles 30 1 * * *", "2026-10-31T12:00:00Z", "2026-11-01T08:30:00Z"},
-		{"CRON_TZ=Europe/Berlin 0 * * * *", "2026-10-25T00:00:00Z", "2026-10-25T01:00:00Z"}, // each hour that passes
+		{"CRON_TZ=Europe/Berlin 0 * * * *", "2026-10-25T00:00:00Z", "2026-10-25T01:00:00Z"}, // every elapsed hour
 		{"CRON_TZ=Europe/Berlin 0 * * * *", "2026-03-29T00:00:00Z", "2026-03-29T01:00:00Z"},
-		{"CRON_TZ=Europe/Berlin 0,30 2,3 * * *", "2026-03-29T00:59:00Z", "2026-03-29T01:00:00Z"}, // 2:00 and 3:00 are one
+		{"CRON_TZ=Europe/Berlin 0,30 2,3 * * *", "2026-03-29T00:59:00Z", "2026-03-29T01:00:00Z"}, // 2:00 and 3:00 coincide
 		{"CRON_TZ=Europe/Berlin 0,30 2,3 * * *", "2026-03-29T01:00:00Z", "2026-03-29T01:30:00Z"},
 		{"CRON_TZ=Asia/Kolkata 0 2 1 * *", "2026-03-29T00:00:00Z", "2026-03-31T20:30:00Z"},
 		{"30 2 * * *", "2026-03-28T12:00:00Z", "2026-03-29T02:30:00Z"},
@@ -61,9 +61,11 @@ func TestTheHourOfAChange(t *testing.T) {
 	}
 }
 
-func TestZonesThatAreNone(t *testing.T) {
-	for _, expression := range []string{"CRON_TZ=Europe/Bärlin 0 2 * * *", "TZ= 0 2 * * *", "TZ=", "CRON_TZ=Local 0 2 * * *", "CRON_TZ=../etc/passwd 0 2 * * *"} {
+func TestInvalidTimeZonesAreRejected(t *testing.T) {
+	for _, expression := range []string{
+		"CRON_TZ=Europe/Bärlin 0 2 * * *", "TZ= 0 2 * * *", "TZ=", "CRON_TZ=Local 0 2 * * *", "CRON_TZ=../etc/passwd 0 2 * * *",
+	} {
 		_, err := Parse(backupsv1alpha1.PlanSchedule{Cron: expression})
-		require.ErrorContains(t, err, "is no time zone", expression)
+		require.ErrorContains(t, err, "is not a time zone", expression)
 	}
 }

@@ -6,9 +6,11 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// ClientOptions say what a manager's client reads from the cache. EtcdClusters are cached whole, and of HelmReleases what the manager leaves of them; what
-// else is read as unstructured is read uncached, on purpose, by others. Of Backups, which are kept for years, only the metadata is cached: whoever reads one
-// asks the API server. With a second cache of whole Backups, a reconciler that the first one wakes could read a Backup as it was before.
+// ClientOptions configures what the manager's client reads from the cache.
+//
+// Unstructured reads are cached, for EtcdClusters and trimmed HelmReleases; other unstructured kinds are deliberately read through an
+// uncached reader. Backups are kept for years, so only their metadata is cached and full reads go to the API server. With a second cache
+// of full Backups, a reconciler triggered by the first could read a stale one.
 func ClientOptions() client.Options {
 	return client.Options{Cache: &client.CacheOptions{Unstructured: true, DisableFor: []client.Object{&backupsv1alpha1.Backup{}}}}
 }

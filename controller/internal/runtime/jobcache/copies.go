@@ -20,10 +20,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// setupCopies takes the label off BackupJobs that were made from the manifest of one that was over, as kubectl prints it: they have to run, and no cache would show them.
-// The label's value is the UID of the job that it was meant for.
+// setupCopies removes the label from BackupJobs that were created from the manifest of a finished job. They have to run, but the label
+// hides them from the cache. A copy is recognized by the label's value, which is the UID of the original.
 func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
-	labelled := cache.ByObject{Label: selector(selection.Exists), Transform: bare}
+	labelled := cache.ByObject{Label: selector(selection.Exists), Transform: identityOnly}
 	kinds := &EarlyMapper{}
 	c, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
 		o.Scheme, o.HTTPClient, o.MapperProvider = mgr.GetScheme(), mgr.GetHTTPClient(), kinds.Provide
@@ -34,18 +34,20 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 		err = mgr.Add(c)
 	}
 	if err != nil {
-		return fmt.Errorf("set up the cache of BackupJobs that are over: %w", err)
+		return fmt.Errorf("set up the cache of finished BackupJobs: %w", err)
 	}
 	copied := predicate.NewTypedPredicateFuncs(func(o *metav1.PartialObjectMetadata) bool { return o.Labels != nil })
+	enqueue := &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("shelf-copies").
-		WatchesRawSource(source.Kind(c.GetCache(), metadataOf(jobs), &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}, copied))
-	return ratelimit.Complete(b, controller.Options{}, r.wrap(reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		WatchesRawSource(source.Kind(c.GetCache(), metadataOf(jobs), enqueue, copied))
+	unlabel := reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		return reconcile.Result{}, label(ctx, r.Client, jobs, request.NamespacedName, "null")
-	})))
+	})
+	return ratelimit.Complete(b, controller.Options{}, r.wrap(unlabel))
 }
 
-// bare leaves of a job its name, and its labels only where they were copied: there may be years of them.
-func bare(o any) (any, error) {
+// identityOnly strips a job to its identity, plus its labels if it is a copy. There may be years of jobs.
+func identityOnly(o any) (any, error) {
 	job, ok := o.(*metav1.PartialObjectMetadata)
 	if !ok {
 		return o, nil

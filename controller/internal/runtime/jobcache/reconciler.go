@@ -21,31 +21,31 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// Reconciler puts away what comes to its end while the process runs.
+// Reconciler labels the jobs that finish while the controller is running.
 type Reconciler struct {
 	client.Client               // reads from the cache
 	Reader        client.Reader // uncached
 	Now           func() time.Time
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap optionally wraps the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// SetupWithManager watches BackupJobs of etcds that are over. The removal of a snapshot that was in the way wakes its job, too.
+// SetupWithManager watches finished etcd BackupJobs, and the deletion of unfinished snapshots that block them.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	over := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
+	finished := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 		job, ok := o.(*backupsv1alpha1.BackupJob)
 		return ok && job.Status.Phase.Terminal() && backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 	}))
-	// One that was put away leaves the cache just before its job does, and would have it labelled twice.
-	inTheWay := builder.WithPredicates(predicate.Funcs{DeleteFunc: func(e event.DeleteEvent) bool {
+	// A labelled snapshot leaves the cache just before its job. Reacting to that would label the job twice.
+	blocking := builder.WithPredicates(predicate.Funcs{DeleteFunc: func(e event.DeleteEvent) bool {
 		snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
 		return ok && !ended(snapshot)
 	}})
-	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").For(&backupsv1alpha1.BackupJob{}, over).Owns(&etcdv1alpha2.EtcdSnapshot{}, inTheWay)
+	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").For(&backupsv1alpha1.BackupJob{}, finished).Owns(&etcdv1alpha2.EtcdSnapshot{}, blocking)
 	return errors.Join(ratelimit.Complete(b, controller.Options{}, r.wrap(r)), r.setupCopies(mgr))
 }
 
-// Reconcile puts one job away, after its snapshot. A snapshot that a failed run has left at work is still to be removed, and that needs the job.
+// Reconcile labels one job and its snapshot. A failed job stays cached while its snapshot is unfinished, as it has to delete it.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, request.NamespacedName, job); err != nil {
@@ -54,12 +54,12 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if !job.Status.Phase.Terminal() || !job.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
-	if wait := left(job, r.Now()); wait > 0 {
+	if wait := remainingGrace(job, r.Now()); wait > 0 {
 		return ctrl.Result{RequeueAfter: wait}, nil
 	}
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	err := r.Get(ctx, snapshotOf(job), snapshot)
-	if apierrors.IsNotFound(err) { // the cache may have left it out
+	if apierrors.IsNotFound(err) { // it may be excluded from the cache
 		err = r.Reader.Get(ctx, snapshotOf(job), snapshot)
 	}
 	if client.IgnoreNotFound(err) != nil {
@@ -69,7 +69,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if ours && !ended(snapshot) {
 		return ctrl.Result{}, nil
 	}
-	return ctrl.Result{}, put(ctx, r.Client, job, ours)
+	return ctrl.Result{}, markFinished(ctx, r.Client, job, ours)
 }
 
 func ended(s *etcdv1alpha2.EtcdSnapshot) bool {

@@ -18,17 +18,17 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get
 
-// RestoreClaim is the claim of a RestoreJob.
+// RestoreClaim returns the claim of a RestoreJob.
 func RestoreClaim(j *backupsv1alpha1.RestoreJob) Claim {
 	return Claim{Kind: "RestoreJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time, Begun: j.Status.StartedAt != nil}
 }
 
-// BackupClaim is the claim of a BackupJob.
+// BackupClaim returns the claim of a BackupJob.
 func BackupClaim(j *backupsv1alpha1.BackupJob) Claim {
 	return Claim{Kind: "BackupJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time}
 }
 
-// RestoreClaims are those of the RestoreJobs of an application that have not ended.
+// RestoreClaims returns the claims of an application's unfinished RestoreJobs.
 func RestoreClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := r.List(ctx, jobs, client.InNamespace(namespace)); err != nil {
@@ -37,7 +37,7 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 	var claims []Claim
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
-		if restoreOver(j) || (!j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil) {
+		if restoreEnded(j) || (!j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil) {
 			continue
 		}
 		same, err := restores(ctx, r, j, application)
@@ -51,14 +51,15 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 	return claims, nil
 }
 
-// restoreOver tells that a RestoreJob has ended. A final phase that somebody else wrote does not end one that is at work.
-func restoreOver(j *backupsv1alpha1.RestoreJob) bool {
-	atWork := controllerutil.ContainsFinalizer(j, backupsv1alpha1.RestoreFinalizer) && meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionReconciling)
-	return j.Status.Phase.Terminal() && !atWork
+// restoreEnded reports whether a RestoreJob has ended. A final phase set by another client does not end a job that is still running.
+func restoreEnded(j *backupsv1alpha1.RestoreJob) bool {
+	running := controllerutil.ContainsFinalizer(j, backupsv1alpha1.RestoreFinalizer) &&
+		meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionReconciling)
+	return j.Status.Phase.Terminal() && !running
 }
 
-// restores tells whether a RestoreJob is of an application. One whose Backup is gone fails on its next look unless it has started; then it may be restoring
-// anything.
+// restores reports whether a RestoreJob targets the application. Without its Backup, a job that has not started is about to fail, and
+// one that has started may be restoring any application.
 func restores(ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJob, application string) (bool, error) {
 	if !backupsv1alpha1.PossibleName(j.Spec.BackupRef.Name) {
 		return false, nil
@@ -71,28 +72,29 @@ func restores(ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJo
 	if err != nil {
 		return false, fmt.Errorf("read Backup %q: %w", j.Spec.BackupRef.Name, err)
 	}
-	return of(backup.Spec.ApplicationRef, application), nil
+	return refersTo(backup.Spec.ApplicationRef, application), nil
 }
 
-// BackupClaims are those of the BackupJobs of an application that want the lock now. One that waits for something else lets others pass.
+// BackupClaims returns the claims of an application's BackupJobs that want the lock now. Jobs that wait for something else are omitted.
 func BackupClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
 	jobs := &backupsv1alpha1.BackupJobList{}
-	if err := r.List(ctx, jobs, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil { // they are only read
+	if err := r.List(ctx, jobs, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil { // read-only
 		return nil, fmt.Errorf("list BackupJobs: %w", err)
 	}
 	var claims []Claim
 	for i := range jobs.Items {
-		if j := &jobs.Items[i]; wants(j) && of(j.Spec.ApplicationRef, application) {
+		if j := &jobs.Items[i]; wantsLock(j) && refersTo(j.Spec.ApplicationRef, application) {
 			claims = append(claims, BackupClaim(j))
 		}
 	}
 	return claims, nil
 }
 
-// wants tells that a BackupJob would take the lock as soon as it can: it says that it waits for it or for a slot, or has just started.
-func wants(j *backupsv1alpha1.BackupJob) bool {
+// wantsLock reports whether a BackupJob is waiting for the lock or for a slot, or has just started.
+func wantsLock(j *backupsv1alpha1.BackupJob) bool {
 	ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
-	if ready == nil || backupOver(j) || meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) == nil { // by which another driver's is known
+	ours := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil // other drivers do not set it
+	if ready == nil || backupEnded(j) || !ours {
 		return false
 	}
 	switch ready.Reason {
@@ -102,27 +104,27 @@ func wants(j *backupsv1alpha1.BackupJob) bool {
 	return false
 }
 
-// backupOver tells that a BackupJob does nothing more. One that is deleted may stay for long: a foreground deletion, as Argo CD makes it, waits for the snapshot's Pod,
-// and that for its node.
-func backupOver(j *backupsv1alpha1.BackupJob) bool {
+// backupEnded reports whether a BackupJob has finished or is being deleted. Deletion can take long: Argo CD deletes in the foreground,
+// which waits for the snapshot's Pod, which waits for its node.
+func backupEnded(j *backupsv1alpha1.BackupJob) bool {
 	return j.Status.Phase.Terminal() || !j.DeletionTimestamp.IsZero()
 }
 
-// Ends tells that a BackupJob comes to its end.
+// BackupFinished reports whether an update ends a BackupJob.
 func Ends(e event.UpdateEvent) bool {
 	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
 	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
-	return ok && ok2 && !backupOver(was) && backupOver(is)
+	return ok && ok2 && !backupEnded(was) && backupEnded(is)
 }
 
-// LetsPass tells that a BackupJob comes to its end, or has found something else to wait for than the lock.
+// BackupLeftQueue reports whether an update ends a BackupJob, or makes it wait for something other than the lock.
 func LetsPass(e event.UpdateEvent) bool {
 	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
 	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
 	holds := ok2 && meta.FindStatusCondition(is.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
-	return Ends(e) || ok && ok2 && wants(was) && !wants(is) && !holds
+	return Ends(e) || ok && ok2 && wantsLock(was) && !wantsLock(is) && !holds
 }
 
-func of(ref corev1.TypedLocalObjectReference, application string) bool {
+func refersTo(ref corev1.TypedLocalObjectReference, application string) bool {
 	return backupstrategy.IsEtcdApplication(ref) && ref.Name == application
 }

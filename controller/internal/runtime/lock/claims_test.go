@@ -10,8 +10,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Somebody else may write a final phase in the middle of a restore. Whoever took it for the end would begin another restore beside it once the Lease is lost.
-func TestARestoreAtWorkKeepsItsClaimWhateverItsPhase(t *testing.T) {
+// Another client may set a final phase during a restore. If that ended the claim, a lost Lease would let a second restore start.
+func TestRunningRestoreKeepsItsClaimDespiteAFinalPhase(t *testing.T) {
 	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "b"}}
 	backup.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
 	job := func(name string, finalizers []string, reconciling metav1.ConditionStatus) *backupsv1alpha1.RestoreJob {
@@ -22,9 +22,10 @@ func TestARestoreAtWorkKeepsItsClaimWhateverItsPhase(t *testing.T) {
 		return j
 	}
 	held := []string{backupsv1alpha1.RestoreFinalizer}
-	s := newStore(backup, job("at-work", held, metav1.ConditionTrue), job("ended", held, metav1.ConditionFalse), job("waited", nil, metav1.ConditionTrue))
+	s := newStore(backup, job("running", held, metav1.ConditionTrue), job("ended", held, metav1.ConditionFalse),
+		job("waited", nil, metav1.ConditionTrue))
 	claims, err := RestoreClaims(t.Context(), s.Live, "tenant", "etcd")
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
-	require.Equal(t, "at-work", claims[0].Name)
+	require.Equal(t, "running", claims[0].Name)
 }

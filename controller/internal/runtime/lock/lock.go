@@ -1,9 +1,9 @@
-// Package lock lets one job at a time work on an application: a restore, a change or a backup.
+// Package lock ensures that only one RestoreJob, EtcdOpsRequest or BackupJob works on an application at a time.
 //
-// The lock is one Lease per application, in its namespace, whose holderIdentity names the holder with its UID. It is taken by compare-and-swap: every write
-// replaces exactly the version that was read. Nobody owns the Lease and it outlives its holders, because it also carries what lasts longer than they do: the
-// fence against an empty cluster, which the admission policy of charts/etcd-controller reads from it, and the highest revision that clients of the
-// application may have seen.
+// The lock is one Lease per application, in the application's namespace. Its holderIdentity includes the holder's UID, and every write
+// is a compare-and-swap on the version that was read. The Lease has no owner and outlives its holders, because it also stores two
+// longer-lived facts: the fence that prevents an empty cluster from being created, which the admission policy in charts/etcd-controller
+// enforces, and the highest revision that clients may have seen.
 package lock
 
 import (
@@ -17,12 +17,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Labels and annotations of the Lease. The policy of charts/etcd-controller reads those of the fence.
+// Labels and annotations of the Lease. The admission policy in charts/etcd-controller reads those of the fence.
 const (
 	// Label is on every lock.
 	Label      = "cozy-etcd.io/lock"
 	LabelValue = "application"
-	// LabelFence is on a lock while it fences.
+	// LabelFence is set while the fence is active.
 	LabelFence      = "cozy-etcd.io/fence"
 	LabelFenceValue = "on"
 
@@ -31,53 +31,53 @@ const (
 
 	// AnnotationApplication is the name of the application and of its EtcdCluster.
 	AnnotationApplication = "cozy-etcd.io/application"
-	// AnnotationHighWater is the highest revision that a client may have seen, as far as restores know.
+	// AnnotationHighWater is the highest revision that a client may have seen, as recorded by restores.
 	AnnotationHighWater = "cozy-etcd.io/high-water-revision"
-	// AnnotationFenceJob is the RestoreJob that fences.
+	// AnnotationFenceJob is the RestoreJob that set the fence.
 	AnnotationFenceJob = "cozy-etcd.io/fence-restorejob"
-	// AnnotationFenceSource is the one object that an EtcdCluster of that name may be created from, as endpoint/bucket/key.
+	// AnnotationFenceSource is the only snapshot that the EtcdCluster may be created from, as endpoint/bucket/key.
 	AnnotationFenceSource = "cozy-etcd.io/fence-source"
-	// AnnotationFenceRelease is the HelmRelease that would bring up an empty cluster, as name/UID; absent where there is none.
+	// AnnotationFenceRelease is the HelmRelease that would create an empty cluster, if there is one, as name/UID.
 	AnnotationFenceRelease = "cozy-etcd.io/fence-helmrelease"
 )
 
-// highestRevision bounds what is believed of AnnotationHighWater: a tenant may be able to write it, and past it no revision can be bumped any more.
+// highestRevision limits AnnotationHighWater. A tenant may be able to edit it, and a higher revision could not be bumped.
 const highestRevision = 1 << 61
 
 // Lock is the lock of one application, as it was read.
 type Lock struct {
 	Namespace, Application string
-	// Holder is nil while nobody holds it. Its creation time is not known.
+	// Holder is nil while the lock is free. Its CreatedAt is not set.
 	Holder *Claim
-	// Fence is nil while nothing is fenced.
+	// Fence is nil unless a fence is active.
 	Fence *Fence
-	// HighWater is the highest revision known to restores; 0 where none is.
+	// HighWater is the highest revision that restores have recorded, or 0.
 	HighWater int64
 
-	lease *coordinationv1.Lease // nil where there is none
+	lease *coordinationv1.Lease // nil if it does not exist
 }
 
-// Fence says which EtcdCluster may be created while it stands.
+// Fence restricts which EtcdCluster may be created.
 type Fence struct {
 	Job     string // name of the RestoreJob
 	Source  string // endpoint/bucket/key
-	Release string // name/UID of the HelmRelease; empty where there is none
+	Release string // name/UID of the HelmRelease, if any
 	Since   time.Time
 }
 
-// Name of the Lease of an application.
+// Name returns the name of an application's Lease.
 func Name(application string) string { return application + "-lock.cozy-etcd.io" }
 
-// Key names the Lease in messages.
+// Key returns the Lease's namespace/name.
 func (l *Lock) Key() string { return l.Namespace + "/" + Name(l.Application) }
 
-// Take makes a claim the holder. The caller saves.
+// Acquire makes a claim the holder. The caller must save the lock.
 func (l *Lock) Take(c Claim) { l.Holder = &c }
 
-// Release leaves nobody as the holder. The caller saves.
+// Release clears the holder. The caller must save the lock.
 func (l *Lock) Release() { l.Holder = nil }
 
-// Raise remembers a revision, if it is the highest so far. The caller saves.
+// RaiseHighWater records a revision if it is the highest so far. The caller must save the lock.
 func (l *Lock) Raise(revision int64) {
 	if revision <= highestRevision {
 		l.HighWater = max(l.HighWater, revision)
@@ -103,7 +103,7 @@ func decode(namespace, application string, lease *coordinationv1.Lease) *Lock {
 	return l
 }
 
-// HolderOf reads who holds a lock; nil: nobody.
+// HolderOf returns the holder of a Lease, or nil.
 func HolderOf(lease *coordinationv1.Lease) *Claim {
 	id := lease.Spec.HolderIdentity
 	if id == nil || *id == "" {
@@ -117,7 +117,7 @@ func HolderOf(lease *coordinationv1.Lease) *Claim {
 	return &c
 }
 
-// encode gives the Lease that says what the lock says, based on the one that was read. What others wrote on it stays.
+// encode returns the Lease to save. It preserves what other clients have written.
 func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: Name(l.Application)}}
 	if l.lease != nil {
@@ -158,7 +158,7 @@ func (l *Lock) encodeHolder(lease *coordinationv1.Lease, before *Claim, now time
 	lease.Spec.HolderIdentity, lease.Spec.AcquireTime, lease.Spec.LeaseTransitions = &identity, &acquired, &transitions
 }
 
-// set writes entries, and removes those that are empty.
+// set copies entries into a map, and deletes those with an empty value.
 func set(to *map[string]string, entries map[string]string) {
 	if *to == nil {
 		*to = map[string]string{}
@@ -170,7 +170,7 @@ func set(to *map[string]string, entries map[string]string) {
 	})
 }
 
-// ReleaseRef is how a Fence names a HelmRelease.
+// ReleaseRef formats Fence.Release.
 func ReleaseRef(name string, uid types.UID) string { return name + "/" + string(uid) }
 
 func parseRelease(ref string) (name string, uid types.UID, ok bool) {

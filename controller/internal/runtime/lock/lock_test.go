@@ -22,9 +22,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// A fake client is enough here: of the API server's behaviour only the resource version counts. The reconcilers' tests use a real one.
+// newStore uses a fake client, because only resource versions matter here. The controllers' tests use a real API server.
 func newStore(objects ...client.Object) *Store {
-	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).WithStatusSubresource(&backupsv1alpha1.RestoreJob{}).Build()
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).
+		WithStatusSubresource(&backupsv1alpha1.RestoreJob{}).Build()
 	return &Store{Client: c, Leases: c, Live: c, Now: func() time.Time { return noon }}
 }
 
@@ -35,7 +36,7 @@ func read(t *testing.T, s *Store) *Lock {
 	return l
 }
 
-func TestC33OnlyOneOfTwoTakesTheLock(t *testing.T) {
+func TestOnlyOneOfTwoClaimsAcquiresTheLock(t *testing.T) {
 	s := newStore()
 	for _, round := range []string{"created", "updated"} {
 		one, two := read(t, s), read(t, s)
@@ -45,15 +46,15 @@ func TestC33OnlyOneOfTwoTakesTheLock(t *testing.T) {
 		require.Equal(t, fault.Conflict, fault.ClassOf(s.Save(t.Context(), two)), round)
 		require.Equal(t, "one", read(t, s).Holder.Name)
 		one.Release()
-		require.NoError(t, s.Save(t.Context(), one), "the version moves along")
+		require.NoError(t, s.Save(t.Context(), one), "Save keeps the new resource version")
 		require.Nil(t, read(t, s).Holder)
 	}
 	stale := read(t, s)
 	require.NoError(t, s.Client.Delete(t.Context(), stale.lease))
-	require.Equal(t, fault.Conflict, fault.ClassOf(s.Save(t.Context(), stale)), "somebody deleted the Lease")
+	require.Equal(t, fault.Conflict, fault.ClassOf(s.Save(t.Context(), stale)), "the Lease was deleted")
 }
 
-// The cache selects locks by their label. One that has lost it must not look free for ever, while nobody can take it.
+// The cache selects locks by label. A lock without it must not look free forever while it cannot be acquired.
 func TestALockWithoutItsLabelIsFoundAgain(t *testing.T) {
 	s := newStore()
 	l := read(t, s)
@@ -63,7 +64,8 @@ func TestALockWithoutItsLabelIsFoundAgain(t *testing.T) {
 	lease := l.lease.DeepCopy()
 	delete(lease.Labels, Label)
 	require.NoError(t, s.Client.Update(t.Context(), lease))
-	s.Leases = interceptor.NewClient(s.Client.(client.WithWatch), interceptor.Funcs{ //nolint:errcheck,forcetypeassert // the fake client is one
+	//nolint:errcheck,forcetypeassert // the fake client implements WithWatch
+	s.Leases = interceptor.NewClient(s.Client.(client.WithWatch), interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			if err := c.Get(ctx, key, o, opts...); err != nil || o.GetLabels()[Label] == LabelValue {
 				return err
@@ -109,43 +111,50 @@ func TestTheLeaseOutlivesItsHolderWithFenceAndRevision(t *testing.T) {
 	require.NotContains(t, lease.Labels, LabelFence)
 }
 
-func TestARevisionThatCannotBeIsIgnored(t *testing.T) {
+func TestInvalidHighWaterRevisionIsIgnored(t *testing.T) {
 	for _, value := range []string{"", "x", "-4", "0", "1e9", strconv.FormatInt(math.MaxInt64, 10), "99999999999999999999"} {
-		l := decode("tenant", "etcd", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{AnnotationHighWater: value}}})
+		annotations := map[string]string{AnnotationHighWater: value}
+		l := decode("tenant", "etcd", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}})
 		require.Zero(t, l.HighWater, value)
 	}
 }
 
-func TestC33ALockIsBrokenOnlyWhereTheHolderHasEnded(t *testing.T) {
+func TestLockIsTakenOverOnlyAfterTheHolderHasEnded(t *testing.T) {
 	running := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "running", UID: "1"}}
-	tidying := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "tidying", UID: "2", Finalizers: []string{backupsv1alpha1.RestoreFinalizer}}}
-	tidying.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+	cleaning := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "tenant", Name: "cleaning", UID: "2", Finalizers: []string{backupsv1alpha1.RestoreFinalizer},
+	}}
+	cleaning.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 	ended := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "ended", UID: "3"}}
 	ended.Status.Phase = backupsv1alpha1.RestoreJobFailed
 	saved := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "saved", UID: "4"}}
 	saved.Status.Phase = backupsv1alpha1.BackupJobSucceeded
 	saving := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "saving", UID: "5"}}
-	leaving := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "tenant", Name: "leaving", UID: "6", Finalizers: []string{metav1.FinalizerDeleteDependents}, DeletionTimestamp: &metav1.Time{Time: noon},
+	deleting := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "tenant", Name: "deleting", UID: "6", Finalizers: []string{metav1.FinalizerDeleteDependents},
+		DeletionTimestamp: &metav1.Time{Time: noon},
 	}}
 	changing := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "changing", UID: "7"}}
 	changed := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "changed", UID: "8"}}
 	changed.Status.Phase = opsv1alpha1.Successful
-	s := newStore(running, tidying, ended, saved, saving, leaving, changing, changed)
+	s := newStore(running, cleaning, ended, saved, saving, deleting, changing, changed)
 	for identity, want := range map[string]bool{
-		"RestoreJob/running/1": false, "RestoreJob/tidying/2": false, "RestoreJob/ended/3": true, "RestoreJob/running/other": true, "RestoreJob/nobody/1": true,
-		"BackupJob/saved/4": true, "BackupJob/saving/5": false, "BackupJob/nobody/1": true, "BackupJob/leaving/6": true,
-		"EtcdOpsRequest/changing/7": false, "EtcdOpsRequest/changed/8": true, "EtcdOpsRequest/nobody/1": true, "Stranger/x/1": false, "somebody": false,
+		"RestoreJob/running/1": false, "RestoreJob/cleaning/2": false, "RestoreJob/ended/3": true,
+		"RestoreJob/running/other": true, "RestoreJob/missing/1": true,
+		"BackupJob/saved/4": true, "BackupJob/saving/5": false, "BackupJob/missing/1": true, "BackupJob/deleting/6": true,
+		"EtcdOpsRequest/changing/7": false, "EtcdOpsRequest/changed/8": true, "EtcdOpsRequest/missing/1": true,
+		"Unknown/x/1": false, "other-tool": false,
 	} {
 		holder := parseIdentity(identity)
-		holder.Since = noon.Add(-strangerTime + time.Second)
+		holder.Since = noon.Add(-unknownHolderTTL + time.Second)
 		got, err := s.Ended(t.Context(), "tenant", holder)
 		require.NoError(t, err)
 		require.Equal(t, want, got, identity)
 	}
-	// Nobody can tell whether a holder of another kind is gone, and it must not hold an application for ever.
-	for _, identity := range []string{"Stranger/x/1", "somebody"} {
-		holder := HolderOf(&coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{HolderIdentity: &identity, AcquireTime: &metav1.MicroTime{Time: noon.Add(-strangerTime)}}})
+	// The end of an unknown holder cannot be detected, but it must not block the application forever.
+	for _, identity := range []string{"Unknown/x/1", "other-tool"} {
+		spec := coordinationv1.LeaseSpec{HolderIdentity: &identity, AcquireTime: &metav1.MicroTime{Time: noon.Add(-unknownHolderTTL)}}
+		holder := HolderOf(&coordinationv1.Lease{Spec: spec})
 		got, err := s.Ended(t.Context(), "tenant", *holder)
 		require.NoError(t, err)
 		require.True(t, got, identity)

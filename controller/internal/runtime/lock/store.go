@@ -30,19 +30,20 @@ const DefaultQueueLimit = 24 * time.Hour
 // Store reads and writes locks.
 type Store struct {
 	Client client.Client // writes
-	// Leases reads the Leases. It may be a cache: a write on top of an older version fails.
+	// Leases reads the Leases. It may be a cache, because a write based on a stale version fails.
 	Leases client.Reader
-	// Live is uncached: it tells whether a holder has ended.
+	// Live is an uncached reader, used to check whether a holder has ended.
 	Live client.Reader
-	// Cached saves that question where it knows the holder: nothing goes on after an end, and a watch tells of one that is yet to come. Nil asks always.
+	// Cached is optional, and replaces Live for a holder that it contains. A stale answer is safe: an ended job never resumes, and a
+	// watch reports a later end.
 	Cached client.Reader
 	Now    func() time.Time
 
-	// over has the last holder that is known to have ended, by lock: a Lease names it until the next one.
-	over sync.Map
+	// endedHolders maps each lock to the last holder known to have ended, which its Lease names until the next one acquires it.
+	endedHolders sync.Map
 }
 
-// Get reads the lock of an application. One that nobody ever took is free.
+// Get reads the lock of an application. A lock without a Lease is free.
 func (s *Store) Get(ctx context.Context, namespace, application string) (*Lock, error) {
 	lease := &coordinationv1.Lease{}
 	err := s.Leases.Get(ctx, types.NamespacedName{Namespace: namespace, Name: Name(application)}, lease)
@@ -55,20 +56,21 @@ func (s *Store) Get(ctx context.Context, namespace, application string) (*Lock, 
 	return decode(namespace, application, lease), nil
 }
 
-// Save writes the lock, or fails with a fault of class Conflict where it is no longer as it was read.
+// Save writes the lock. It returns a fault.Conflict if the Lease has changed since it was read.
 func (s *Store) Save(ctx context.Context, l *Lock) error {
 	lease := l.encode(s.Now())
 	var err error
 	if l.lease == nil {
 		if err = s.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
-			err = errors.Join(s.show(ctx, lease), err)
+			err = errors.Join(s.restoreLabel(ctx, lease), err)
 		}
 	} else {
 		err = s.Client.Update(ctx, lease)
 	}
 	switch {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), l.lease != nil && apierrors.IsNotFound(err):
-		return &fault.Error{Class: fault.Conflict, Reason: backupsv1alpha1.ReasonWaitingForLock, Err: fmt.Errorf("the lock %s was changed meanwhile: %w", l.Key(), err)}
+		err = fmt.Errorf("the lock %s was modified concurrently: %w", l.Key(), err)
+		return &fault.Error{Class: fault.Conflict, Reason: backupsv1alpha1.ReasonWaitingForLock, Err: err}
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return fault.Terminalf(backupsv1alpha1.ReasonDeleted, "the namespace is being deleted: %w", err)
 	case err != nil:
@@ -78,8 +80,8 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 	return nil
 }
 
-// show puts the label back on a Lease that has lost it, as by hand: the cache of locks selects by it, and would never show this one.
-func (s *Store) show(ctx context.Context, hidden *coordinationv1.Lease) error {
+// restoreLabel relabels a Lease whose label was removed. The cache selects by that label and would never contain the Lease.
+func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) error {
 	lease := &coordinationv1.Lease{}
 	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil || lease.Labels[Label] == LabelValue {
 		return client.IgnoreNotFound(err)
@@ -88,32 +90,32 @@ func (s *Store) show(ctx context.Context, hidden *coordinationv1.Lease) error {
 	return s.Client.Update(ctx, lease)
 }
 
-// Judge decides on a claim to a lock that was read. Waiters are those who want it too; they are asked for only where nobody holds it.
-func (s *Store) Judge(ctx context.Context, l *Lock, me Claim, waiters func() ([]Claim, error)) (Verdict, error) {
+// Evaluate evaluates a claim to a lock. It calls waiters only if the lock has no active holder.
+func (s *Store) Judge(ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error)) (Verdict, error) {
 	ended := false
-	if l.Holder != nil && l.Holder.UID != me.UID {
+	if l.Holder != nil && l.Holder.UID != claimant.UID {
 		var err error
-		if ended, err = s.passed(ctx, l); err != nil {
+		if ended, err = s.holderEnded(ctx, l); err != nil {
 			return Verdict{}, err
 		}
 	}
 	if l.Holder != nil && !ended {
-		return Judge(me, l.Holder, false, nil), nil
+		return Judge(claimant, l.Holder, false, nil), nil
 	}
 	all, err := waiters()
 	if err != nil {
 		return Verdict{}, err
 	}
-	return Judge(me, l.Holder, ended, all), nil
+	return Judge(claimant, l.Holder, ended, all), nil
 }
 
-// Over remembers that a job has ended, which may be the holder of the lock.
+// MarkEnded records that a job, which may be the lock's holder, has ended.
 func (s *Store) Over(namespace, application string, job types.UID) {
-	s.over.Store((&Lock{Namespace: namespace, Application: application}).Key(), job)
+	s.endedHolders.Store((&Lock{Namespace: namespace, Application: application}).Key(), job)
 }
 
-func (s *Store) passed(ctx context.Context, l *Lock) (bool, error) {
-	if known, ok := s.over.Load(l.Key()); ok && known == l.Holder.UID {
+func (s *Store) holderEnded(ctx context.Context, l *Lock) (bool, error) {
+	if known, ok := s.endedHolders.Load(l.Key()); ok && known == l.Holder.UID {
 		return true, nil
 	}
 	ended, err := s.Ended(ctx, l.Namespace, *l.Holder)
@@ -123,28 +125,28 @@ func (s *Store) passed(ctx context.Context, l *Lock) (bool, error) {
 	return ended, err
 }
 
-// strangerTime is how long a holder of a kind that is not known here keeps the lock: nobody can tell whether it is gone.
-const strangerTime = 24 * time.Hour
+// unknownHolderTTL is how long a holder of an unknown kind keeps the lock, because its end cannot be detected.
+const unknownHolderTTL = 24 * time.Hour
 
-// Ended tells whether a holder is gone or has ended.
+// Ended reports whether a holder has finished or was deleted.
 func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool, error) {
 	var object client.Object
 	var over func() bool
 	switch holder.Kind {
 	case "RestoreJob":
 		job := &backupsv1alpha1.RestoreJob{}
-		// Until its finalizer is gone it still undoes things, the fence among them.
+		// Until its finalizer is removed it is still cleaning up, which includes the fence.
 		object, over = job, func() bool {
 			return job.Status.Phase.Terminal() && !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
 		}
 	case "BackupJob":
 		job := &backupsv1alpha1.BackupJob{}
-		object, over = job, func() bool { return backupOver(job) }
+		object, over = job, func() bool { return backupEnded(job) }
 	case "EtcdOpsRequest":
 		request := &opsv1alpha1.EtcdOpsRequest{}
 		object, over = request, func() bool { return request.Status.Phase.Terminal() }
 	default:
-		return !s.Now().Before(holder.Since.Add(strangerTime)), nil
+		return !s.Now().Before(holder.Since.Add(unknownHolderTTL)), nil
 	}
 	key := types.NamespacedName{Namespace: namespace, Name: holder.Name}
 	if s.Cached != nil && s.Cached.Get(ctx, key, object) == nil && object.GetUID() == holder.UID {
@@ -154,11 +156,11 @@ func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}
-	if meta.IsNoMatchError(err) { // a kind that was taken off the cluster
-		return !s.Now().Before(holder.Since.Add(strangerTime)), nil
+	if meta.IsNoMatchError(err) { // the CRD was uninstalled
+		return !s.Now().Before(holder.Since.Add(unknownHolderTTL)), nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("look whether %s, which holds a lock, has ended: %w", holder, err)
+		return false, fmt.Errorf("check whether the lock holder %s has ended: %w", holder, err)
 	}
 	return object.GetUID() != holder.UID || over(), nil
 }

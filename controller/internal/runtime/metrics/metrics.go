@@ -1,4 +1,4 @@
-// Package metrics holds what the controller counts. docs/reference.md lists names and labels.
+// Package metrics defines the controller's Prometheus metrics.
 package metrics
 
 import (
@@ -17,7 +17,7 @@ const namespace = "cozy_etcd"
 const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
-	// Hindered is a proof that something stood in the way of.
+	// Blocked is the result of a verification that could not be carried out.
 	Hindered = "hindered"
 )
 
@@ -33,9 +33,10 @@ var (
 	})
 	// LastBackup is the Unix time of the last successful backup of an application; alert on its age.
 	LastBackup = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "last_successful_backup_timestamp_seconds", Help: "When the last successful backup of an application completed.",
+		Namespace: namespace, Name: "last_successful_backup_timestamp_seconds",
+		Help: "When the last successful backup of an application completed.",
 	}, []string{"namespace", "application"})
-	// PlanRunsSkipped counts scheduled runs that made no BackupJob, by reason.
+	// PlanRunsSkipped counts scheduled runs that created no BackupJob, by reason.
 	PlanRunsSkipped = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace, Name: "plan_runs_skipped_total", Help: "Scheduled runs of a Plan that were skipped.",
 	}, []string{"namespace", "plan", "reason"})
@@ -43,39 +44,42 @@ var (
 	RestoreJobs = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace, Name: "restorejobs_total", Help: "RestoreJobs that ended, by result.",
 	}, []string{"namespace", "result"})
-	// RestoreSeconds is the time from the deletion of the old cluster until a phase of the new one: serving or whole.
+	// RestoreSeconds is the time from the deletion of the old cluster until the new one serves, and until all its members are healthy.
 	RestoreSeconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Namespace: namespace, Name: "restore_duration_seconds", Help: "Time from the deletion of the old cluster until the restored one serves or is whole.",
+		Namespace: namespace, Name: "restore_duration_seconds",
+		Help:    "Time from the deletion of the old cluster until the restored one serves, or until all its members are healthy.",
 		Buckets: prometheus.ExponentialBuckets(1, 2, 12),
 	}, []string{"until"})
-	// OrphanedRecords is the number of restore records whose RestoreJob is gone.
+	// OrphanedCheckpoints is the number of restore checkpoints whose RestoreJob was deleted.
 	OrphanedRecords = prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "restore_records_orphaned", Help: "Records of restores whose RestoreJob is gone; each may be the last place of a cluster's spec.",
+		Namespace: namespace, Name: "restore_records_orphaned",
+		Help: "Restore checkpoints whose RestoreJob was deleted. Each may hold the only copy of a cluster's spec.",
 	})
-	// BackupProofs counts proofs of Backups by what they have shown.
+	// BackupVerifications counts verifications of Backups by result.
 	BackupProofs = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: namespace, Name: "backup_proofs_total", Help: "Proofs of Backups, by what they have shown.",
+		Namespace: namespace, Name: "backup_proofs_total", Help: "Verifications of Backups, by result.",
 	}, []string{"result"})
-	// DamagedBackups is the number of Backups whose object is gone or damaged.
+	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
 	DamagedBackups = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "backups_damaged", Help: "Backups that cannot be restored, as their object is gone or damaged.",
+		Namespace: namespace, Name: "backups_damaged", Help: "Backups that cannot be restored because their snapshot is missing or corrupt.",
 	}, []string{"namespace", "application"})
 	// UnmanagedBackups is the number of Backups that no retention rule can delete.
 	UnmanagedBackups = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "backups_unmanaged", Help: "Backups that no retention rule can delete, by reason.",
 	}, []string{"namespace", "application", "reason"})
-	// PreparedCopies is the number of copies in S3 that restores left behind.
+	// StagedSnapshots is the number of staged snapshots that restores have left in S3.
 	PreparedCopies = prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "restore_copies_left", Help: "Prepared copies of restores that have ended which are still in the store; each holds all data of a tenant.",
+		Namespace: namespace, Name: "restore_copies_left",
+		Help: "Staged snapshots of finished restores that are still in the object store. Each holds all data of a tenant.",
 	})
 )
 
 func init() {
-	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds, OrphanedRecords, PreparedCopies,
-		BackupProofs, DamagedBackups, UnmanagedBackups)
+	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds,
+		OrphanedRecords, PreparedCopies, BackupProofs, DamagedBackups, UnmanagedBackups)
 }
 
-// ForgetTenant drops the counters of a namespace that is gone or going: tenants come and go for as long as the process lives. The reader asks the API server.
+// ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.
 func ForgetTenant(ctx context.Context, r client.Reader, name string) {
 	tenant := &corev1.Namespace{}
 	err := r.Get(ctx, client.ObjectKey{Name: name}, tenant)

@@ -20,7 +20,7 @@ type Alarm struct {
 
 var alarmText = regexp.MustCompile(`(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)`)
 
-// ActiveAlarms parses the alarms in the answer. Other errors, such as "no leader", are omitted.
+// ActiveAlarms parses the alarms in the status. Other errors, such as "no leader", are omitted.
 func (a Answer) ActiveAlarms() []Alarm {
 	var alarms []Alarm
 	for _, text := range a.Alarms {

@@ -58,13 +58,20 @@ func (c Candidate) Unschedulable(nodes []corev1.Node) string {
 	return strings.Join(reasons, ", ")
 }
 
+// FirstFit returns the name of the first node that can run the Pod, or "" if there is none.
+func (c Candidate) Place(nodes []corev1.Node) string {
+	for i := range nodes {
+		if node := &nodes[i]; c.Rejection(node) == "" && c.conflict(node, nodes) == "" {
+			return node.Name
+		}
+	}
+	return ""
+}
+
 // Rejection explains why a node cannot run the Pod, regardless of its peers. It is empty if the node can.
 func (c Candidate) Rejection(node *corev1.Node) string {
-	notReady := func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
-	}
 	switch taint := c.untolerated(node); {
-	case slices.ContainsFunc(node.Status.Conditions, notReady):
+	case notReady(node):
 		return "is not ready"
 	case node.Spec.Unschedulable:
 		return "is cordoned"
@@ -82,6 +89,12 @@ func (c Candidate) Rejection(node *corev1.Node) string {
 		}
 	}
 	return ""
+}
+
+func notReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
+	})
 }
 
 func (c Candidate) untolerated(node *corev1.Node) string {

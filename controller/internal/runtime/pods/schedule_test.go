@@ -20,7 +20,7 @@ func TestUnschedulable(t *testing.T) {
 	taint := []corev1.Taint{{Key: "dedicated", Effect: corev1.TaintEffectNoSchedule}}
 	for name, c := range map[string]struct {
 		edit func(pod *corev1.PodSpec, b *corev1.Node)
-		says string
+		want string
 	}{
 		"another node is free": {func(*corev1.PodSpec, *corev1.Node) {}, ""},
 		"a taint":              {func(_ *corev1.PodSpec, b *corev1.Node) { b.Spec.Taints = taint }, "has the taint dedicated:NoSchedule"},
@@ -57,12 +57,12 @@ func TestUnschedulable(t *testing.T) {
 			peer := &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: corev1.PodSpec{NodeName: "b"}}
 			c.edit(&pod.Spec, &nodes[1])
 			why := Candidate{Pod: pod, Peers: []*corev1.Pod{peer}}.Unschedulable(nodes)
-			if c.says == "" {
+			if c.want == "" {
 				require.Empty(t, why)
 				return
 			}
 			require.Contains(t, why, `node "a" is cordoned, node "b" `)
-			require.Contains(t, why, c.says)
+			require.Contains(t, why, c.want)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package pods
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,30 +13,28 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get
 
-// Overtime is how long after its time of grace a Pod may still be there.
+// TerminationSlack is how long a Pod may outlast its grace period before it counts as stuck.
 const Overtime = time.Minute
 
-// StuckTerminating tells why a Pod does not end when it is deleted; empty where nothing speaks against it.
+// StuckTerminating explains why a Pod does not, or would not, terminate when deleted. It is empty if no obstacle is known.
 func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod, now time.Time) (string, error) {
 	if at := pod.DeletionTimestamp; at != nil && now.Sub(at.Time) > Overtime {
-		return fmt.Sprintf("it should have ended at %s on node %q", at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
+		return fmt.Sprintf("it should have terminated at %s on node %q", at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
 	}
-	over := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed // as one that was evicted: nobody asks its node
-	if pod.Spec.NodeName == "" || over {
+	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed // deleted without involving the node
+	if pod.Spec.NodeName == "" || ended {
 		return "", nil
 	}
 	node := &corev1.Node{}
 	err := reader.Get(ctx, types.NamespacedName{Name: pod.Spec.NodeName}, node)
-	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the Pods of a Node that is gone are removed, and a role may be older than this right
+	// The Pods of a deleted Node are garbage-collected, and an older ClusterRole may lack this permission.
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return "", nil
 	}
 	if err != nil {
 		return "", fmt.Errorf("read Node %q: %w", pod.Spec.NodeName, err)
 	}
-	dead := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
-	})
-	if !dead {
+	if !notReady(node) {
 		return "", nil
 	}
 	return fmt.Sprintf("node %q is not ready", node.Name), nil

@@ -13,29 +13,32 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// Work is a long step. What it found out goes into the record R of the pass that collects it.
+// Work is a long-running step. It returns a function with which a later reconcile applies the result to its R, such as a checkpoint.
 type Work[R any] func(ctx context.Context) (func(R), error)
 
-// Background runs long steps beside the passes, at most one for each object, so that no worker of the queue is held by a download. It
-// remembers nothing across restarts: a step that was cut off is simply run again. It is a Runnable of the manager, which ends all steps when it ends.
+// Background runs long steps, such as downloads, outside the reconcile loop so that they do not block a worker. Each job has at most one
+// step at a time. Nothing is persisted: a step that a restart interrupts runs again. Add it to the manager, so that all steps are
+// cancelled on shutdown.
 type Background[R any] struct {
 	mu    sync.Mutex
 	tasks map[types.UID]*task[R]
+	// Events receives a job whenever it needs a reconcile. The controller must watch it.
 	Wake  chan event.GenericEvent
 	since time.Time
-	// setbacks are of jobs whose last step failed. The queue's own back-off ends with the pass that begins the step anew, so these pauses are kept here.
-	setbacks map[types.UID]*BackoffError
-	// waited is how long steps of a job have waited for their turn, beyond what is noted in its record.
+	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because it is reset by the
+	// successful reconcile that restarts the step.
+	failures map[types.UID]*BackoffError
+	// waited is the time that each job's steps have spent queued, less what MarkRecorded has subtracted.
 	waited    map[types.UID]time.Duration
-	pauses    workqueue.TypedRateLimiter[types.UID]
-	onWaiting func(context.Context, func(begins bool)) context.Context
+	backoff   workqueue.TypedRateLimiter[types.UID]
+	onWaiting func(context.Context, func(waiting bool)) context.Context
 }
 
 type task[R any] struct {
 	step   string
 	cancel context.CancelFunc
 	done   chan struct{}
-	// left is what the step may still take, as of since; its timer stands still while it waits for others.
+	// left is the remaining timeout as of since. The timer is stopped while the step is queued.
 	left    time.Duration
 	since   time.Time
 	timer   *time.Timer
@@ -45,15 +48,16 @@ type task[R any] struct {
 	err   error
 }
 
-// wakeBuffer is more than there are restores at once. A wake-up beyond it is lost, and the recheck timer makes up for it.
-const wakeBuffer = 1024
+// eventBuffer exceeds the number of concurrent restores. If it overflows, events are dropped and RequeueAfter takes over.
+const eventBuffer = 1024
 
-// NewBackground makes one without any steps. A step that waits for others says so through the context that onWaiting makes.
-func NewBackground[R any](onWaiting func(context.Context, func(begins bool)) context.Context) *Background[R] {
+// NewBackground returns an empty Background. onWaiting attaches a callback to a step's context, through which the step reports when it
+// starts and stops waiting for a shared resource.
+func NewBackground[R any](onWaiting func(context.Context, func(waiting bool)) context.Context) *Background[R] {
 	return &Background[R]{
 		onWaiting: onWaiting,
-		tasks:     map[types.UID]*task[R]{}, Wake: make(chan event.GenericEvent, wakeBuffer),
-		setbacks: map[types.UID]*BackoffError{}, waited: map[types.UID]time.Duration{}, pauses: ratelimit.LimiterOf[types.UID](),
+		tasks:     map[types.UID]*task[R]{}, Wake: make(chan event.GenericEvent, eventBuffer),
+		failures: map[types.UID]*BackoffError{}, waited: map[types.UID]time.Duration{}, backoff: ratelimit.NewLimiter[types.UID](),
 	}
 }
 
@@ -77,7 +81,8 @@ func (b *Background[R]) Start(ctx context.Context) error {
 	return nil
 }
 
-// ActiveSince is when the first pass was made. Passes are made by the elected controller only, and by none that was away for a while: it would no longer be that.
+// ActiveSince returns the time of its first call, which is the first reconcile of this process. The process has been active ever since:
+// only the leader reconciles, and one that stalls loses the leadership.
 func (b *Background[R]) ActiveSince(now time.Time) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,7 +92,7 @@ func (b *Background[R]) ActiveSince(now time.Time) time.Time {
 	return b.since
 }
 
-// Running tells whether a step of the job is under way.
+// Running reports whether the job has a step in progress.
 func (b *Background[R]) Running(job types.UID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,17 +100,18 @@ func (b *Background[R]) Running(job types.UID) bool {
 	return t != nil && !t.finished()
 }
 
-// Begin starts a step, unless one of the job is under way. It ends at the deadline, without the time that it waits for others; the job is looked at again when it has ended.
-func (b *Background[R]) Begin(ctx context.Context, job client.Object, step string, deadline time.Duration, do Work[R]) {
+// Begin starts a step, unless the job has one in progress. The step is cancelled after the timeout, which excludes time spent queued.
+// The job is enqueued when the step ends.
+func (b *Background[R]) Begin(ctx context.Context, job client.Object, step string, timeout time.Duration, do Work[R]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if t := b.tasks[job.GetUID()]; t != nil && !t.finished() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	t := &task[R]{step: step, cancel: cancel, done: make(chan struct{}), left: deadline, since: time.Now(), timer: time.AfterFunc(deadline, cancel)}
+	t := &task[R]{step: step, cancel: cancel, done: make(chan struct{}), left: timeout, since: time.Now(), timer: time.AfterFunc(timeout, cancel)}
 	b.tasks[job.GetUID()] = t
-	ctx = b.onWaiting(ctx, func(begins bool) { b.waits(job, t, begins) })
+	ctx = b.onWaiting(ctx, func(waiting bool) { b.setWaiting(job, t, waiting) })
 	go func() {
 		defer cancel()
 		t.apply, t.err = do(ctx)
@@ -115,7 +121,7 @@ func (b *Background[R]) Begin(ctx context.Context, job client.Object, step strin
 	}()
 }
 
-// Enqueue has a job looked at.
+// Enqueue triggers a reconcile of the job. It never blocks.
 func (b *Background[R]) Enqueue(job client.Object) {
 	select {
 	case b.Wake <- event.GenericEvent{Object: job}:
@@ -123,9 +129,11 @@ func (b *Background[R]) Enqueue(job client.Object) {
 	}
 }
 
-// Advance begins a step, or gives what to do with the result of one that has ended: nil while there is none. Between the two the job waits. One that failed is begun
-// anew after a pause, which ends each pass with the same error.
-func (b *Background[R]) Advance(ctx context.Context, job client.Object, step string, deadline time.Duration, do Work[R]) (apply func(R), err error) {
+// Advance starts a step or collects its result; call it on every reconcile. It returns nil, nil while the step is running. A failed step
+// is restarted after a backoff, during which Advance returns a BackoffError.
+func (b *Background[R]) Advance(
+	ctx context.Context, job client.Object, step string, timeout time.Duration, do Work[R],
+) (apply func(R), err error) {
 	apply, err, ended := b.Collect(job.GetUID(), step)
 	if ended {
 		return apply, err
@@ -133,12 +141,14 @@ func (b *Background[R]) Advance(ctx context.Context, job client.Object, step str
 	if s := b.LastFailure(job.GetUID()); s != nil && time.Now().Before(s.Until) {
 		return nil, s
 	}
-	b.Begin(ctx, job, step, deadline, do)
+	b.Begin(ctx, job, step, timeout, do)
 	return nil, nil
 }
 
-// Collect takes the result of a step that has ended, once.
-func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err error, ended bool) { //nolint:revive // whether there is a result comes last
+// Collect removes and returns the result of the job's finished step. ended is false if there is none, or if it is of another step.
+//
+//nolint:revive // ended comes last, like the ok of a map lookup
+func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err error, ended bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t := b.tasks[job]
@@ -147,26 +157,26 @@ func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err 
 	}
 	delete(b.tasks, job)
 	if t.err != nil {
-		b.setbacks[job] = NewBackoffError(t.err, time.Now().Add(b.pauses.When(job)))
+		b.failures[job] = NewBackoffError(t.err, time.Now().Add(b.backoff.When(job)))
 	} else {
 		b.forget(job)
 	}
 	return t.apply, t.err, t.step == step
 }
 
-// LastFailure is why the last step of the job failed, until one succeeds; nil where none did.
+// LastFailure returns the error of the job's last step, or nil if that succeeded.
 func (b *Background[R]) LastFailure(job types.UID) *BackoffError {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.setbacks[job]
+	return b.failures[job]
 }
 
 func (b *Background[R]) forget(job types.UID) {
-	delete(b.setbacks, job)
-	b.pauses.Forget(job)
+	delete(b.failures, job)
+	b.backoff.Forget(job)
 }
 
-// Stop breaks a step off and waits until it has let go.
+// Stop cancels the job's step, waits for it to return, and forgets the job.
 func (b *Background[R]) Stop(job types.UID) {
 	b.mu.Lock()
 	t := b.tasks[job]
@@ -180,12 +190,12 @@ func (b *Background[R]) Stop(job types.UID) {
 	}
 }
 
-// waits takes the time of a step out of its allowance while it waits for others, and has the job looked at: its status says so.
-func (b *Background[R]) waits(job client.Object, t *task[R], begins bool) {
+// setWaiting stops or resumes a step's timeout when it enters or leaves a queue, and enqueues the job to update its status.
+func (b *Background[R]) setWaiting(job client.Object, t *task[R], waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if begins {
+	if waiting {
 		t.timer.Stop()
 		t.left -= now.Sub(t.since)
 	} else {
@@ -194,22 +204,22 @@ func (b *Background[R]) waits(job client.Object, t *task[R], begins bool) {
 			b.waited[job.GetUID()] += now.Sub(t.since)
 		}
 	}
-	t.waiting, t.since = begins, now
+	t.waiting, t.since = waiting, now
 	b.Enqueue(job)
 }
 
-// Waiting tells whether a step of the job waits for its turn, and how long steps have done so beyond what is noted.
-func (b *Background[R]) Waiting(job types.UID) (now bool, unnoted time.Duration) {
+// Waiting reports whether the job's step is queued, and how much queued time has not been recorded yet.
+func (b *Background[R]) Waiting(job types.UID) (now bool, unrecorded time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	unnoted = b.waited[job]
+	unrecorded = b.waited[job]
 	if t := b.tasks[job]; t != nil && t.waiting {
-		return true, unnoted + time.Since(t.since)
+		return true, unrecorded + time.Since(t.since)
 	}
-	return false, unnoted
+	return false, unrecorded
 }
 
-// MarkRecorded takes note that a part of the waiting is recorded.
+// MarkRecorded subtracts the queued time that the caller has persisted.
 func (b *Background[R]) MarkRecorded(job types.UID, part time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// Decider builds the decisions of one operation. Its zero value is ready to use.
+// Decider builds the decisions of one operation without repeating the type parameters. Declare one per controller:
+//
+//	var decide statemachine.Decider[*reconcileContext, effects]
 type Decider[P, X any] struct{}
 
 // Idle does nothing and leaves the status as it is.

@@ -23,14 +23,14 @@ type Unreadable struct {
 func (o *Operation[O, S, P, X]) unreadable(ctx context.Context, object O, s S, p P, err error) (ctrl.Result, error) {
 	if d, ok := o.abandon(object, s, p, err); ok {
 		d.ObserveFailed = true
-		return o.settle(ctx, object, s, p, d, o.carryOut(ctx, p, d))
+		return o.finish(ctx, object, s, p, d, o.runAction(ctx, p, d))
 	}
 	d, report := o.retrying(s, err)
 	if !report {
 		return ctrl.Result{}, err
 	}
 	d.ObserveFailed = true
-	result, saveErr := o.settle(ctx, object, s, p, d, nil)
+	result, saveErr := o.finish(ctx, object, s, p, d, nil)
 	if d.Verb == Fail {
 		return result, saveErr
 	}

@@ -1,4 +1,4 @@
-// Package status writes what a reconciler found: bounded conditions, the Ready / Reconciling / Stalled trio, and one patch per pass.
+// Package status sets the Ready, Reconciling and Stalled conditions, limits message lengths and patches an object's status.
 package status
 
 import (
@@ -13,17 +13,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// The trio that kstatus and `kubectl wait` understand.
+// The condition types that kstatus and `kubectl wait` understand.
 const (
 	Ready       = "Ready"
 	Reconciling = "Reconciling"
 	Stalled     = "Stalled"
 )
 
-// MaxMessage bounds every message of ours, in bytes; the API server allows 32768 in a condition.
+// MaxMessage is the maximum length of a message in bytes. The API server allows 32768 in a condition.
 const MaxMessage = 4096
 
-// Bound cuts a message to at most MaxMessage bytes without splitting a rune.
+// Truncate shortens a message to at most MaxMessage bytes.
 func Bound(msg string) string { return text.Truncate(msg, MaxMessage) }
 
 // Brief shortens one cause, so that it does not fill the whole message.
@@ -35,36 +35,36 @@ type Conditions struct {
 	Generation int64
 }
 
-// Set writes one condition; the transition time moves only when the status changes.
+// Set sets one condition. The transition time changes only if the status does.
 func (c Conditions) Set(kind string, status metav1.ConditionStatus, reason, format string, args ...any) {
 	meta.SetStatusCondition(c.List, metav1.Condition{
 		Type: kind, Status: status, ObservedGeneration: c.Generation, Reason: reason, Message: Bound(fmt.Sprintf(format, args...)),
 	})
 }
 
-// Progressing says that work goes on: Ready=False, Reconciling=True, no Stalled.
+// Progressing sets Ready=False and Reconciling=True, and removes Stalled.
 func (c Conditions) Progressing(reason, format string, args ...any) {
 	c.Set(Ready, metav1.ConditionFalse, reason, format, args...)
 	c.Set(Reconciling, metav1.ConditionTrue, reason, format, args...)
 	meta.RemoveStatusCondition(c.List, Stalled)
 }
 
-// Done says that the goal is reached: Ready=True alone.
+// Done sets Ready=True, and removes Reconciling and Stalled.
 func (c Conditions) Done(reason, format string, args ...any) {
 	c.Set(Ready, metav1.ConditionTrue, reason, format, args...)
 	meta.RemoveStatusCondition(c.List, Reconciling)
 	meta.RemoveStatusCondition(c.List, Stalled)
 }
 
-// Failed says that nothing more will happen by itself: Ready=False, Stalled=True.
+// Failed sets Ready=False and Stalled=True, and removes Reconciling.
 func (c Conditions) Failed(reason, format string, args ...any) {
 	c.Set(Ready, metav1.ConditionFalse, reason, format, args...)
 	c.Set(Stalled, metav1.ConditionTrue, reason, format, args...)
 	meta.RemoveStatusCondition(c.List, Reconciling)
 }
 
-// Patch writes the difference between before and after to the status subresource, guarded by the resource version, and writes nothing when there is none.
-// It reports whether a write was made. On success after carries the new resource version.
+// Patch saves the difference between before and after to the status subresource, with optimistic locking, and reports whether there was
+// one. On success, after has the new resource version.
 func Patch(ctx context.Context, c client.Client, before, after client.Object) (bool, error) {
 	if equality.Semantic.DeepEqual(before, after) {
 		return false, nil

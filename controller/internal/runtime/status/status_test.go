@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-func TestBoundKeepsRunesWhole(t *testing.T) {
+func TestTruncationDoesNotSplitRunes(t *testing.T) {
 	for limit := 4; limit < 12; limit++ {
 		got := text.Truncate("äöüßäöüß", limit)
 		require.LessOrEqual(t, len(got), limit)
@@ -22,7 +22,7 @@ func TestBoundKeepsRunesWhole(t *testing.T) {
 	require.Len(t, Bound(strings.Repeat("x", 2*MaxMessage)), MaxMessage)
 }
 
-func TestTrioHasOneMeaningAtATime(t *testing.T) {
+func TestStandardConditionsStayConsistent(t *testing.T) {
 	var list []metav1.Condition
 	c := Conditions{List: &list, Generation: 3}
 	state := func(kind string) string {

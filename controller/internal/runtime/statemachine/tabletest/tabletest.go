@@ -1,4 +1,4 @@
-// Package tabletest has what the tests of all tables share.
+// Package tabletest provides the test helpers that all rule tables share.
 package tabletest
 
 import (
@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Table is what a test needs to know of a table.
+// Table is a statemachine.Table without its type parameters.
 type Table interface {
 	Names() []string
 	Disable(name string) bool
 }
 
-// Flip belongs to the beginning of TestMain. It negates the row that FLIP_ROW names, so that hack/flip-rows.sh can try each in turn: some test must fail. With
-// FLIP_ROW=? it lists the rows instead.
+// Flip forces the rule named in FLIP_ROW to false, so that hack/flip-rows.sh can check that some test depends on each rule. With
+// FLIP_ROW=? it prints the rule names and exits. Call it first in TestMain.
 func Flip(table Table) {
 	switch name := os.Getenv("FLIP_ROW"); name {
 	case "":
@@ -26,22 +26,22 @@ func Flip(table Table) {
 		os.Exit(0)
 	default:
 		if !table.Disable(name) {
-			panic("there is no row " + name)
+			panic("unknown rule " + name)
 		}
 	}
 }
 
-var row = regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\|.*\\|.*\\|.*\\|$")
+var ruleLine = regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\|.*\\|.*\\|.*\\|$")
 
-// Page returns STATES.md of the package under test, once it lists exactly these rows, in their order.
+// Page checks that the package's STATES.md lists exactly the table's rules, in order, and returns its content.
 func Page(t *testing.T, table Table) string {
 	t.Helper()
 	page, err := os.ReadFile("STATES.md")
 	require.NoError(t, err)
 	var listed []string
-	for _, m := range row.FindAllStringSubmatch(string(page), -1) {
+	for _, m := range ruleLine.FindAllStringSubmatch(string(page), -1) {
 		listed = append(listed, m[1])
 	}
-	require.Equal(t, table.Names(), listed, "STATES.md lists other rows than the table, or in another order")
+	require.Equal(t, table.Names(), listed, "STATES.md must list the rules of the table, in order")
 	return string(page)
 }

@@ -20,11 +20,11 @@ import (
 
 const (
 	reasonRetrying = "Retrying"
-	// waitingRecheck is a net below the watches for what a deed found missing.
+	// waitingRecheck is the fallback timer after an action has returned a waiting error.
 	waitingRecheck = 30 * time.Second
 )
 
-// Status points to what every operation's status has. Phase, StartedAt, CompletedAt and Message are nil where a kind has none.
+// Status points to the standard fields of an object's status. All pointers but Conditions are nil for a kind without that field.
 type Status struct {
 	Phase                  *string
 	Phases                 Phases
@@ -33,26 +33,27 @@ type Status struct {
 	Conditions             *[]metav1.Condition
 }
 
-// Phases are a kind's words for the summary of an operation. All but the first two are final: nothing changes a status that has one.
+// Phases are the values of a kind's status.phase. All but Pending and Running are final.
 type Phases struct {
 	Pending, Running, Succeeded, Failed string
-	Others                              []string // that a decision may end with
+	Others                              []string // further final phases, for Decision.Phase
 }
 
-// JobPhases are those of Cozystack's jobs.
+// JobPhases are the phases of Cozystack's BackupJob and RestoreJob.
 var JobPhases = Phases{Pending: "Pending", Running: "Running", Succeeded: "Succeeded", Failed: "Failed"}
 
 func (s Status) final() bool {
 	return s.Phase != nil && (*s.Phase == s.Phases.Succeeded || *s.Phase == s.Phases.Failed || slices.Contains(s.Phases.Others, *s.Phase))
 }
 
-// settle saves the outcome of a pass with one patch, tells of it, and says when to look again. It is the only writer of the status.
-func (o *Operation[O, S, P, X]) settle(ctx context.Context, object O, s S, p P, d Decision[P, X], err error) (ctrl.Result, error) {
-	if conflict(err) {
+// finish saves the outcome of a reconcile with one patch and schedules the next reconcile. Nothing else writes the status. err is the
+// error of the action.
+func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, d Decision[P, X], err error) (ctrl.Result, error) {
+	if isConflict(err) {
 		return ctrl.Result{RequeueAfter: AfterConflict}, nil
 	}
 	if o.ended(object, s) {
-		return ctrl.Result{RequeueAfter: d.RequeueAfter}, err // how it ended stays, whatever hinders the cleaning up
+		return ctrl.Result{RequeueAfter: d.RequeueAfter}, err // a cleanup error must not change the final status
 	}
 	d, retry := d.withError(err, o.RetryForever)
 	if d.Verb == Idle {
@@ -61,26 +62,26 @@ func (o *Operation[O, S, P, X]) settle(ctx context.Context, object O, s S, p P, 
 	if !d.SkipStatus {
 		after, ok := object.DeepCopyObject().(O)
 		if !ok {
-			return ctrl.Result{}, fault.Terminalf(ReasonInternalError, "%T copies itself as another type", object)
+			return ctrl.Result{}, fault.Terminalf(ReasonInternalError, "the deep copy of %T has another type", object)
 		}
-		o.write(after, s, p, d)
-		news, err := o.save(ctx, object, after)
+		o.setStatus(after, s, p, d)
+		changed, err := o.patchStatus(ctx, object, after)
 		switch {
 		case apierrors.IsNotFound(err):
 			return ctrl.Result{}, nil
-		case conflict(err):
+		case isConflict(err):
 			return ctrl.Result{RequeueAfter: AfterConflict}, nil
 		case err != nil:
 			return ctrl.Result{}, err
 		}
-		if news {
+		if changed {
 			o.written.Note(after)
 		}
 		if o.AfterStatusPatch != nil {
-			o.AfterStatusPatch(object, after, p, d, news)
+			o.AfterStatusPatch(object, after, p, d, changed)
 		}
 	}
-	return ctrl.Result{RequeueAfter: o.again(s, d)}, retry
+	return ctrl.Result{RequeueAfter: o.requeueAfter(s, d)}, retry
 }
 
 func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
@@ -90,17 +91,19 @@ func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
 	return o.Status(object).final()
 }
 
-// save writes the status, also over a newer version of the object where only others' fields have changed, such as an annotation that a tool keeps fresh.
-func (o *Operation[O, S, P, X]) save(ctx context.Context, before, after O) (bool, error) {
-	news, err := status.Patch(ctx, o.Client, before, after)
+// patchStatus saves the status and reports whether it changed. After a conflict it retries once if the object is the same and its status
+// is unchanged, so that a tool that keeps updating an annotation cannot block the operation.
+func (o *Operation[O, S, P, X]) patchStatus(ctx context.Context, before, after O) (bool, error) {
+	changed, err := status.Patch(ctx, o.Client, before, after)
 	if !apierrors.IsConflict(err) || o.APIReader == nil {
-		return news, err
+		return changed, err
 	}
 	now := o.New()
 	if err := o.APIReader.Get(ctx, client.ObjectKeyFromObject(before), now); err != nil {
 		return false, err
 	}
-	same := now.GetUID() == before.GetUID() && now.GetDeletionTimestamp().Equal(before.GetDeletionTimestamp()) && equality.Semantic.DeepEqual(o.Status(now), o.Status(before))
+	same := now.GetUID() == before.GetUID() && now.GetDeletionTimestamp().Equal(before.GetDeletionTimestamp()) &&
+		equality.Semantic.DeepEqual(o.Status(now), o.Status(before))
 	if !same {
 		return false, err
 	}
@@ -109,12 +112,12 @@ func (o *Operation[O, S, P, X]) save(ctx context.Context, before, after O) (bool
 	return status.Patch(ctx, o.Client, before, after)
 }
 
-func conflict(err error) bool {
+func isConflict(err error) bool {
 	return apierrors.IsConflict(err) || (err != nil && fault.ClassOf(err) == fault.Conflict)
 }
 
-// write puts a decision into the status.
-func (o *Operation[O, S, P, X]) write(object O, s S, p P, d Decision[P, X]) {
+// setStatus applies a decision to the object's status in memory.
+func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) {
 	st := o.Status(object)
 	now := metav1.NewTime(o.Now())
 	if d.Starts && st.StartedAt != nil && *st.StartedAt == nil {
@@ -130,7 +133,8 @@ func (o *Operation[O, S, P, X]) write(object O, s S, p P, d Decision[P, X]) {
 	case d.Err != nil:
 		d.Message = d.Err.Error()
 	}
-	if st.Message != nil && (d.KeepMessage && d.Reason == readyReason(*st.Conditions) || d.Reason == reasonRetrying && alike(d.Message, *st.Message)) {
+	keep := d.KeepMessage && d.Reason == readyReason(*st.Conditions)
+	if st.Message != nil && (keep || d.Reason == reasonRetrying && sameExceptNumbers(d.Message, *st.Message)) {
 		d.Message = *st.Message
 	}
 	if o.UpdateStatus != nil {
@@ -154,7 +158,7 @@ func (o *Operation[O, S, P, X]) write(object O, s S, p P, d Decision[P, X]) {
 		phase = d.Phase
 	}
 	if st.Phase != nil && (!st.final() || d.Verb == Succeed || d.Verb == Fail) {
-		*st.Phase = phase // a final one never goes back to one that is not, whoever wrote it
+		*st.Phase = phase // a final phase never reverts to Pending or Running, even if another client set it
 	}
 	if st.Message != nil {
 		*st.Message = status.Bound(d.Message)
@@ -168,15 +172,16 @@ func readyReason(conditions []metav1.Condition) string {
 	return ""
 }
 
-// numbers are what makes an error that is met again look new: ports, times, IDs. To write it anew would wake the operation at once, past every back-off.
+// numbers matches what varies between occurrences of the same error: ports, times and IDs. Saving each variant would trigger a reconcile
+// through the watch, and so defeat the backoff.
 var numbers = regexp.MustCompile(`\w*\d\w*`)
 
-func alike(one, other string) bool {
+func sameExceptNumbers(one, other string) bool {
 	return numbers.ReplaceAllString(one, "") == numbers.ReplaceAllString(other, "")
 }
 
-// again is when to look next, whatever the watches say.
-func (o *Operation[O, S, P, X]) again(s S, d Decision[P, X]) time.Duration {
+// requeueAfter returns the delay of the next reconcile: the decision's own, or the time until the deadline if that is shorter.
+func (o *Operation[O, S, P, X]) requeueAfter(s S, d Decision[P, X]) time.Duration {
 	next := d.RequeueAfter
 	if next == 0 && (d.Verb == Succeed || d.Verb == Fail) {
 		return 0
@@ -196,5 +201,5 @@ func (o *Operation[O, S, P, X]) again(s S, d Decision[P, X]) time.Duration {
 	return next
 }
 
-// Note bounds a text to what the events API takes.
+// EventNote truncates a message to the length that the events API accepts.
 func Note(message string) string { return text.Truncate(message, 1000) }

@@ -1,4 +1,4 @@
-// Package pods reads what Pods complain about.
+// Package pods explains why a Pod cannot be scheduled, does not run or does not terminate.
 package pods
 
 import (
@@ -10,11 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// SlowStart is how long a Pod may take to be made, and then to start its first container, before that is worth a word.
+// SlowStart is how long a Pod may take to be created, and then to start its first container, before the delay is reported.
 const SlowStart = time.Minute
 
-// Trouble says in one line why a Pod does not do its work: the scheduler's words, the kubelet's, or those of the first container that failed or cannot start.
-// It is empty where nobody complains. What a node waits for before it starts the first container stands in events alone, so that is told by the time it takes.
+// Diagnose returns a one-line explanation of why a Pod is not working, from the scheduler, the kubelet or the first failing container.
+// It is empty if there is none. What delays the first container appears only in events, so that case is detected by elapsed time.
 func Trouble(pod *corev1.Pod, now time.Time) string {
 	late := false
 	for _, c := range pod.Status.Conditions {
@@ -23,25 +23,26 @@ func Trouble(pod *corev1.Pod, now time.Time) string {
 		}
 		late = late || (c.Type == corev1.PodScheduled && c.Status == corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) > SlowStart)
 	}
-	if pod.Status.Reason != "" { // the whole Pod, as one that was evicted
+	if pod.Status.Reason != "" { // a Pod-level failure, such as an eviction
 		return strings.TrimSpace(pod.Status.Reason + " " + pod.Status.Message)
 	}
-	begun := false
+	started := false
 	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for i := range statuses {
-			if trouble := ofContainer(&statuses[i], now); trouble != "" {
-				return fmt.Sprintf("container %s: %s", statuses[i].Name, trouble)
+			if problem := diagnoseContainer(&statuses[i], now); problem != "" {
+				return fmt.Sprintf("container %s: %s", statuses[i].Name, problem)
 			}
-			begun = begun || statuses[i].State.Waiting == nil
+			started = started || statuses[i].State.Waiting == nil
 		}
 	}
-	if late && !begun {
-		return fmt.Sprintf("node %s has not started it for a minute: a Secret, its volume or the image may be missing; kubectl describe pod says which", pod.Spec.NodeName)
+	if late && !started {
+		return fmt.Sprintf("node %s has not started it for a minute: a Secret, its volume or the image may be missing; "+
+			"kubectl describe pod shows which", pod.Spec.NodeName)
 	}
 	return ""
 }
 
-func ofContainer(c *corev1.ContainerStatus, now time.Time) string {
+func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
 	if r := c.State.Running; r != nil && !r.StartedAt.IsZero() && now.Sub(r.StartedAt.Time) > SlowStart {
 		return "" // an earlier exit does not explain its current state
 	}
@@ -49,11 +50,11 @@ func ofContainer(c *corev1.ContainerStatus, now time.Time) string {
 		if t == nil || t.ExitCode == 0 || c.Ready {
 			continue
 		}
-		said := fmt.Sprintf("exit code %d", t.ExitCode)
-		if t.Reason != "" && t.Reason != "Error" { // such as OOMKilled, which the container itself cannot tell
-			said += " " + t.Reason
+		summary := fmt.Sprintf("exit code %d", t.ExitCode)
+		if t.Reason != "" && t.Reason != "Error" { // such as OOMKilled, which the container cannot report itself
+			summary += " " + t.Reason
 		}
-		return strings.TrimSpace(said + " " + strings.TrimSpace(t.Message))
+		return strings.TrimSpace(summary + " " + strings.TrimSpace(t.Message))
 	}
 	if waiting := c.State.Waiting; waiting != nil && waiting.Reason != "PodInitializing" && waiting.Reason != "ContainerCreating" {
 		return strings.TrimSpace(waiting.Reason + " " + waiting.Message)
@@ -61,7 +62,8 @@ func ofContainer(c *corev1.ContainerStatus, now time.Time) string {
 	return ""
 }
 
-// Log is the command that shows why a container has failed which left no word in its status, such as the one that restores a member's data. It is empty where none did.
+// LogsCommand returns the command that shows the log of a container that failed without a termination message, as the restore container
+// does. It is empty if there is no such container.
 func Log(pod *corev1.Pod) string {
 	for _, c := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
 		t, previous := c.State.Terminated, ""
@@ -78,7 +80,8 @@ func Log(pod *corev1.Pod) string {
 	return ""
 }
 
-// Outlives names a container that runs on although the one with the Pod's work has ended well, and since when. A Pod that has to end waits for it.
+// LingeringSidecar returns a container that is still running after the worker container has succeeded, and the time of that success.
+// Such a container keeps the Pod from completing.
 func Outlives(pod *corev1.Pod, worker string) (sidecar string, since time.Time) {
 	for _, c := range pod.Status.ContainerStatuses {
 		switch ended := c.State.Terminated; {

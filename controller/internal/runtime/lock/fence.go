@@ -28,17 +28,17 @@ import (
 
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
-// Keeper lifts fences that a failed restore left, once the release that they keep from making an empty cluster is gone: what is installed after a full
-// uninstall is meant to be new. A fence that names no release is lifted by hand only.
+// FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted: an installation after a full uninstall
+// is meant to start empty. A fence that names no release can only be removed manually.
 type Keeper struct {
-	Store  *Store // its Leases are read uncached
+	Store  *Store // must read Leases uncached
 	Leases cache.Cache
 	Events events.EventRecorder
-	// Wrap, where set, goes around every reconcile.
+	// Wrap optionally wraps the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// SetupWithManager watches the locks and the ends of HelmReleases. Where Flux is not served, no fence names a release.
+// SetupWithManager watches the locks and, if Flux is installed, HelmReleases. Without Flux, no fence names a release.
 func (k *Keeper) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("fence").
 		WatchesRawSource(source.Kind(k.Leases, &coordinationv1.Lease{}, &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}))
@@ -56,10 +56,11 @@ func (k *Keeper) SetupWithManager(mgr ctrl.Manager) error {
 	return ratelimit.Complete(b, controller.Options{}, inner)
 }
 
-// fencesOf finds the locks of a release's namespace that fence.
+// fencesOf returns the fenced locks in a release's namespace.
 func (k *Keeper) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
 	leases := &coordinationv1.LeaseList{}
-	if err := k.Leases.List(ctx, leases, client.InNamespace(release.GetNamespace()), client.MatchingLabels{LabelFence: LabelFenceValue}); err != nil {
+	fenced := client.MatchingLabels{LabelFence: LabelFenceValue}
+	if err := k.Leases.List(ctx, leases, client.InNamespace(release.GetNamespace()), fenced); err != nil {
 		return nil
 	}
 	var requests []reconcile.Request
@@ -69,7 +70,7 @@ func (k *Keeper) fencesOf(ctx context.Context, release client.Object) []reconcil
 	return requests
 }
 
-// Reconcile looks at one lock. One without a fence costs no call.
+// Reconcile checks one lock. It makes no API call for a lock without a fence.
 func (k *Keeper) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	lease := &coordinationv1.Lease{}
 	if err := k.Leases.Get(ctx, req.NamespacedName, lease); err != nil {
@@ -79,20 +80,21 @@ func (k *Keeper) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 	if lease.Labels[LabelFence] != LabelFenceValue || lease.Name != Name(application) {
 		return ctrl.Result{}, nil
 	}
-	lifted, err := k.Lift(ctx, req.Namespace, application)
+	removed, err := k.removeFence(ctx, req.Namespace, application)
 	if fault.ClassOf(err) == fault.Conflict {
 		return ctrl.Result{RequeueAfter: time.Second}, nil
 	}
-	if err != nil || lifted == "" {
+	if err != nil || removed == "" {
 		return ctrl.Result{}, err
 	}
-	k.Events.Eventf(lease, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonFenceLifted, "Restore", "HelmRelease %q is gone: an EtcdCluster can be created anew", lifted)
+	k.Events.Eventf(lease, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonFenceLifted, "Restore",
+		"HelmRelease %q was deleted: a new EtcdCluster can be created", removed)
 	return ctrl.Result{}, nil
 }
 
-// Lift takes the fence of an application down if nobody holds the lock and its release is gone, or is another by now. It returns the name of that release;
-// empty where the fence stays.
-func (k *Keeper) Lift(ctx context.Context, namespace, application string) (string, error) {
+// removeFence removes an application's fence if the lock has no active holder and the release was deleted or replaced. It returns the
+// name of that release, or "" if the fence stays.
+func (k *Keeper) removeFence(ctx context.Context, namespace, application string) (string, error) {
 	l, err := k.Store.Get(ctx, namespace, application)
 	if err != nil || l.Fence == nil {
 		return "", err
@@ -113,7 +115,7 @@ func (k *Keeper) Lift(ctx context.Context, namespace, application string) (strin
 	case err == nil && release.UID == uid:
 		return "", nil
 	case err != nil && !apierrors.IsNotFound(err):
-		return "", fmt.Errorf("look whether HelmRelease %s/%s is gone: %w", namespace, name, err)
+		return "", fmt.Errorf("check whether HelmRelease %s/%s still exists: %w", namespace, name, err)
 	}
 	l.Fence = nil
 	return name, k.Store.Save(ctx, l)

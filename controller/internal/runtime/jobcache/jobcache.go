@@ -1,5 +1,5 @@
-// Package jobcache puts BackupJobs that are over, and their EtcdSnapshots, out of the caches. A platform keeps them for years, and nobody asks for them but by name: whoever does
-// not find one in a cache reads it from the API server.
+// Package jobcache labels finished BackupJobs and their EtcdSnapshots, which excludes them from the caches. A platform keeps them for
+// years, and they are only ever read by name: after a cache miss, callers read them from the API server.
 package jobcache
 
 import (
@@ -24,23 +24,27 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch;patch
 
-// rest is how long a job stays in the caches after its end. Whoever has waited for it looks at it there, and the labels of a night's backups do not keep the API server from those that
-// still run.
-const rest = 10 * time.Minute
+// gracePeriod is how long a finished job stays cached. It lets the controllers that waited for the job see the result, and keeps the
+// label writes from competing with the backups that are still running.
+const gracePeriod = 10 * time.Minute
 
 var (
 	jobs      = backupsv1alpha1.GroupVersion.WithKind("BackupJob")
 	snapshots = etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot")
 )
 
-// CacheSelectors keep out of the caches what was put away.
+// CacheSelectors returns the cache options that exclude labelled objects.
 func CacheSelectors() map[client.Object]cache.ByObject {
 	kept := selector(selection.DoesNotExist)
-	return map[client.Object]cache.ByObject{&backupsv1alpha1.BackupJob{}: {Label: kept, Transform: slim}, &etcdv1alpha2.EtcdSnapshot{}: {Label: kept}}
+	return map[client.Object]cache.ByObject{
+		&backupsv1alpha1.BackupJob{}: {Label: kept, Transform: trimJob},
+		&etcdv1alpha2.EtcdSnapshot{}: {Label: kept},
+	}
 }
 
-// slim leaves of jobs of other kinds only what tells that they are: they are not ours to label, and there may be years of them. Of those that mean an etcd somebody is told.
-func slim(o any) (any, error) {
+// trimJob strips the jobs of other application kinds to their identity: they are not ours to label, and there may be years of them. Jobs
+// with a misspelled etcd kind are kept intact, because they get a warning.
+func trimJob(o any) (any, error) {
 	job, ok := o.(*backupsv1alpha1.BackupJob)
 	if !ok {
 		return o, nil
@@ -55,8 +59,8 @@ func slim(o any) (any, error) {
 	}, nil
 }
 
-// put labels a job that is over, after its snapshot: whoever is killed in between finds the job again.
-func put(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob, snapshot bool) error {
+// markFinished labels the snapshot before the job, so that the job is found again after a crash in between.
+func markFinished(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob, snapshot bool) error {
 	if snapshot {
 		if err := label(ctx, c, snapshots, snapshotOf(job), strconv.Quote(string(job.UID))); err != nil {
 			return err
@@ -65,7 +69,7 @@ func put(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob, s
 	return label(ctx, c, jobs, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
 }
 
-// label writes the value of the label, as JSON.
+// label patches the label to a JSON value; null removes it.
 func label(ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, value string) error {
 	o := metadataOf(kind)
 	o.Namespace, o.Name = key.Namespace, key.Name
@@ -94,10 +98,10 @@ func snapshotOf(job *backupsv1alpha1.BackupJob) types.NamespacedName {
 	return types.NamespacedName{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)}
 }
 
-// left is how long a job that is over still has to stay.
-func left(job *backupsv1alpha1.BackupJob, now time.Time) time.Duration {
+// remainingGrace returns how long a finished job still has to stay cached.
+func remainingGrace(job *backupsv1alpha1.BackupJob, now time.Time) time.Duration {
 	if job.Status.CompletedAt == nil {
 		return 0
 	}
-	return min(job.Status.CompletedAt.Add(rest).Sub(now), rest)
+	return min(job.Status.CompletedAt.Add(gracePeriod).Sub(now), gracePeriod)
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-var controlPlane = shared.ControlPlane{Name: "shelf"}
+var controlPlane = shared.ControlPlane{Name: "jobcache"}
 
 func TestMain(m *testing.M) {
 	code := m.Run()
@@ -35,21 +35,21 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// stage is a namespace with jobs and their snapshots.
-type stage struct {
+// fixture is a namespace with jobs and their snapshots.
+type fixture struct {
 	*testing.T
 	client.WithWatch
 	namespace string
 	now       time.Time
 }
 
-func newStage(t *testing.T) *stage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &stage{T: t, WithWatch: controlPlane.Env(t).Client, namespace: controlPlane.Namespace(t), now: time.Now().Truncate(time.Second)}
+	return &fixture{T: t, WithWatch: controlPlane.Env(t).Client, namespace: controlPlane.Namespace(t), now: time.Now().Truncate(time.Second)}
 }
 
-// job is one that ended long ago, with its snapshot.
-func (s *stage) job(name string, phase backupsv1alpha1.BackupJobPhase, snapshot etcdv1alpha2.EtcdSnapshotPhase) *backupsv1alpha1.BackupJob {
+// job creates a job that ended an hour ago, and its snapshot.
+func (s *fixture) job(name string, phase backupsv1alpha1.BackupJobPhase, snapshot etcdv1alpha2.EtcdSnapshotPhase) *backupsv1alpha1.BackupJob {
 	s.Helper()
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}}
 	job.Spec.ApplicationRef, job.Spec.BackupClassName = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, "daily"
@@ -59,7 +59,9 @@ func (s *stage) job(name string, phase backupsv1alpha1.BackupJobPhase, snapshot 
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))},
 	}}
 	o.Spec.ClusterRef.Name = "etcd"
-	o.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: "https://s3.example", Bucket: "b", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"}}
+	o.Spec.Destination.S3 = &etcdv1alpha2.S3Location{
+		Endpoint: "https://s3.example", Bucket: "b", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
+	}
 	require.NoError(s, s.Create(s.Context(), o))
 	o.Status.Phase = snapshot
 	require.NoError(s, s.Status().Update(s.Context(), o))
@@ -68,8 +70,8 @@ func (s *stage) job(name string, phase backupsv1alpha1.BackupJobPhase, snapshot 
 	return job
 }
 
-// away tells which of a job and its snapshot was put away.
-func (s *stage) away(job *backupsv1alpha1.BackupJob) string {
+// labelled reports whether the job and its snapshot are labelled, as in "true false".
+func (s *fixture) labelled(job *backupsv1alpha1.BackupJob) string {
 	s.Helper()
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(job), job))
@@ -77,13 +79,13 @@ func (s *stage) away(job *backupsv1alpha1.BackupJob) string {
 	return fmt.Sprint(job.Labels[backupsv1alpha1.LabelFinished] == string(job.UID), snapshot.Labels[backupsv1alpha1.LabelFinished] != "")
 }
 
-func (s *stage) pass(c client.Client, job *backupsv1alpha1.BackupJob) (ctrl.Result, error) {
+func (s *fixture) reconcile(c client.Client, job *backupsv1alpha1.BackupJob) (ctrl.Result, error) {
 	r := &Reconciler{Client: c, Reader: s, Now: func() time.Time { return s.now }}
 	return r.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 }
 
-func TestWhatIsOverIsPutAway(t *testing.T) {
-	s := newStage(t)
+func TestFinishedJobsAreLabelled(t *testing.T) {
+	s := newFixture(t)
 	for name, c := range map[string]struct {
 		job      backupsv1alpha1.BackupJobPhase
 		snapshot etcdv1alpha2.EtcdSnapshotPhase
@@ -95,28 +97,28 @@ func TestWhatIsOverIsPutAway(t *testing.T) {
 		"failed-with-a-snapshot-to-remove": {backupsv1alpha1.BackupJobFailed, etcdv1alpha2.SnapshotStarted, "false false"},
 	} {
 		job := s.job(name, c.job, c.snapshot)
-		_, err := s.pass(s, job)
+		_, err := s.reconcile(s, job)
 		require.NoError(t, err)
-		require.Equal(t, c.want, s.away(job), name)
+		require.Equal(t, c.want, s.labelled(job), name)
 	}
 }
 
-func TestAJobStaysForAWhile(t *testing.T) {
-	s := newStage(t)
+func TestJobStaysCachedDuringTheGracePeriod(t *testing.T) {
+	s := newFixture(t)
 	job := s.job("nightly", backupsv1alpha1.BackupJobSucceeded, etcdv1alpha2.SnapshotComplete)
-	s.now = job.Status.CompletedAt.Add(rest - time.Second)
-	result, err := s.pass(s, job)
+	s.now = job.Status.CompletedAt.Add(gracePeriod - time.Second)
+	result, err := s.reconcile(s, job)
 	require.NoError(t, err)
 	require.Equal(t, time.Second, result.RequeueAfter)
-	require.Equal(t, "false false", s.away(job))
+	require.Equal(t, "false false", s.labelled(job))
 }
 
-// Killed between the two writes, the next process still finds the job.
+// After a crash between the two writes, the next process still finds the job.
 func TestKilledBetweenSnapshotAndJob(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	job := s.job("nightly", backupsv1alpha1.BackupJobSucceeded, etcdv1alpha2.SnapshotComplete)
 	writes := 0
-	_, err := s.pass(interceptor.NewClient(s.WithWatch, interceptor.Funcs{
+	_, err := s.reconcile(interceptor.NewClient(s.WithWatch, interceptor.Funcs{
 		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
 			if writes++; writes > 1 {
 				return errors.New("killed")
@@ -125,16 +127,16 @@ func TestKilledBetweenSnapshotAndJob(t *testing.T) {
 		},
 	}), job)
 	require.Error(t, err)
-	require.Equal(t, "false true", s.away(job))
-	_, err = s.pass(s, job)
+	require.Equal(t, "false true", s.labelled(job))
+	_, err = s.reconcile(s, job)
 	require.NoError(t, err)
-	require.Equal(t, "true true", s.away(job))
+	require.Equal(t, "true true", s.labelled(job))
 }
 
-// The cache of a new process has neither what an earlier version left nor what was put away, but a copy of such a job, which has to run, and what is not ours. So it is from the
-// first list on, before anything is put away.
-func TestTheCacheHoldsWhatIsUnderWay(t *testing.T) {
-	s := newStage(t)
+// From the first list on, before anything is labelled, the cache excludes old finished jobs. It includes jobs of other application
+// kinds, and copies of finished jobs, which have to run.
+func TestCacheExcludesFinishedJobs(t *testing.T) {
+	s := newFixture(t)
 	old := s.job("old", backupsv1alpha1.BackupJobSucceeded, etcdv1alpha2.SnapshotComplete)
 	s.job("running", backupsv1alpha1.BackupJobRunning, etcdv1alpha2.SnapshotStarted)
 	failed := s.job("failed", backupsv1alpha1.BackupJobFailed, etcdv1alpha2.SnapshotComplete)
@@ -143,10 +145,11 @@ func TestTheCacheHoldsWhatIsUnderWay(t *testing.T) {
 	require.NoError(t, s.Create(t.Context(), postgres))
 	postgres.Status.Phase = backupsv1alpha1.BackupJobSucceeded
 	require.NoError(t, s.Status().Update(t.Context(), postgres))
-	clearing := NewClearing(time.Now().Add(rest + time.Minute)) // the test's snapshots are new
+	backfill := NewClearing(time.Now().Add(gracePeriod + time.Minute)) // the test's snapshots are new
 	mgr, err := ctrl.NewManager(controlPlane.Env(t).Config, ctrl.Options{
-		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
-		Cache: cache.Options{ByObject: CacheSelectors(), NewInformer: clearing.NewInformer},
+		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Cache:      cache.Options{ByObject: CacheSelectors(), NewInformer: backfill.NewInformer},
 	})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
@@ -156,23 +159,25 @@ func TestTheCacheHoldsWhatIsUnderWay(t *testing.T) {
 	require.True(t, mgr.GetCache().WaitForCacheSync(ctx))
 	c := mgr.GetClient()
 	require.Equal(t, []string{"failed", "postgres", "running"}, s.cached(c))
-	require.Equal(t, "false false", s.away(old))
+	require.Equal(t, "false false", s.labelled(old))
 	require.True(t, apierrors.IsNotFound(c.Get(t.Context(), snapshotOf(old), &etcdv1alpha2.EtcdSnapshot{})))
 
-	require.NoError(t, clearing.SetupWithManager(mgr))
+	require.NoError(t, backfill.SetupWithManager(mgr))
 	require.NoError(t, (&Reconciler{Client: c, Reader: mgr.GetAPIReader(), Now: time.Now}).SetupWithManager(mgr))
-	require.Eventually(t, func() bool { return s.away(old) == "true true" && s.away(failed) == "true true" }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return s.labelled(old) == "true true" && s.labelled(failed) == "true true" },
+		time.Minute, 50*time.Millisecond)
 
 	again := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "again", Labels: old.Labels}, Spec: old.Spec}
 	require.NoError(t, s.Create(t.Context(), again))
-	require.Eventually(t, func() bool { return slices.Equal(s.cached(c), []string{"again", "postgres", "running"}) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Equal(s.cached(c), []string{"again", "postgres", "running"}) },
+		time.Minute, 50*time.Millisecond)
 	version := postgres.ResourceVersion
 	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(postgres), postgres))
 	require.Equal(t, version, postgres.ResourceVersion, "jobs of other kinds are not ours to label")
 }
 
-// cached are the jobs that a client finds in its cache.
-func (s *stage) cached(c client.Client) []string {
+// cached returns the names of the jobs in the client's cache.
+func (s *fixture) cached(c client.Client) []string {
 	s.Helper()
 	var list backupsv1alpha1.BackupJobList
 	require.NoError(s, c.List(s.Context(), &list, client.InNamespace(s.namespace)))
@@ -184,9 +189,8 @@ func (s *stage) cached(c client.Client) []string {
 	return names
 }
 
-// An API server that fails for a while is asked again: what the first lists have left out has to be put away.
-func TestClearingGoesOnAfterAFailure(t *testing.T) {
-	s := newStage(t)
+func TestBackfillRetriesAfterAFailure(t *testing.T) {
+	s := newFixture(t)
 	old := s.job("old", backupsv1alpha1.BackupJobSucceeded, etcdv1alpha2.SnapshotComplete)
 	failures := 0
 	c := interceptor.NewClient(s.WithWatch, interceptor.Funcs{
@@ -197,8 +201,8 @@ func TestClearingGoesOnAfterAFailure(t *testing.T) {
 			return c.Patch(ctx, o, patch, opts...)
 		},
 	})
-	clearing := &Clearing{started: s.now, reader: s, writer: c, pause: time.Millisecond}
-	require.NoError(t, clearing.Start(t.Context()))
-	require.True(t, clearing.done.Load())
-	require.Equal(t, "true true", s.away(old))
+	backfill := &Clearing{started: s.now, reader: s, writer: c, retryDelay: time.Millisecond}
+	require.NoError(t, backfill.Start(t.Context()))
+	require.True(t, backfill.done.Load())
+	require.Equal(t, "true true", s.labelled(old))
 }

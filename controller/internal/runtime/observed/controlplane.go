@@ -2,17 +2,18 @@ package observed
 
 import "fmt"
 
-// ControlPlane is a tenant's control plane that is put to sleep, and woken.
+// ControlPlane is a tenant control plane that is scaled to zero and back up.
 type ControlPlane struct {
 	Name string // namespace/name
-	// Prefix of its keys, with the last slash; empty where it has none yet.
+	// Prefix is its key prefix with the trailing slash, or empty if it has none yet.
 	Prefix string
-	// Owner names the object that sets its replicas; empty where none does. OwnerHeld tells that it is paused, so that it does not.
+	// Owner is the object that sets its replicas, if any. OwnerSuspended reports that the owner is suspended.
 	Owner     string
 	OwnerHeld bool
-	// OwnerMarked tells that the job that asks has paused the owner, and Marked that it has put the control plane to sleep.
+	// OwnerSuspendedByJob and ScaledDownByJob report that this job suspended the owner, and scaled the control plane to zero.
 	OwnerMarked, Marked bool
-	// Wanted tells that it is meant to have API servers. Servers are the Pods that have not ended, and Ready those that serve.
+	// WantsServers reports that its spec asks for API servers. Servers counts the Pods that have not terminated, and Ready the ready
+	// ones.
 	Wanted         bool
 	Servers, Ready int
 	// Deployed is spec.replicas of its Deployment.
@@ -21,16 +22,16 @@ type ControlPlane struct {
 	Paused, OwnPause bool
 	// ScaledBy is the field manager that set the replicas back after this controller had scaled it to zero.
 	ScaledBy string
-	// Blocked says why its API servers cannot be stopped, with the remedy.
+	// Blocked explains why its API servers cannot be stopped, with the remedy.
 	Blocked string
 	// HalfRestored reports that it has the annotation of a control plane whose keys are only partly restored.
 	HalfRestored bool
 }
 
-// Driven tells that its owner sets the replicas, and would wake it.
+// OwnerActive reports whether an owner sets the replicas and would scale it back up.
 func (p ControlPlane) Driven() bool { return p.Owner != "" && !p.OwnerHeld }
 
-// Asleep reports that it has no API server and is not about to get one.
+// ScaledToZero reports whether it has no API server and is not about to get one.
 func (p ControlPlane) Asleep() bool {
 	return p.Servers == 0 && (p.Paused || (!p.Wanted && !p.Driven()))
 }
@@ -48,10 +49,10 @@ func (p ControlPlane) NeedsScaleDown() bool {
 // NeedsPause reports that Kamaji has scaled the Deployment to zero and could scale it up again.
 func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.Wanted && p.Deployed == 0 }
 
-// Dozes reports that it was scaled up, and that none of its API servers is ready yet.
+// Starting reports whether it was scaled up and none of its API servers is ready yet.
 func (p ControlPlane) Dozes() bool { return p.Wanted && !p.Paused && p.Ready == 0 }
 
-// Obstacle says why it is not stopped yet.
+// WhyNotStopped explains why it is not stopped yet.
 func (p ControlPlane) Obstacle() string {
 	switch {
 	case p.Blocked != "":

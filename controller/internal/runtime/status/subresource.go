@@ -8,24 +8,24 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Together makes a client that patches status, labels and annotations in one go, as a kind without a status subresource wants it. Where the platform's definition has that
-// subresource all the same, the status follows with a patch of its own.
-func Together(c client.Client) client.Client { return together{c} }
+// WithoutSubresource returns a client whose status patches go to the main resource, together with labels and annotations, for kinds
+// without a status subresource. If the installed CRD has one after all, the status is saved with a second patch.
+func Together(c client.Client) client.Client { return mainResourceClient{c} }
 
-type together struct{ client.Client }
+type mainResourceClient struct{ client.Client }
 
 // Status implements client.StatusClient.
-func (t together) Status() client.SubResourceWriter {
-	return togetherWriter{t.Client.Status(), t.Client}
+func (t mainResourceClient) Status() client.SubResourceWriter {
+	return mainResourceWriter{t.Client.Status(), t.Client}
 }
 
-type togetherWriter struct {
+type mainResourceWriter struct {
 	client.SubResourceWriter
 	client client.Client
 }
 
 // Patch implements client.SubResourceWriter.
-func (w togetherWriter) Patch(ctx context.Context, o client.Object, patch client.Patch, options ...client.SubResourcePatchOption) error {
+func (w mainResourceWriter) Patch(ctx context.Context, o client.Object, patch client.Patch, options ...client.SubResourcePatchOption) error {
 	wanted, ok := o.DeepCopyObject().(client.Object)
 	if err := w.client.Patch(ctx, o, patch); err != nil || !ok || sameStatus(wanted, o) {
 		return err

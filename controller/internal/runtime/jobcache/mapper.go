@@ -10,27 +10,27 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// EarlyMapper lets a cache with selectors be made before their kinds are served: it asks then whether they have namespaces, and all of ours have. Once it is made,
-// those who watch are told the truth, and wait.
+// StartupMapper allows a cache with per-kind selectors to be created before the CRDs are installed. At creation, the cache only asks
+// whether a kind is namespaced, which all of ours are. After CacheCreated, missing kinds are reported again, so watches wait for them.
 type EarlyMapper struct {
 	meta.RESTMapper
-	made atomic.Bool
+	created atomic.Bool
 }
 
-// Provide is the MapperProvider of the cache's options.
+// Provide is the MapperProvider for the cache's options.
 func (m *EarlyMapper) Provide(config *restclient.Config, client *http.Client) (meta.RESTMapper, error) {
 	var err error
 	m.RESTMapper, err = apiutil.NewDynamicRESTMapper(config, client)
 	return m, err
 }
 
-// Made tells that the cache is there.
-func (m *EarlyMapper) Made() { m.made.Store(true) }
+// CacheCreated ends the startup behaviour.
+func (m *EarlyMapper) Made() { m.created.Store(true) }
 
 // RESTMapping implements meta.RESTMapper.
 func (m *EarlyMapper) RESTMapping(kind schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
 	mapping, err := m.RESTMapper.RESTMapping(kind, versions...)
-	if meta.IsNoMatchError(err) && !m.made.Load() {
+	if meta.IsNoMatchError(err) && !m.created.Load() {
 		return &meta.RESTMapping{Scope: meta.RESTScopeNamespace}, nil
 	}
 	return mapping, err

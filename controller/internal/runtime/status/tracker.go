@@ -8,14 +8,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Written remembers which version of an object this process wrote last. A pass on an older one, out of a cache that is behind, would only end in a conflict;
-// the watch brings the newer one. Its zero value is ready.
+// WriteTracker remembers the version of each object that this process wrote last. Reconciling an older version from a lagging cache
+// would only end in a conflict, and the watch will deliver the newer one. The zero value is ready to use.
 type Written struct {
 	mu       sync.Mutex
 	versions map[types.UID]string
 }
 
-// Note remembers a version as the API server answered it.
+// Record remembers the version that the API server returned for a write.
 func (w *Written) Note(o client.Object) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -25,7 +25,7 @@ func (w *Written) Note(o client.Object) {
 	w.versions[o.GetUID()] = o.GetResourceVersion()
 }
 
-// Behind tells that an object is older than what was written last. Once it has caught up, nothing is remembered of it.
+// IsStale reports whether an object is older than the last write. Once the cache has caught up, the object is forgotten.
 func (w *Written) Behind(o client.Object) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// A whole operation: a BackupJob that puts a label on itself. From here to the end of labelling is all that a new one needs.
+// The code from here to jobStatus is a complete operation: a BackupJob that labels itself.
 type labelling struct {
 	client.Client
 	job *backupsv1alpha1.BackupJob
@@ -36,16 +36,18 @@ func (l *labelling) put(ctx context.Context) error {
 type (
 	labelled = bool
 	decision = Decision[*labelling, struct{}]
-	row      = Rule[labelled, *labelling, struct{}]
+	rule     = Rule[labelled, *labelling, struct{}]
 )
 
+var decide Decider[*labelling, struct{}]
+
 func labellingTable() Table[labelled, *labelling, struct{}] {
-	return Table[labelled, *labelling, struct{}]{{Name: "all", Rules: []row{
+	return Table[labelled, *labelling, struct{}]{{Name: "all", Rules: []rule{
 		{"Done", func(s labelled) bool { return s }, func(labelled) decision {
-			return decision{Verb: Succeed, Reason: "Labelled", Message: "it has its label"}
+			return decide.Succeed("Labelled", "the label is set")
 		}},
 		{"Label", func(labelled) bool { return true }, func(labelled) decision {
-			return decision{Verb: Do, Reason: "Labelling", Message: "putting the label on", Starts: true, RequeueAfter: Immediately, Action: Action[*labelling]{"Label", (*labelling).put}}
+			return decide.Do(Action[*labelling]{"Label", (*labelling).put}, "Labelling", "setting the label").Starting()
 		}},
 	}}}
 }
@@ -62,7 +64,10 @@ func newLabelling(c client.Client) *Operation[*backupsv1alpha1.BackupJob, labell
 
 func jobStatus(job *backupsv1alpha1.BackupJob) Status {
 	st := &job.Status
-	return Status{Phase: (*string)(&st.Phase), Phases: JobPhases, StartedAt: &st.StartedAt, CompletedAt: &st.CompletedAt, Message: &st.Message, Conditions: &st.Conditions}
+	return Status{
+		Phase: (*string)(&st.Phase), Phases: JobPhases, StartedAt: &st.StartedAt, CompletedAt: &st.CompletedAt,
+		Message: &st.Message, Conditions: &st.Conditions,
+	}
 }
 
 var (
@@ -83,7 +88,7 @@ func read(t *testing.T, c client.Client) *backupsv1alpha1.BackupJob {
 	return job
 }
 
-func TestAnOperationRunsToItsEnd(t *testing.T) {
+func TestOperationRunsToCompletion(t *testing.T) {
 	c := store(t)
 	o := newLabelling(c)
 	result, err := o.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
@@ -92,7 +97,7 @@ func TestAnOperationRunsToItsEnd(t *testing.T) {
 	job := read(t, c)
 	require.Equal(t, backupsv1alpha1.BackupJobRunning, job.Status.Phase)
 	require.True(t, job.Status.StartedAt.Equal(&metav1.Time{Time: noon}))
-	require.Equal(t, "putting the label on", job.Status.Message)
+	require.Equal(t, "setting the label", job.Status.Message)
 
 	result, err = o.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
 	require.NoError(t, err)
@@ -114,14 +119,14 @@ func TestAnOperationRunsToItsEnd(t *testing.T) {
 	require.NotEqual(t, before, job.ResourceVersion)
 }
 
-// What a deed's error comes to is told by its class, and an error that is met again in other numbers is not written anew.
-func TestWhatAnErrorComesTo(t *testing.T) {
+// A repeated error that differs only in its numbers does not update the status.
+func TestErrorClassDeterminesTheOutcome(t *testing.T) {
 	conflicted := apierrors.NewConflict(schema.GroupResource{Resource: "x"}, "y", errors.New("newer"))
 	for name, c := range map[string]struct {
-		err    error
-		again  bool
-		phase  backupsv1alpha1.BackupJobPhase
-		reason string
+		err     error
+		retried bool
+		phase   backupsv1alpha1.BackupJobPhase
+		reason  string
 	}{
 		"terminal":  {fault.Terminalf("Refused", "never"), false, backupsv1alpha1.BackupJobFailed, "Refused"},
 		"waiting":   {fault.Waitingf("WaitingForIt", "not yet"), false, backupsv1alpha1.BackupJobRunning, "WaitingForIt"},
@@ -135,7 +140,7 @@ func TestWhatAnErrorComesTo(t *testing.T) {
 				return decision{Verb: Do, Starts: true, Action: Action[*labelling]{"Err", func(*labelling, context.Context) error { return c.err }}}
 			}
 			_, err := o.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
-			require.Equal(t, c.again, err != nil)
+			require.Equal(t, c.retried, err != nil)
 			job := read(t, store)
 			require.Equal(t, c.phase, job.Status.Phase)
 			if c.reason != "" {
@@ -143,7 +148,7 @@ func TestWhatAnErrorComesTo(t *testing.T) {
 				require.Equal(t, c.err.Error(), job.Status.Message)
 			}
 			version := job.ResourceVersion
-			if c.again {
+			if c.retried {
 				c.err = errors.New("port 4712 refuses")
 				_, err = o.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
 				require.ErrorIs(t, err, c.err)
@@ -153,33 +158,32 @@ func TestWhatAnErrorComesTo(t *testing.T) {
 	}
 }
 
-// What hinders the cleaning up behind an operation is tried again, and leaves its final status alone.
-func TestTheFinalStatusStaysWhateverFailsLater(t *testing.T) {
+func TestCleanupErrorIsRetriedAndKeepsTheFinalStatus(t *testing.T) {
 	c := store(t)
 	job := read(t, c)
-	job.Status.Phase, job.Status.Message = backupsv1alpha1.BackupJobSucceeded, "well"
+	job.Status.Phase, job.Status.Message = backupsv1alpha1.BackupJobSucceeded, "done"
 	require.NoError(t, c.Status().Update(t.Context(), job))
 	o := newLabelling(c)
-	cause := fault.Terminalf("Refused", "no room for a label")
+	cause := fault.Terminalf("Refused", "too many labels")
 	o.Table[0].Rules[1].Then = func(labelled) decision {
 		return decision{Verb: Do, Action: Action[*labelling]{"Err", func(*labelling, context.Context) error { return cause }}}
 	}
 	_, err := o.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
 	require.ErrorIs(t, err, cause)
-	require.Equal(t, "well", read(t, c).Status.Message)
+	require.Equal(t, "done", read(t, c).Status.Message)
 }
 
-func TestTheDeadlineIsAClock(t *testing.T) {
+func TestDeadlineSchedulesAReconcile(t *testing.T) {
 	o := newLabelling(store(t))
 	o.Deadline = func(labelled) time.Time { return noon.Add(time.Minute) }
-	require.Equal(t, time.Minute, o.again(false, decision{Verb: Wait}))
-	require.Equal(t, time.Second, o.again(false, decision{Verb: Wait, RequeueAfter: time.Second}))
-	require.Zero(t, o.again(false, decision{Verb: Fail}))
+	require.Equal(t, time.Minute, o.requeueAfter(false, decision{Verb: Wait}))
+	require.Equal(t, time.Second, o.requeueAfter(false, decision{Verb: Wait, RequeueAfter: time.Second}))
+	require.Zero(t, o.requeueAfter(false, decision{Verb: Fail}))
 	o.Now = func() time.Time { return noon.Add(time.Hour) }
-	require.Equal(t, time.Second, o.again(false, decision{Verb: Wait}), "one that has passed is no busy loop")
+	require.Equal(t, time.Second, o.requeueAfter(false, decision{Verb: Wait}), "an expired deadline must not cause a busy loop")
 }
 
-func TestATableIsTotalAndGuardsItsPhases(t *testing.T) {
+func TestTableReportsWhenNoRuleMatches(t *testing.T) {
 	table := labellingTable()
 	require.Equal(t, []string{"Done", "Label"}, table.Names())
 	require.Equal(t, "Label", table.Decide(false).Rule)
@@ -187,5 +191,5 @@ func TestATableIsTotalAndGuardsItsPhases(t *testing.T) {
 	require.False(t, table.Disable("Nothing"))
 	require.Equal(t, ReasonInternalError, table.Decide(false).Reason)
 	table[0].When = func(s labelled) bool { return !s }
-	require.Equal(t, ReasonInternalError, table.Decide(true).Reason, "the phase's guard holds for each of its rows")
+	require.Equal(t, ReasonInternalError, table.Decide(true).Reason, "the phase's precondition applies to all its rules")
 }

@@ -15,28 +15,28 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// An outage of some minutes is followed by a try within half a minute, not after as long again.
-func TestPausesStayShort(t *testing.T) {
+// After an outage of several minutes, the next attempt comes within 30 seconds.
+func TestDelayIsCapped(t *testing.T) {
 	now := time.Now()
-	p, failing := newPauses(func() time.Time { return now }), reconcile.Request{}
+	p, failing := newBackoff(func() time.Time { return now }), reconcile.Request{}
 	require.Less(t, p.When(failing), time.Second)
 	for range 100 {
-		require.LessOrEqual(t, p.When(failing), longest)
+		require.LessOrEqual(t, p.When(failing), maxDelay)
 	}
 	p.Forget(failing)
-	require.Equal(t, longest, p.When(failing), "one pass in between without a failure is no end of the trouble")
-	now = now.Add(2 * longest)
+	require.Equal(t, maxDelay, p.When(failing), "a single success does not reset the delay")
+	now = now.Add(2 * maxDelay)
 	p.Forget(failing)
 	require.Zero(t, p.NumRequeues(failing))
 	require.Less(t, p.When(failing), time.Second)
 }
 
-// An attempt that fails may make events of its own, for itself and for its neighbours. None of them shortens a pause.
-func TestNoEventShortensAPause(t *testing.T) {
+// A failed attempt may itself cause events, for its own object and for others.
+func TestEventsDoNotShortenTheDelay(t *testing.T) {
 	now := time.Now()
-	p := newPauses(func() time.Time { return now })
+	p := newBackoff(func() time.Time { return now })
 	attempts := map[string]int{}
-	kept := p.keep(reconcile.Func(func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
+	enforced := p.enforce(reconcile.Func(func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
 		attempts[r.Name]++
 		return reconcile.Result{}, errors.New("exceeded quota")
 	}))
@@ -44,7 +44,7 @@ func TestNoEventShortensAPause(t *testing.T) {
 	for range 60_000 { // an event for each job in each millisecond of a minute
 		now = now.Add(time.Millisecond)
 		for _, job := range jobs {
-			result, err := kept.Reconcile(t.Context(), job)
+			result, err := enforced.Reconcile(t.Context(), job)
 			if err != nil {
 				p.When(job)
 				continue
@@ -56,26 +56,27 @@ func TestNoEventShortensAPause(t *testing.T) {
 	require.Equal(t, map[string]int{"a": 14, "b": 14}, attempts)
 }
 
-func TestWhatNoLongerFailsIsForgotten(t *testing.T) {
+func TestOldFailuresAreForgotten(t *testing.T) {
 	now := time.Now()
-	p := newPauses(func() time.Time { return now })
-	for i := range 100 * leastSweep {
+	p := newBackoff(func() time.Time { return now })
+	for i := range 100 * minSweep {
 		p.When(reconcile.Request{NamespacedName: types.NamespacedName{Name: time.Duration(i).String()}})
 		now = now.Add(time.Second)
 	}
-	require.LessOrEqual(t, len(p.ends), 2*leastSweep)
+	require.LessOrEqual(t, len(p.ends), 2*minSweep)
 }
 
-// The guard alone does without: it makes no change that could fail.
-func TestEveryControllerKeepsItsPauses(t *testing.T) {
+// The guard in platform/cozystack is exempt: it makes no change that could fail.
+func TestEveryControllerUsesTheBackoff(t *testing.T) {
 	controllers := 0
 	require.NoError(t, filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "guard") {
+		exempt := strings.HasSuffix(path, "_test.go") || strings.Contains(path, "platform/cozystack")
+		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || exempt {
 			return err
 		}
 		source, err := os.ReadFile(path)
 		made := strings.Count(string(source), "ctrl.NewControllerManagedBy(")
-		require.Equal(t, made, strings.Count(string(source), "retry.Complete("), path)
+		require.Equal(t, made, strings.Count(string(source), "ratelimit.Complete("), path)
 		controllers += made
 		return err
 	}))

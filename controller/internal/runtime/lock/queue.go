@@ -1,0 +1,93 @@
+package lock
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// kindPriority is the order in which waiting kinds get the lock. Other kinds come last.
+var kindPriority = []string{"RestoreJob", "EtcdOpsRequest", "BackupJob"}
+
+// Claim is an object that holds a lock or waits for it.
+type Claim struct {
+	Kind, Name string
+	UID        types.UID
+	CreatedAt  time.Time
+	// Started reports that it has already worked under the lock. If it loses the Lease, it has priority over all that have not.
+	Begun bool
+	// Since is when a holder acquired the lock.
+	Since time.Time
+}
+
+// String describes the object for messages.
+func (c Claim) String() string {
+	if c.Kind == "" {
+		return fmt.Sprintf("unknown holder %q", c.Name)
+	}
+	return fmt.Sprintf("%s %q", c.Kind, c.Name)
+}
+
+func (c Claim) rank() int {
+	if i := slices.Index(kindPriority, c.Kind); i >= 0 {
+		return i
+	}
+	return len(kindPriority)
+}
+
+// Before reports whether c gets the lock before o. Started claims come first; then the order is by kind, age and UID.
+func (c Claim) Before(o Claim) bool {
+	switch {
+	case c.Begun != o.Begun:
+		return c.Begun
+	case c.rank() != o.rank():
+		return c.rank() < o.rank()
+	case !c.CreatedAt.Equal(o.CreatedAt):
+		return c.CreatedAt.Before(o.CreatedAt)
+	}
+	return c.UID < o.UID
+}
+
+// identity formats the Lease's holderIdentity. This is a stored format: see parseIdentity.
+func (c Claim) identity() string { return strings.Join([]string{c.Kind, c.Name, string(c.UID)}, "/") }
+
+// parseIdentity parses a holderIdentity. One in a foreign format gets no kind, so it is not mistaken for a deleted object.
+func parseIdentity(identity string) Claim {
+	parts := strings.Split(identity, "/")
+	if len(parts) != 3 {
+		return Claim{Name: identity}
+	}
+	return Claim{Kind: parts[0], Name: parts[1], UID: types.UID(parts[2])}
+}
+
+// Verdict is the result of evaluating a claim.
+type Verdict struct {
+	Mine  bool   // the claim holds the lock
+	Ahead string // describes the holder, or the claim that is first in the queue
+}
+
+// Free reports whether the claim may acquire the lock now.
+func (v Verdict) Free() bool { return !v.Mine && v.Ahead == "" }
+
+// Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before it has ended.
+func Judge(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
+	if holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind {
+		return Verdict{Mine: true}
+	}
+	if holder != nil && !ended {
+		return Verdict{Ahead: fmt.Sprintf("%s holds the lock of the application", holder)}
+	}
+	first := claimant
+	for _, w := range waiters {
+		if w.UID != claimant.UID && w.Before(first) {
+			first = w
+		}
+	}
+	if first.UID == claimant.UID {
+		return Verdict{}
+	}
+	return Verdict{Ahead: fmt.Sprintf("%s of the same application is first in the queue", first)}
+}

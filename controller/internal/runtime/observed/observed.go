@@ -1,0 +1,98 @@
+// Package observed defines plain facts about a tenant's etcd and the objects around it. The packages that talk to the cluster fill them
+// in, and rules decide from them.
+package observed
+
+import (
+	"time"
+)
+
+// Problem explains why something cannot be used.
+type Problem struct{ Reason, Message string }
+
+// Release is the HelmRelease.
+type Release struct {
+	Name      string
+	Deleting  bool
+	Suspended bool
+	Finalizer bool   // has our finalizer
+	Marked    bool   // our annotation attributes the suspension to this job
+	Busy      bool   // a Helm action is in progress
+	Unsafe    string // why a restore must not rely on it
+	// Helm is the namespace/name of the Helm release, or empty if it is not installed.
+	Helm string
+	// UninstallSince is when this controller resumed a release that is being deleted, or zero. Flux then has UninstallTimeout.
+	UninstallSince time.Time
+	UninstallTime  time.Duration
+	Elsewhere      string // the release that manages the cluster from another namespace
+}
+
+// UninstallDeadline returns when to stop waiting for Flux.
+func (f *Release) UninstallBy() time.Time { return f.UninstallSince.Add(f.UninstallTime) }
+
+// Cluster is the EtcdCluster.
+type Cluster struct {
+	UID        string
+	Deleting   bool
+	Finalizers []string
+	CreatedAt  time.Time
+	// CreatedByJob reports that this restore created it.
+	Ours bool
+	// Failed reports that this restore created it and is rolling it back.
+	Failed bool
+	// Captured reports that the checkpoint holds its current state. It is meaningful only before the deletion.
+	Captured bool
+	// SourceKey is the S3 key of the snapshot that it is bootstrapped from.
+	StartsFrom string
+	// FieldsOwned reports that its fields have the intended field managers. It is meaningful only with CreatedByJob.
+	Owned bool
+	// DeadlineRaised reports that progressDeadlineSeconds still has the value that this restore needs.
+	DeadlineRaised bool
+	// RestoreListed reports that its restore history includes this restore. It is meaningful only after success.
+	Remembers       bool
+	ClusterID       string
+	Replicas        int64
+	ReadyMembers    int64
+	Reconciled      bool // Progressing=False/Reconciled at the current generation
+	BootstrapFailed string
+	Unreachable     string // the operator's explanation of why it cannot reach the cluster
+	// QuotaBytes is the database quota.
+	QuotaBytes int64
+}
+
+// Member is a member of the recreated cluster.
+type Member struct {
+	Name        string
+	Host        string // DNS name
+	Ready       bool
+	Voter       bool
+	Credentials string // Secret used by the Pod that restored the data; set only for the first member
+	// Defragmented reports that this restore has defragmented it.
+	Defragmented bool
+	Etcd         Answer
+}
+
+// MemberStatus is what a member reports about itself.
+type Answer struct {
+	Asked     bool
+	Error     string
+	ClusterID string
+	MemberID  uint64
+	HasLeader bool
+	Version   string // of the running binary
+	Revision  int64
+	Applied   uint64 // index of the last applied raft entry
+	Hash      uint32
+	HashKnown bool // Hash is comparable with those of the other members
+	Alarms    []string
+	Learner   bool
+	Leads     bool
+	DBSize    int64 // bytes allocated
+	DBInUse   int64 // bytes used
+	// Unauthorized reports that Error is a rejection of our credentials: the member itself is running.
+	Unauthorized bool
+	// Compacted reports that the member has deleted all revisions that the staged snapshot marks as compacted.
+	Compacted bool
+	// Keys is the number of keys at the restored cluster's initial revision.
+	Keys      int64
+	KeysKnown bool
+}

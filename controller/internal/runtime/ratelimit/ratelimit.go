@@ -1,0 +1,101 @@
+// Package ratelimit provides the retry backoff of all controllers.
+package ratelimit
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+)
+
+const (
+	minDelay = 5 * time.Millisecond
+	// maxDelay limits how long the end of an outage goes unnoticed. controller-runtime's default grows to about 15 minutes, but a Plan's
+	// run has only five, and a tenant has no etcd while its cluster is being replaced.
+	maxDelay = 30 * time.Second
+)
+
+// NewLimiter returns the same backoff for retries outside a work queue.
+func NewLimiter[T comparable]() workqueue.TypedRateLimiter[T] {
+	return workqueue.NewTypedItemExponentialFailureRateLimiter[T](minDelay, maxDelay)
+}
+
+// Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile.
+func Complete(b *builder.Builder, options controller.Options, inner reconcile.Reconciler) error {
+	p := newBackoff(time.Now)
+	options.RateLimiter = p
+	return b.WithOptions(options).Complete(p.enforce(inner))
+}
+
+// backoff enforces the retry delays of one controller. The work queue alone does not: every event enqueues its object immediately, and a
+// failed attempt may itself cause events for this and other objects, for example by acquiring and releasing a lock.
+type backoff struct {
+	now    func() time.Time
+	delays workqueue.TypedRateLimiter[reconcile.Request]
+
+	mu      sync.Mutex
+	ends    map[reconcile.Request]time.Time
+	sweepAt int
+}
+
+const minSweep = 64
+
+func newBackoff(now func() time.Time) *backoff {
+	return &backoff{now: now, delays: NewLimiter[reconcile.Request](), ends: map[reconcile.Request]time.Time{}, sweepAt: minSweep}
+}
+
+// enforce wraps a reconciler so that it is not called before the object's delay has elapsed.
+func (p *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
+	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		if left := p.remaining(request); left > 0 {
+			return reconcile.Result{RequeueAfter: left}, nil
+		}
+		return inner.Reconcile(ctx, request)
+	})
+}
+
+func (p *backoff) remaining(request reconcile.Request) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ends[request].Sub(p.now())
+}
+
+// When implements workqueue.TypedRateLimiter: it is called after a failed reconcile.
+func (p *backoff) When(request reconcile.Request) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.now()
+	p.forget(request, now)
+	delay := p.delays.When(request)
+	p.ends[request] = now.Add(delay)
+	if len(p.ends) >= p.sweepAt { // finished objects are never reconciled again, so their entries must be swept
+		for r := range p.ends {
+			p.forget(r, now)
+		}
+		p.sweepAt = max(minSweep, 2*len(p.ends))
+	}
+	return delay
+}
+
+// Forget implements workqueue.TypedRateLimiter: it is called after a successful or postponed reconcile.
+func (p *backoff) Forget(request reconcile.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forget(request, p.now())
+}
+
+// forget resets the delay once the object has not failed for a while. One success is not enough: two jobs that block each other succeed
+// now and then, and would trigger each other endlessly.
+func (p *backoff) forget(request reconcile.Request, now time.Time) {
+	if end, ok := p.ends[request]; ok && now.Sub(end) >= maxDelay {
+		delete(p.ends, request)
+		p.delays.Forget(request)
+	}
+}
+
+// NumRequeues implements workqueue.TypedRateLimiter.
+func (p *backoff) NumRequeues(request reconcile.Request) int { return p.delays.NumRequeues(request) }
