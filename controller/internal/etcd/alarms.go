@@ -7,23 +7,18 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Alarms lifts alarms of a cluster through one server.
+// Alarms clears the alarms of a cluster through one member.
 type Alarms interface {
-	// DisarmNoSpace lifts every alarm of a full database, also those of members that are gone, and no other. None is no error. It needs quorum.
+	// DisarmNoSpace clears all NOSPACE alarms, including those of removed members, and no others. It needs quorum, and succeeds if there
+	// are none.
 	DisarmNoSpace(ctx context.Context) error
 	Close() error
 }
 
-// DialAlarms implements AlarmDialer.
-func (d NetDialer) DialAlarms(t Target) (Alarms, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
-}
+// DialAlarms implements Dialer.
+func (d NetDialer) DialAlarms(t Target) (Alarms, error) { return dialAs[Alarms](d, t) }
 
-func (r *reader) DisarmNoSpace(ctx context.Context) error {
+func (r *conn) DisarmNoSpace(ctx context.Context) error {
 	raised, err := r.c.AlarmList(ctx)
 	if err != nil {
 		return r.wrap("alarm list", err)
@@ -32,9 +27,9 @@ func (r *reader) DisarmNoSpace(ctx context.Context) error {
 		if a.Alarm != pb.AlarmType_NOSPACE {
 			continue
 		}
-		// Each by its own name: a request without any lifts alarms of every kind.
+		// Name each alarm: a request without one clears alarms of every type.
 		if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: a.MemberID, Alarm: a.Alarm}); err != nil {
-			return r.wrap("lifting of the NOSPACE alarm", err)
+			return r.wrap("clearing of the NOSPACE alarm", err)
 		}
 	}
 	return nil

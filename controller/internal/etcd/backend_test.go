@@ -13,8 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What was overwritten before a snapshot is deleted once the restored etcd has started, which lets its file outgrow a quota that the data fit. The end of that
-// can be awaited, and the file made small again.
+// A restored etcd deletes the overwritten revisions after it starts, which can grow the file beyond a quota that the data fits in.
 func TestAwaitCompactionAndDefragment(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	const quota = 7 << 20
@@ -34,16 +33,18 @@ func TestAwaitCompactionAndDefragment(t *testing.T) {
 	require.NoError(t, err)
 	snapshot, restored := filepath.Join(dir, "s.db"), filepath.Join(dir, "restored")
 	require.NoError(t, os.WriteFile(snapshot, content, 0o600))
-	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot, "--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
+	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
+		"--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
 	require.NoError(t, err, string(out))
 
-	c, target := serve(t, restored, fmt.Sprintf("--quota-backend-bytes=%d", quota), "--compaction-batch-limit=20", "--compaction-sleep-interval=500ms")
+	c, target := serve(t, restored, fmt.Sprintf("--quota-backend-bytes=%d", quota),
+		"--compaction-batch-limit=20", "--compaction-sleep-interval=500ms")
 	u, err := NetDialer{}.DialUpkeep(target)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, u.Close()) }()
 	require.NoError(t, u.AwaitCompaction(ctx, 1121))
 	require.Contains(t, metrics(t, target), "\netcd_debugging_mvcc_db_compaction_keys_total 40\n", "etcd counts them at the end")
-	require.NoError(t, u.AwaitCompaction(ctx, 1121), "it can be asked again")
+	require.NoError(t, u.AwaitCompaction(ctx, 1121), "the call can be repeated")
 	s, err := c.Status(ctx, c.Endpoints()[0])
 	require.NoError(t, err)
 	require.Greater(t, s.DbSize, int64(quota), "the next write would be refused")
@@ -55,12 +56,13 @@ func TestAwaitCompactionAndDefragment(t *testing.T) {
 	require.Less(t, s.DbSize, int64(quota*2/3))
 	_, err = c.Put(ctx, "/k/new", large)
 	require.NoError(t, err)
-	require.Error(t, u.AwaitCompaction(ctx, 2000), "a revision that is not there yet")
+	require.Error(t, u.AwaitCompaction(ctx, 2000), "a future revision")
 }
 
 func metrics(t *testing.T, target Target) string {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("http://%s:%d/metrics", target.Host, target.Port), nil)
+	url := fmt.Sprintf("http://%s:%d/metrics", target.Host, target.Port)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	require.NoError(t, err)
 	answer, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)

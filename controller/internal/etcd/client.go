@@ -14,29 +14,42 @@ import (
 	"google.golang.org/grpc"
 )
 
-// NetDialer dials real servers. Resolve maps "host:port" to the address to connect to; the certificate is still verified against the host.
+// NetDialer dials real members. Resolve can redirect a "host:port"; the certificate is still verified against the original host.
 type NetDialer struct {
 	Resolve Resolver
 }
 
-var (
-	_ Dialer = NetDialer{}
-)
+var _ Dialer = NetDialer{}
 
-// Dial implements Dialer.
-func (d NetDialer) Dial(t Target) (Reader, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+// capabilities lists the interfaces that dialAs can return.
+type capabilities interface {
+	Reader
+	Changes
+	Leader
+	Login
+	Maintenance
+	Snapshots
+	Space
+	Upkeep
 }
 
-func (d NetDialer) dial(t Target) (*reader, error) { return d.dialWithin(t, loginTimeout) }
+// dialAs returns a connection as one of its capabilities. On error the interface is nil, not a typed nil pointer.
+func dialAs[T any](d NetDialer, t Target) (c T, err error) {
+	r, err := d.dial(t)
+	if err == nil {
+		c, _ = capabilities(r).(T)
+	}
+	return c, err
+}
 
-func (d NetDialer) dialWithin(t Target, login time.Duration) (*reader, error) {
+// Dial implements Dialer.
+func (d NetDialer) Dial(t Target) (Reader, error) { return dialAs[Reader](d, t) }
+
+func (d NetDialer) dial(t Target) (*conn, error) { return d.dialWithin(t, loginTimeout) }
+
+func (d NetDialer) dialWithin(t Target, login time.Duration) (*conn, error) {
 	if t.Host == "" || t.Port <= 0 {
-		return nil, fmt.Errorf("etcd endpoint %q port %d: both a host and a port are needed", t.Host, t.Port)
+		return nil, fmt.Errorf("etcd endpoint %q port %d: host and port are required", t.Host, t.Port)
 	}
 	scheme := "http"
 	if t.TLS != nil {
@@ -48,7 +61,7 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*reader, error) {
 		TLS:       t.TLS,
 		Username:  t.User,
 		Password:  t.Password,
-		// With a password, the login is a part of the dialing.
+		// With a password, dialing includes the login.
 		DialTimeout: login,
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{
@@ -64,18 +77,18 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd endpoint %s: %w", endpoint, err)
 	}
-	return &reader{c: c, endpoint: endpoint}, nil
+	return &conn{c: c, endpoint: endpoint}, nil
 }
 
-// loginTimeout bounds the login with a password, which is made while dialing.
+// loginTimeout limits a password login.
 const loginTimeout = 3 * time.Second
 
-type reader struct {
+type conn struct {
 	c        *clientv3.Client
 	endpoint string
 }
 
-func (r *reader) Status(ctx context.Context) (Status, error) {
+func (r *conn) Status(ctx context.Context) (Status, error) {
 	s, err := r.c.Status(ctx, r.endpoint)
 	if err != nil {
 		return Status{}, r.wrap("status", err)
@@ -86,7 +99,7 @@ func (r *reader) Status(ctx context.Context) (Status, error) {
 	}, nil
 }
 
-func (r *reader) Members(ctx context.Context) ([]Member, error) {
+func (r *conn) Members(ctx context.Context) ([]Member, error) {
 	l, err := r.c.MemberList(ctx)
 	if err != nil {
 		return nil, r.wrap("member list", err)
@@ -98,7 +111,7 @@ func (r *reader) Members(ctx context.Context) ([]Member, error) {
 	return members, nil
 }
 
-func (r *reader) HashKV(ctx context.Context, revision int64) (Hash, error) {
+func (r *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	h, err := r.c.HashKV(ctx, r.endpoint, revision)
 	if err != nil {
 		return Hash{}, r.wrap("hash", err)
@@ -106,7 +119,7 @@ func (r *reader) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	return Hash{Hash: h.Hash, HashRevision: h.HashRevision, CompactRevision: h.CompactRevision}, nil
 }
 
-func (r *reader) CountKeys(ctx context.Context, revision int64) (int64, error) {
+func (r *conn) CountKeys(ctx context.Context, revision int64) (int64, error) {
 	g, err := r.c.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithRev(revision))
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		return 0, r.wrap("key count", ErrCompacted)
@@ -117,13 +130,13 @@ func (r *reader) CountKeys(ctx context.Context, revision int64) (int64, error) {
 	return g.Count, nil
 }
 
-func (r *reader) Close() error {
+func (r *conn) Close() error {
 	if err := r.c.Close(); err != nil && !errors.Is(err, context.Canceled) {
 		return r.wrap("close", err)
 	}
 	return nil
 }
 
-func (r *reader) wrap(what string, err error) error {
+func (r *conn) wrap(what string, err error) error {
 	return fmt.Errorf("etcd %s of %s: %w", what, r.endpoint, err)
 }

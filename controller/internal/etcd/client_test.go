@@ -34,7 +34,7 @@ func bin(t *testing.T, name string) string {
 	return path
 }
 
-// serve runs a real etcd of one member on a data folder.
+// serve starts a real single-member etcd on a data directory.
 func serve(t *testing.T, dir string, args ...string) (*clientv3.Client, Target) {
 	t.Helper()
 	s, err := etcdserver.Start(t.Context(), bin(t, "etcd-"+version), dir, args...)
@@ -46,8 +46,7 @@ func serve(t *testing.T, dir string, args ...string) (*clientv3.Client, Target) 
 	return s.Client, Target{Host: host, Port: n}
 }
 
-// More keys than a page holds come once each, at the revision of the first page, whatever is written or deleted meanwhile; and one that is compacted away
-// ends the list with an error.
+// Each key is listed once, at the revision of the first page, despite concurrent writes. Compacting that revision ends the list.
 func TestListKeysAtOneRevision(t *testing.T) {
 	ctx := t.Context()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
@@ -102,8 +101,7 @@ func TestListKeysAtOneRevision(t *testing.T) {
 	}
 }
 
-// With auth on, nobody reads without a user, and only one that may read everything does.
-func TestC31ReadAsAUser(t *testing.T) {
+func TestReadOneNeedsAUserWhoMayReadAllKeys(t *testing.T) {
 	ctx := t.Context()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"), "--bcrypt-cost=4")
 	read := func(user, password string) error {
@@ -117,7 +115,7 @@ func TestC31ReadAsAUser(t *testing.T) {
 		defer cancel()
 		return l.ReadOne(bounded)
 	}
-	require.NoError(t, read("", ""), "nothing is there, and auth is off")
+	require.NoError(t, read("", ""), "there are no keys, and auth is disabled")
 	for user, role := range map[string]string{"root": "root", "limited": "some"} {
 		_, err := c.UserAdd(ctx, user, "p-"+user)
 		require.NoError(t, err)
@@ -136,10 +134,10 @@ func TestC31ReadAsAUser(t *testing.T) {
 	require.NotContains(t, wrong.Error(), "p-other")
 }
 
-// A snapshot of an etcd that ran out of space brings its alarm along into a cluster with a larger quota; that alarm alone is lifted.
+// The snapshot of a full etcd carries the NOSPACE alarm into a cluster with a larger quota. Only that alarm is cleared.
 func TestDisarmAnAlarmThatCameWithASnapshot(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
-	// etcd measures its file at each commit of the backend, by default ten times a second, however much was written meanwhile.
+	// etcd measures its file only at each backend commit, by default ten times a second.
 	full, _ := serve(t, filepath.Join(dir, "full"), "--quota-backend-bytes=2097152", "--backend-batch-limit=1")
 	value := strings.Repeat("x", 100_000)
 	var err error
@@ -156,7 +154,8 @@ func TestDisarmAnAlarmThatCameWithASnapshot(t *testing.T) {
 	_, err = io.Copy(f, r)
 	require.NoError(t, errors.Join(err, f.Close(), r.Close()))
 	restored := filepath.Join(dir, "restored")
-	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot, "--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
+	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
+		"--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
 	require.NoError(t, err, string(out))
 
 	c, target := serve(t, restored)
@@ -168,19 +167,19 @@ func TestDisarmAnAlarmThatCameWithASnapshot(t *testing.T) {
 	require.Len(t, s.Errors, 1)
 	require.Contains(t, s.Errors[0], "NOSPACE")
 	_, err = c.Put(ctx, "/k", "v")
-	require.ErrorContains(t, err, "database space exceeded", "etcd itself never lifts it")
+	require.ErrorContains(t, err, "database space exceeded", "etcd never clears it automatically")
 
 	// An alarm of another kind must stay.
 	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: s.MemberID, Alarm: pb.AlarmType_CORRUPT}
 	_, err = pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, raise)
 	require.NoError(t, err)
-	alarms, err := NetDialer{}.DialAlarms(target)
+	alarms, err := NetDialer{}.DialMaintenance(target)
 	require.NoError(t, err)
 	defer func() { _ = alarms.Close() }()
 	bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	require.NoError(t, alarms.DisarmNoSpace(bounded))
-	require.NoError(t, alarms.DisarmNoSpace(bounded), "nothing to lift is no error")
+	require.NoError(t, alarms.DisarmNoSpace(bounded), "clearing is idempotent")
 	s, err = reader.Status(ctx)
 	require.NoError(t, err)
 	require.Len(t, s.Errors, 1)

@@ -12,8 +12,8 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// AsDataStore makes a target speak as a DataStore's own client: with its trust, its certificate, and its user where it names one. It reads exactly the Secrets
-// that the DataStore names, so reader should be uncached.
+// WithDataStoreLogin returns the target with the CA, client certificate and user of a Kamaji DataStore. It reads only the Secrets that
+// the DataStore names, so reader should be uncached.
 func AsDataStore(ctx context.Context, reader client.Reader, store *kamajiv1alpha1.DataStore, target Target) (Target, error) {
 	d := dataStore{reader: reader, store: store}
 	spec := store.Spec.TLSConfig
@@ -21,8 +21,10 @@ func AsDataStore(ctx context.Context, reader client.Reader, store *kamajiv1alpha
 		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.clientCertificate is not set: Kamaji cannot log in without it", store.Name)
 	}
 	roots := x509.NewCertPool()
-	if ca := d.content(ctx, "tlsConfig.certificateAuthority.certificate", spec.CertificateAuthority.Certificate); d.err == nil && !roots.AppendCertsFromPEM(ca) {
-		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.certificateAuthority.certificate%s holds no certificate in PEM", store.Name, from(spec.CertificateAuthority.Certificate))
+	ca := d.content(ctx, "tlsConfig.certificateAuthority.certificate", spec.CertificateAuthority.Certificate)
+	if d.err == nil && !roots.AppendCertsFromPEM(ca) {
+		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.certificateAuthority.certificate%s contains no PEM certificate",
+			store.Name, secretSuffix(spec.CertificateAuthority.Certificate))
 	}
 	certificate := d.content(ctx, "tlsConfig.clientCertificate.certificate", spec.ClientCertificate.Certificate)
 	key := d.content(ctx, "tlsConfig.clientCertificate.privateKey", spec.ClientCertificate.PrivateKey)
@@ -35,13 +37,14 @@ func AsDataStore(ctx context.Context, reader client.Reader, store *kamajiv1alpha
 	}
 	pair, err := tls.X509KeyPair(certificate, key)
 	if err != nil {
-		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.clientCertificate%s is no key pair: %w", store.Name, from(spec.ClientCertificate.Certificate), err)
+		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.clientCertificate%s is not a valid key pair: %w",
+			store.Name, secretSuffix(spec.ClientCertificate.Certificate), err)
 	}
 	target.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}
 	return target, nil
 }
 
-// dataStore keeps the first errors, so that one message names all that is missing.
+// dataStore collects errors, so that one message lists everything that is missing.
 type dataStore struct {
 	reader client.Reader
 	store  *kamajiv1alpha1.DataStore
@@ -55,7 +58,7 @@ func (d *dataStore) content(ctx context.Context, field string, ref kamajiv1alpha
 	s := ref.SecretReference
 	secret, err := secretOf(ctx, d.reader, s.Namespace, s.Name)
 	if err == nil && len(secret.Data[s.KeyPath]) == 0 {
-		err = fmt.Errorf("Secret %s/%s has nothing under %s", s.Namespace, s.Name, s.KeyPath)
+		err = fmt.Errorf("Secret %s/%s has no value for key %s", s.Namespace, s.Name, s.KeyPath)
 	}
 	if err != nil {
 		d.err = errors.Join(d.err, fmt.Errorf("DataStore %s: spec.%s: %w", d.store.Name, field, err))
@@ -64,7 +67,7 @@ func (d *dataStore) content(ctx context.Context, field string, ref kamajiv1alpha
 	return secret.Data[s.KeyPath]
 }
 
-func from(ref kamajiv1alpha1.ContentRef) string {
+func secretSuffix(ref kamajiv1alpha1.ContentRef) string {
 	if s := ref.SecretReference; s != nil && len(ref.Content) == 0 {
 		return fmt.Sprintf(", Secret %s/%s,", s.Namespace, s.Name)
 	}

@@ -1,4 +1,5 @@
-// Package etcd talks to the members of a cluster. The interfaces are the roles that reconcilers need; the client is the only importer of clientv3.
+// Package etcd is the client for the members of an etcd cluster, and the controller's only importer of clientv3. It offers small
+// interfaces, one per task, so that tests can fake just what they use.
 package etcd
 
 import (
@@ -7,47 +8,47 @@ import (
 	"errors"
 )
 
-// ErrCompacted says that a member no longer has the revision that was asked for.
+// ErrCompacted means that a member no longer has the requested revision.
 var ErrCompacted = errors.New("the revision is compacted")
 
-// Target is one server to talk to.
+// Target is the address and credentials of one member.
 type Target struct {
 	Host string // DNS name; verified against the certificate
 	Port int    // usually 2379
 	TLS  *tls.Config
-	// User and Password to log in with; empty means without, or as the certificate's common name.
+	// User and Password are optional. Without them, the user is the common name of the client certificate, if any.
 	User, Password string
 }
 
 // Dialer opens connections to members.
 type Dialer interface {
-	// Dial returns a client of exactly one server. It does not wait for the connection; the first call does, within its context.
+	// Dial returns a client of exactly one member. It does not wait for the connection; the first call does, within its context.
 	Dial(target Target) (Reader, error)
-	// DialAlarms opens a connection to lift alarms.
+	// DialAlarms opens a connection to clear alarms.
 	DialAlarms(target Target) (Alarms, error)
-	// DialChanges opens a connection to tell whether somebody writes.
+	// DialHistory opens a connection to detect writes.
 	DialChanges(target Target) (Changes, error)
 	// DialKeys opens a connection to list keys.
 	DialKeys(target Target) (Keys, error)
-	// DialLeader opens a connection to can hand the leadership over.
+	// DialLeader opens a connection to transfer the leadership.
 	DialLeader(target Target) (Leader, error)
-	// DialLogin logs in at once where the target has a password, for a few seconds at most.
+	// DialLogin opens a connection to test credentials. With a password it logs in immediately, which takes a few seconds at most.
 	DialLogin(target Target) (Login, error)
 	// DialMaintenance opens a connection to repair a cluster and verify the result.
 	DialMaintenance(target Target) (Maintenance, error)
-	// DialPasswords logs in at once where the target has a password. ErrLoginRefused says that it is not the user's.
+	// DialPasswords opens a connection to change passwords. It returns ErrLoginRefused if the target's credentials are rejected.
 	DialPasswords(ctx context.Context, target Target) (Passwords, error)
-	// DialSnapshot opens a connection to copy a server's database.
+	// DialSnapshot opens a connection to copy a member's database.
 	DialSnapshot(target Target) (Snapshots, error)
-	// DialSpace opens a connection to read and write keys.
+	// DialKeySpace opens a connection to read and write keys.
 	DialSpace(target Target) (Space, error)
-	// Distrusts tells that a server says it does not know the authority of the target's certificate. It is false where the server cannot be asked, or minds something else.
+	// RejectsCA reports whether a member rejects the CA of the target's client certificate. It is false for any other failure.
 	Distrusts(ctx context.Context, target Target) bool
-	// DialUpkeep opens a connection to look after a server's database file.
+	// DialBackend opens a connection to maintain a member's database file.
 	DialUpkeep(target Target) (Upkeep, error)
 }
 
-// Reader reads facts from one server.
+// Reader reads the state of one member.
 type Reader interface {
 	// Status is answered by the member itself, without quorum.
 	Status(ctx context.Context) (Status, error)
@@ -55,28 +56,28 @@ type Reader interface {
 	Members(ctx context.Context) ([]Member, error)
 	// HashKV hashes the member's key space up to revision; 0 means its current one.
 	HashKV(ctx context.Context, revision int64) (Hash, error)
-	// CountKeys counts the keys that were live at a revision; 0 means now. The empty key that a restore with a revision bump writes is not counted.
-	// ErrCompacted says that the revision is too old.
+	// CountKeys counts the keys at a revision; 0 means the current one. It omits the empty key that a restore with a revision bump
+	// writes, and returns ErrCompacted if the revision is too old.
 	CountKeys(ctx context.Context, revision int64) (int64, error)
 	Close() error
 }
 
-// Status is what a member says of itself.
+// Status is what a member reports about itself.
 type Status struct {
 	ClusterID uint64
 	MemberID  uint64
 	Leader    uint64 // member ID; 0 means no leader
 	Version   string // X.Y.Z of the running binary
 	Revision  int64
-	Applied   uint64 // index of the last entry of the raft log that it has applied
+	Applied   uint64 // index of the last applied raft entry
 	DBSize    int64  // bytes allocated
 	DBInUse   int64  // bytes used
 	Learner   bool
-	// Errors are the member's own complaints; alarms appear here as "NOSPACE" or "CORRUPT" (etcd's Status.Errors).
+	// Errors is etcd's Status.Errors, which includes the NOSPACE and CORRUPT alarms.
 	Errors []string
 }
 
-// Member is a row of the member list.
+// Member is an entry of the member list.
 type Member struct {
 	ID      uint64
 	Name    string // empty until the member has started once

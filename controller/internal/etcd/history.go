@@ -23,7 +23,7 @@ type Baseline struct {
 // historyTimeout bounds one read of the history.
 const historyTimeout = 10 * time.Second
 
-// Changes tells what was written to a server's cluster.
+// History detects writes to a cluster.
 type Changes interface {
 	// WrittenSince returns a revision after the baseline at or before which a client wrote or deleted a key; 0 if none did.
 	// Keys that expired with their lease do not count, as that happens while all clients are stopped. It needs quorum.
@@ -32,22 +32,16 @@ type Changes interface {
 	Close() error
 }
 
-// DialChanges implements ChangeDialer.
-func (d NetDialer) DialChanges(t Target) (Changes, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
-}
+// DialChanges implements Dialer.
+func (d NetDialer) DialChanges(t Target) (Changes, error) { return dialAs[Changes](d, t) }
 
 // WrittenSince reads the history. If that is compacted, it compares the current keys with the baseline.
-func (r *reader) WrittenSince(ctx context.Context, since Baseline) (int64, error) {
+func (r *conn) WrittenSince(ctx context.Context, since Baseline) (int64, error) {
 	at, err := r.firstWrite(ctx, since.Revision)
 	if !errors.Is(err, ErrCompacted) || since.UnleasedKeys == nil {
 		return at, err
 	}
-	current, unleased := &keys{reader: r}, int64(0)
+	current, unleased := &keys{conn: r}, int64(0)
 	for kv, err := range current.entries(ctx) {
 		if err != nil {
 			return 0, err
@@ -63,11 +57,11 @@ func (r *reader) WrittenSince(ctx context.Context, since Baseline) (int64, error
 	if unleased != *since.UnleasedKeys {
 		return current.revision, nil
 	}
-	return r.firstWrite(ctx, current.revision) // what was written during the comparison
+	return r.firstWrite(ctx, current.revision) // writes made during the comparison
 }
 
 // firstWrite reads the events after a revision, up to the current one. Each revision has at least one event.
-func (r *reader) firstWrite(ctx context.Context, revision int64) (int64, error) {
+func (r *conn) firstWrite(ctx context.Context, revision int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	now, err := r.c.Get(ctx, "\x00", clientv3.WithCountOnly())
@@ -78,7 +72,7 @@ func (r *reader) firstWrite(ctx context.Context, revision int64) (int64, error) 
 		return 0, nil
 	}
 	at, err := r.scanHistory(ctx, revision, now.Header.Revision)
-	if status.Code(err) == codes.ResourceExhausted { // more history than one page is as unreadable as none
+	if status.Code(err) == codes.ResourceExhausted { // treat a history larger than one page as unavailable
 		err = ErrCompacted
 	}
 	if err != nil {
@@ -88,7 +82,7 @@ func (r *reader) firstWrite(ctx context.Context, revision int64) (int64, error) 
 }
 
 // scanHistory uses the gRPC API directly, because only there can the size of a watch response be limited.
-func (r *reader) scanHistory(ctx context.Context, after, until int64) (int64, error) {
+func (r *conn) scanHistory(ctx context.Context, after, until int64) (int64, error) {
 	stream, err := pb.NewWatchClient(r.c.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(pageBytes))
 	if err != nil {
 		return 0, err

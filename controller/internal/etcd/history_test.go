@@ -12,8 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// What clients write or delete is told. Keys that go with their lease are none of theirs.
-func TestWhatWasWrittenSince(t *testing.T) {
+func TestWrittenSinceReportsClientWritesButNotLeaseExpiry(t *testing.T) {
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
 	changes, err := NetDialer{}.DialChanges(target)
 	require.NoError(t, err)

@@ -12,27 +12,27 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Keys lists keys of one server.
+// Keys lists the keys of one member.
 type Keys interface {
-	// List gives all keys at one revision, the server's own at the first page, without their values. The server answers for itself, so it works without
-	// quorum. The error ends the list; ErrCompacted says that the revision was compacted meanwhile. A key is valid until the next one.
+	// List returns all keys, without values, at the revision of the first page. It is a local read and needs no quorum. An error ends
+	// the list; ErrCompacted means that the revision was compacted meanwhile. Each key is valid until the next iteration.
 	List(ctx context.Context) iter.Seq2[[]byte, error]
-	// Revision is that of the list; 0 before its first page.
+	// Revision returns the revision of the list, or 0 before its first page.
 	Revision() int64
 	Close() error
 }
 
-// DialKeys implements KeyDialer.
+// DialKeys implements Dialer.
 func (d NetDialer) DialKeys(t Target) (Keys, error) {
 	r, err := d.dial(t)
 	if err != nil {
 		return nil, err
 	}
-	return &keys{reader: r}, nil
+	return &keys{conn: r}, nil
 }
 
 type keys struct {
-	*reader
+	*conn
 	revision int64
 }
 

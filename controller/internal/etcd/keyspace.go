@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Space is the key space of a cluster, read and written through one server. It needs quorum.
+// KeySpace reads and writes the keys of a cluster through one member. It needs quorum.
 type Space interface {
 	// Range returns the keys from ≤ key < to in order, with their values: etcd 3.7.0 omits the lease in a keys-only read.
 	// Each page is read at the current revision, because an older one may be compacted at any time. Yielded keys and values stay valid.
@@ -25,8 +25,8 @@ type Space interface {
 type KeyValue struct {
 	Key, Value []byte
 	Leased     bool
-	Revision   int64 // that wrote it last
-	At         int64 // the cluster's, when it was read
+	Revision   int64 // of the last write to the key
+	At         int64 // the cluster's revision when the key was read
 }
 
 // Write puts a value, or deletes the key.
@@ -35,7 +35,7 @@ type Write struct {
 	Delete     bool
 }
 
-// Limits of a transaction that every etcd takes by its defaults: --max-txn-ops and --max-request-bytes.
+// The default limits of a transaction: --max-txn-ops and --max-request-bytes.
 const (
 	MaxWrites     = 128
 	MaxWriteBytes = 3 << 19
@@ -48,16 +48,10 @@ func (e notAppliedError) Unwrap() error { return e.error }
 // NotApplied reports whether an error of Space.Write is certain to have changed no key.
 func NotApplied(err error) bool { return errors.As(err, &notAppliedError{}) }
 
-// DialSpace implements SpaceDialer.
-func (d NetDialer) DialSpace(t Target) (Space, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
-}
+// DialSpace implements Dialer.
+func (d NetDialer) DialSpace(t Target) (Space, error) { return dialAs[Space](d, t) }
 
-func (r *reader) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error] {
+func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
 		for page, err := range r.pages(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: from, RangeEnd: to}) {
 			if err != nil {
@@ -75,7 +69,7 @@ func (r *reader) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue,
 
 // Write makes the transaction conditional on the revision of its first key. A member that was frozen with the request in its queue then
 // cannot apply it after another member has taken over.
-func (r *reader) Write(ctx context.Context, writes []Write) (int64, error) {
+func (r *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 	ctx = clientv3.WithRequireLeader(ctx)
 	ops := make([]clientv3.Op, 0, len(writes))
 	for _, w := range writes {
@@ -102,7 +96,7 @@ func (r *reader) Write(ctx context.Context, writes []Write) (int64, error) {
 	}
 }
 
-func (r *reader) commit(ctx context.Context, first Write, revision int64, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+func (r *conn) commit(ctx context.Context, first Write, revision int64, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	txn := r.c.Txn(ctx)
@@ -120,7 +114,7 @@ func (r *reader) commit(ctx context.Context, first Write, revision int64, ops []
 const guardOverhead = 256
 
 // modRevision returns the revision that last wrote a key, or 0 if the key does not exist.
-func (r *reader) modRevision(ctx context.Context, key []byte) (int64, error) {
+func (r *conn) modRevision(ctx context.Context, key []byte) (int64, error) {
 	page, err := r.page(ctx, &pb.RangeRequest{Key: key, KeysOnly: true, Limit: 1})
 	if err != nil || len(page.Kvs) == 0 {
 		return 0, err
@@ -129,7 +123,7 @@ func (r *reader) modRevision(ctx context.Context, key []byte) (int64, error) {
 }
 
 // rejected reports whether etcd refused a transaction without applying it.
-func (r *reader) rejected(ctx context.Context, err error, key []byte, before int64) bool {
+func (r *conn) rejected(ctx context.Context, err error, key []byte, before int64) bool {
 	if errors.Is(err, rpctypes.ErrNoSpace) { // etcd also returns this for the transaction that it applied beyond the quota
 		after, err := r.modRevision(ctx, key)
 		return err == nil && after == before

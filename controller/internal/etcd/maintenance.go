@@ -9,35 +9,29 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Maintenance repairs a cluster through one server.
+// Maintenance repairs a cluster through one member.
 type Maintenance interface {
 	Alarms
 	// DisarmRemoved clears the CORRUPT alarm of a member. It fails if that member still belongs to the cluster.
 	DisarmRemoved(ctx context.Context, member uint64) error
 	// ProbeWrite makes a write that every alarm and the quota would reject, without changing any key.
 	ProbeWrite(ctx context.Context) error
-	// AwaitIdle returns once the server is not defragmenting. It needs no quorum.
+	// AwaitIdle returns once the member is not defragmenting. It needs no quorum.
 	AwaitIdle(ctx context.Context) error
 	// RefreshUsage brings Status.DBInUse up to date. It lags by a few commits, and a cluster under an alarm commits nothing.
 	RefreshUsage(ctx context.Context) error
 }
 
-// DialMaintenance implements MaintenanceDialer.
-func (d NetDialer) DialMaintenance(t Target) (Maintenance, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
-}
+// DialMaintenance implements Dialer.
+func (d NetDialer) DialMaintenance(t Target) (Maintenance, error) { return dialAs[Maintenance](d, t) }
 
-func (r *reader) DisarmRemoved(ctx context.Context, member uint64) error {
+func (r *conn) DisarmRemoved(ctx context.Context, member uint64) error {
 	members, err := r.Members(ctx)
 	if err != nil {
 		return err
 	}
 	if member == 0 || slices.ContainsFunc(members, func(m Member) bool { return m.ID == member }) {
-		return fmt.Errorf("the CORRUPT alarm stays: member %x has not been removed from etcd", member)
+		return fmt.Errorf("the CORRUPT alarm was not cleared: member %x has not been removed from etcd", member)
 	}
 	if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: pb.AlarmType_CORRUPT}); err != nil {
 		return r.wrap("clearing of the CORRUPT alarm", err)
@@ -46,7 +40,7 @@ func (r *reader) DisarmRemoved(ctx context.Context, member uint64) error {
 }
 
 // ProbeWrite grants a lease, which expires after a few seconds.
-func (r *reader) ProbeWrite(ctx context.Context) error {
+func (r *conn) ProbeWrite(ctx context.Context) error {
 	if _, err := r.c.Grant(ctx, 1); err != nil {
 		return r.wrap("test write", err)
 	}
@@ -54,7 +48,7 @@ func (r *reader) ProbeWrite(ctx context.Context) error {
 }
 
 // AwaitIdle reads from the local database, which a defragmentation locks. The status of etcd 3.5 does not wait for that lock.
-func (r *reader) AwaitIdle(ctx context.Context) error {
+func (r *conn) AwaitIdle(ctx context.Context) error {
 	if _, err := r.c.Get(ctx, "health", clientv3.WithSerializable(), clientv3.WithCountOnly()); err != nil {
 		return r.wrap("local read", err)
 	}
@@ -65,7 +59,7 @@ func (r *reader) AwaitIdle(ctx context.Context) error {
 const usageLag = 3
 
 // RefreshUsage opens and abandons snapshots: etcd commits before each one, and no other request does that at constant cost.
-func (r *reader) RefreshUsage(ctx context.Context) error {
+func (r *conn) RefreshUsage(ctx context.Context) error {
 	for range usageLag {
 		if err := r.openSnapshot(ctx); err != nil {
 			return r.wrap("commit", err)
@@ -74,7 +68,7 @@ func (r *reader) RefreshUsage(ctx context.Context) error {
 	return nil
 }
 
-func (r *reader) openSnapshot(ctx context.Context) error {
+func (r *conn) openSnapshot(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := pb.NewMaintenanceClient(r.c.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})

@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-func maintenance(t *testing.T, args ...string) (*clientv3.Client, *reader, Target) {
+func maintenance(t *testing.T, args ...string) (*clientv3.Client, *conn, Target) {
 	t.Helper()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"), args...)
 	r, err := NetDialer{}.dial(target)

@@ -29,7 +29,7 @@ const (
 var openEnd = []byte{0}
 
 // pages reads the range of a request in bounded pages. The caller may set request.Revision between two pages.
-func (r *reader) pages(ctx context.Context, request *pb.RangeRequest) iter.Seq2[*pb.RangeResponse, error] {
+func (r *conn) pages(ctx context.Context, request *pb.RangeRequest) iter.Seq2[*pb.RangeResponse, error] {
 	return func(yield func(*pb.RangeResponse, error) bool) {
 		position := cursor{from: request.Key, to: request.RangeEnd}
 		request.Limit = pageKeys
@@ -51,7 +51,7 @@ func (r *reader) pages(ctx context.Context, request *pb.RangeRequest) iter.Seq2[
 }
 
 // page reads one page, and lowers request.Limit until the response fits.
-func (r *reader) page(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (r *conn) page(ctx context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for {

@@ -9,20 +9,20 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// ErrLoginRefused says that etcd does not let somebody in, or not do this.
+// ErrLoginRefused means that etcd rejected the credentials or denied the permission.
 var ErrLoginRefused = errors.New("etcd refuses the login")
 
-// PasswordTimeout bounds what is done about a password: a busy member takes seconds for each hash.
+// PasswordTimeout limits password operations. A busy member takes seconds for each hash.
 const PasswordTimeout = 30 * time.Second
 
-// Passwords are those of etcd's users.
+// Passwords changes the passwords of etcd users.
 type Passwords interface {
-	// Change needs the rights of root, and quorum. From then on the former password is refused. No error names either.
+	// Change needs the root role and quorum. The old password stops working immediately. Errors contain neither password.
 	Change(ctx context.Context, user, password string) error
 	Close() error
 }
 
-// DialPasswords implements PasswordDialer. Where authentication is off, any password would pass.
+// DialPasswords implements Dialer. It fails if authentication is disabled, because any password would then be accepted.
 func (d NetDialer) DialPasswords(ctx context.Context, t Target) (Passwords, error) {
 	r, err := d.dialWithin(t, PasswordTimeout)
 	if errors.Is(err, rpctypes.ErrAuthFailed) {
@@ -36,22 +36,22 @@ func (d NetDialer) DialPasswords(ctx context.Context, t Target) (Passwords, erro
 	case refused(err):
 		err = fmt.Errorf("%w of the client certificate", ErrLoginRefused)
 	case err != nil:
-		err = r.wrap("look at the authentication", err)
+		err = r.wrap("authentication status", err)
 	case !status.Enabled:
-		err = r.wrap("look at the authentication", errors.New("it is off"))
+		err = r.wrap("authentication status", errors.New("authentication is disabled"))
 	default:
 		return r, nil
 	}
 	return nil, errors.Join(err, r.Close())
 }
 
-func (r *reader) Change(ctx context.Context, user, password string) error {
+func (r *conn) Change(ctx context.Context, user, password string) error {
 	_, err := r.c.UserChangePassword(ctx, user, password)
 	if refused(err) {
 		return fmt.Errorf("%w: only root may change passwords", ErrLoginRefused)
 	}
 	if err != nil {
-		return r.wrap("change of a password", err)
+		return r.wrap("password change", err)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (r *reader) Change(ctx context.Context, user, password string) error {
 // Unauthorized reports whether etcd rejected a call because of its credentials.
 func Unauthorized(err error) bool { return refused(err) || errors.Is(err, rpctypes.ErrUserNotFound) }
 
-// refused tells that etcd does not know who asks, or does not let them.
+// refused reports whether etcd could not authenticate or authorize the caller.
 func refused(err error) bool {
 	return errors.Is(err, rpctypes.ErrAuthFailed) || errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrPermissionDenied)
 }

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Resolver maps names to addresses where the cluster's DNS is not there: a port-forward, or a test. It is a flag.Value, given once per rule as
-// PATTERN=HOST:PORT. PATTERN is a host name, `*`, or `*.suffix` (any number of labels). The first rule that matches wins.
+// Resolver overrides addresses when cluster DNS is unavailable, as with a port-forward or in tests. It is a flag.Value that takes one
+// PATTERN=HOST:PORT rule per use. PATTERN is a host name, `*`, or `*.suffix` (any number of labels). The first match wins.
 type Resolver struct {
 	rules []rule
 }
 
 type rule struct{ pattern, address string }
 
-// Address returns where to connect for "host:port"; unmatched names stay as they are.
+// Address returns the address to dial for "host:port", which is unchanged if no rule matches.
 func (r Resolver) Address(hostPort string) string {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
@@ -45,7 +45,7 @@ func (r *Resolver) Set(s string) error {
 		return fmt.Errorf("%q is not PATTERN=HOST:PORT", s)
 	}
 	if star := strings.LastIndex(pattern, "*"); star > 0 || (star == 0 && len(pattern) > 1 && pattern[1] != '.') {
-		return fmt.Errorf("%q: a star stands alone or before the first dot", pattern)
+		return fmt.Errorf("%q: * is allowed only alone or before the first dot", pattern)
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return fmt.Errorf("%q: the address is not HOST:PORT: %w", s, err)

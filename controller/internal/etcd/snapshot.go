@@ -6,23 +6,17 @@ import (
 	"io"
 )
 
-// Snapshots copies the database of one server.
+// Snapshots copies the database of one member.
 type Snapshots interface {
-	// Snapshot writes the database as that server has it, and etcd's sha256 behind it. It needs no quorum.
+	// Snapshot writes the member's database, followed by etcd's SHA-256 checksum. It needs no quorum.
 	Snapshot(ctx context.Context, to io.Writer) error
 	Close() error
 }
 
-// DialSnapshot implements SnapshotDialer.
-func (d NetDialer) DialSnapshot(t Target) (Snapshots, error) {
-	r, err := d.dial(t)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
-}
+// DialSnapshot implements Dialer.
+func (d NetDialer) DialSnapshot(t Target) (Snapshots, error) { return dialAs[Snapshots](d, t) }
 
-func (r *reader) Snapshot(ctx context.Context, to io.Writer) error {
+func (r *conn) Snapshot(ctx context.Context, to io.Writer) error {
 	from, err := r.c.Snapshot(ctx)
 	if err != nil {
 		return r.wrap("snapshot", err)

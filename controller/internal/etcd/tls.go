@@ -17,24 +17,25 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Keys of a TLS Secret. The CA's is cert-manager's name for it.
+// caKey is the key under which cert-manager stores the CA in a Secret.
 const caKey = "ca.crt"
 
-// Access is what the Secrets of a cluster give to a client.
+// ClientTLS is the client configuration that is derived from a cluster's Secrets.
 type Access struct {
 	// TLS is nil for a cluster without client TLS.
 	TLS *tls.Config
-	// Secret holds the server's certificate, and Certificate is cert-manager's object that fills it; empty where nobody says so.
+	// Secret holds the server certificate. Certificate is the cert-manager object that issues it, if known.
 	Secret, Certificate string
 
-	server []*x509.Certificate // its own first; none where they cannot be read
+	server []*x509.Certificate // the server's chain, leaf first; empty if it cannot be parsed
 }
 
-// certificateName is how cert-manager marks the Secrets that it fills.
+// certificateName is the annotation that cert-manager sets on its Secrets.
 const certificateName = "cert-manager.io/certificate-name"
 
-// AccessTo builds a client's TLS from the Secrets that the cluster's spec names: roots from ca.crt of the server's Secret, which is the trust of clients too,
-// and a certificate from the operator's client Secret where there is one. It reads exactly those Secrets, so reader should be uncached.
+// LoadClientTLS builds a client configuration from the Secrets in the cluster's spec. The roots are the ca.crt of the server Secret,
+// which members also use to verify clients. The certificate is the operator's, if it has one. Only those Secrets are read, so reader
+// should be uncached.
 func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (Access, error) {
 	if cluster.ServerSecret() == "" {
 		return Access{}, nil
@@ -45,9 +46,12 @@ func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.E
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(server.Data[caKey]) {
-		return Access{}, fmt.Errorf("Secret %s/%s: %s holds no certificate", server.Namespace, server.Name, caKey)
+		return Access{}, fmt.Errorf("Secret %s/%s: %s contains no certificate", server.Namespace, server.Name, caKey)
 	}
-	access := Access{TLS: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, Secret: server.Name, Certificate: server.Annotations[certificateName]}
+	access := Access{
+		TLS:    &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
+		Secret: server.Name, Certificate: server.Annotations[certificateName],
+	}
 	if chain, err := cert.ParseCertsPEM(server.Data[corev1.TLSCertKey]); err == nil {
 		access.server = chain
 	}
@@ -60,14 +64,15 @@ func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.E
 	}
 	pair, err := tls.X509KeyPair(own.Data[corev1.TLSCertKey], own.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
-		return access, fmt.Errorf("Secret %s/%s: %s and %s are no key pair: %w", own.Namespace, own.Name, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, err)
+		return access, fmt.Errorf("Secret %s/%s: %s and %s are not a valid key pair: %w",
+			own.Namespace, own.Name, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, err)
 	}
 	access.TLS.Certificates = []tls.Certificate{pair}
 	return access, nil
 }
 
-// Refused tells why a client that dials a host refuses the server, as far as the Secrets show that; nil where they show nothing against it. Members may still
-// serve with an older certificate for a minute after the Secret has changed.
+// VerifyServer returns an error if the Secrets show that a client that dials host would reject the server certificate. Members may still
+// serve the previous certificate for a minute after the Secret has changed.
 func (a Access) Refused(host string) error {
 	if len(a.server) == 0 {
 		return nil
@@ -77,17 +82,18 @@ func (a Access) Refused(host string) error {
 		chain.AddCert(c)
 	}
 	if _, err := a.server[0].Verify(x509.VerifyOptions{DNSName: host, Roots: a.TLS.RootCAs, Intermediates: chain}); err != nil {
-		return fmt.Errorf("the server certificate in Secret %q is refused by whoever dials %s: %w", a.Secret, host, err)
+		return fmt.Errorf("the server certificate in Secret %q is rejected by clients that connect to %s: %w", a.Secret, host, err)
 	}
 	return nil
 }
 
-// TurnsAway tells why members refuse a client's certificate, as far as the Secrets show that; nil where they ask for none.
+// VerifyClient returns an error if the Secrets show that members would reject a client certificate. It is nil if they require none.
 func (a Access) TurnsAway(client tls.Certificate) error {
 	if len(a.TLS.Certificates) == 0 || client.Leaf == nil {
 		return nil
 	}
-	if _, err := client.Leaf.Verify(x509.VerifyOptions{Roots: a.TLS.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
+	options := x509.VerifyOptions{Roots: a.TLS.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	if _, err := client.Leaf.Verify(options); err != nil {
 		return fmt.Errorf("%s in Secret %q did not sign the client's certificate: %w", caKey, a.Secret, err)
 	}
 	return nil
@@ -101,15 +107,16 @@ func secretOf(ctx context.Context, reader client.Reader, namespace, name string)
 	return secret, nil
 }
 
-// CheckMemberSecrets tells, as a terminal fault, why a member that starts now could not use the certificates in the Secrets that the cluster's spec names: its
-// Pod needs them to exist, and its peers and clients trust what ca.crt beside them signed. Members that run keep what they have read.
+// CheckMemberSecrets returns a terminal fault if a member that starts now could not use the TLS Secrets in the cluster's spec. Each must
+// exist, and its certificate must be signed by its ca.crt. Running members keep what they have already loaded.
 func CheckMemberSecrets(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, now time.Time) error {
 	spec := cluster.Spec.TLS
 	if spec == nil {
 		return nil
 	}
 	if spec.Client != nil && spec.Client.ServerSecretRef != nil {
-		if err := checkMemberSecret(ctx, reader, cluster.Namespace, "spec.tls.client.serverSecretRef", spec.Client.ServerSecretRef.Name, now); err != nil {
+		err := checkMemberSecret(ctx, reader, cluster.Namespace, "spec.tls.client.serverSecretRef", spec.Client.ServerSecretRef.Name, now)
+		if err != nil {
 			return err
 		}
 		if err := checkOperatorSecret(ctx, reader, cluster.Namespace, spec.Client, now); err != nil {
@@ -134,11 +141,11 @@ func checkMemberSecret(ctx context.Context, reader client.Reader, namespace, fie
 		return nil
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonMemberSecretInvalid,
-		"%s: no new member could start or be trusted with Secret %q: %w; have its certificate issued again", field, name, err)
+		"%s: no new member could start or be trusted with Secret %q: %w; reissue its certificate", field, name, err)
 }
 
-// checkOperatorSecret sees that members that start now let the operator in, which otherwise never finds the cluster: they trust the authority that lies beside the
-// server's certificate by then, and those that run may have read another.
+// checkOperatorSecret checks that a member that starts now accepts the operator, which otherwise could never reach the cluster. Such a
+// member trusts the current CA in the server Secret, while running members may have loaded another.
 func checkOperatorSecret(ctx context.Context, reader client.Reader, namespace string, spec *etcdv1alpha2.ClientTLS, now time.Time) error {
 	if spec.OperatorClientSecretRef == nil {
 		return nil
@@ -160,25 +167,28 @@ func checkOperatorSecret(ctx context.Context, reader client.Reader, namespace st
 		return nil
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonMemberSecretInvalid,
-		"spec.tls.client.operatorClientSecretRef: new members would refuse the etcd operator with Secret %q, as they trust the authority in Secret %q: %w; have its certificate issued again",
+		"spec.tls.client.operatorClientSecretRef: new members would refuse the etcd operator with Secret %q, "+
+			"because they trust the CA in Secret %q: %w; reissue its certificate",
 		spec.OperatorClientSecretRef.Name, server.Name, err)
 }
 
-// checkChain holds a certificate against its key and the authority that lies beside it.
+// checkChain verifies the certificate in a Secret's data against the key and the CA in the same data.
 func checkChain(data map[string][]byte, now time.Time) error {
 	pair, err := tls.X509KeyPair(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey])
 	if err != nil {
-		return fmt.Errorf("%s and %s are no key pair: %w", corev1.TLSCertKey, corev1.TLSPrivateKeyKey, err)
+		return fmt.Errorf("%s and %s are not a valid key pair: %w", corev1.TLSCertKey, corev1.TLSPrivateKeyKey, err)
 	}
 	roots, chain := x509.NewCertPool(), x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(data[caKey]) {
-		return fmt.Errorf("%s holds no certificate", caKey)
+		return fmt.Errorf("%s contains no certificate", caKey)
 	}
 	for _, raw := range pair.Certificate[1:] {
 		if c, err := x509.ParseCertificate(raw); err == nil {
 			chain.AddCert(c)
 		}
 	}
-	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: chain, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err = pair.Leaf.Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: chain, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	return err
 }

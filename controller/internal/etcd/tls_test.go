@@ -15,11 +15,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// A fake client is enough: it only hands out Secrets.
-func TestWhoeverDialsAServerMayRefuseIt(t *testing.T) {
+func TestServerCertificateIsVerifiedForTheDialedHost(t *testing.T) {
 	chain, key, err := cert.GenerateSelfSignedCertKey("etcd.tenant.svc", nil, []string{"*.etcd.tenant.svc"})
 	require.NoError(t, err)
-	_, authority := pem.Decode(chain)
+	_, issuerCA := pem.Decode(chain)
 	foreign, _, err := cert.GenerateSelfSignedCertKey("other", nil, nil)
 	require.NoError(t, err)
 	access := func(ca, server []byte) Access {
@@ -33,19 +32,19 @@ func TestWhoeverDialsAServerMayRefuseIt(t *testing.T) {
 		require.NoError(t, err)
 		return a
 	}
-	good := access(authority, chain)
+	good := access(issuerCA, chain)
 	require.NoError(t, good.Refused("etcd.tenant.svc"))
 	require.NoError(t, good.Refused("etcd-abcde.etcd.tenant.svc"))
 	require.ErrorContains(t, good.Refused("etcd-client.tenant.svc"), "not etcd-client.tenant.svc")
 	require.ErrorContains(t, access(foreign, chain).Refused("etcd.tenant.svc"), "unknown authority")
-	require.NoError(t, access(authority, nil).Refused("etcd.tenant.svc"), "cert-manager has not filled it yet: nothing can be said")
+	require.NoError(t, access(issuerCA, nil).Refused("etcd.tenant.svc"), "the certificate has not been issued yet")
 	require.NoError(t, Access{}.Refused("etcd.tenant.svc"), "a cluster without TLS")
 }
 
 func TestSecretsThatNewMembersCannotUse(t *testing.T) {
 	chain, key, err := cert.GenerateSelfSignedCertKey("etcd.tenant.svc", nil, nil)
 	require.NoError(t, err)
-	_, authority := pem.Decode(chain)
+	_, issuerCA := pem.Decode(chain)
 	foreign, foreignKey, err := cert.GenerateSelfSignedCertKey("other", nil, nil)
 	require.NoError(t, err)
 	check := func(ca, leaf, key []byte, now time.Time) error {
@@ -58,59 +57,62 @@ func TestSecretsThatNewMembersCannotUse(t *testing.T) {
 		return CheckMemberSecrets(t.Context(), fake.NewClientBuilder().WithObjects(secret).Build(), cluster, now)
 	}
 	now := time.Now()
-	require.NoError(t, check(authority, chain, key, now))
-	for says, err := range map[string]error{
-		"no key pair":          check(authority, chain, foreignKey, now),
-		"holds no certificate": check(nil, chain, key, now),
-		"unknown authority":    check(foreign, chain, key, now),
-		"expired":              check(authority, chain, key, now.AddDate(20, 0, 0)),
+	require.NoError(t, check(issuerCA, chain, key, now))
+	for want, err := range map[string]error{
+		"not a valid key pair":    check(issuerCA, chain, foreignKey, now),
+		"contains no certificate": check(nil, chain, key, now),
+		"unknown authority":       check(foreign, chain, key, now),
+		"expired":                 check(issuerCA, chain, key, now.AddDate(20, 0, 0)),
 	} {
-		require.ErrorContains(t, err, says)
+		require.ErrorContains(t, err, want)
 		require.ErrorContains(t, err, `spec.tls.peer.secretRef: no new member could start or be trusted with Secret "peer"`)
 		require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	}
 }
 
-// An authority that was issued anew takes the operator's access with it, but not before members start that have read it.
-func TestACertificateOfTheOperatorThatNewMembersRefuse(t *testing.T) {
+// A reissued CA locks the operator out, but only of members that start afterwards.
+func TestOperatorCertificateThatNewMembersReject(t *testing.T) {
 	chain, key, err := cert.GenerateSelfSignedCertKey("etcd.tenant.svc", nil, nil)
 	require.NoError(t, err)
-	_, authority := pem.Decode(chain)
-	former, formerKey, err := cert.GenerateSelfSignedCertKey("root", nil, nil)
+	_, issuerCA := pem.Decode(chain)
+	previous, previousKey, err := cert.GenerateSelfSignedCertKey("root", nil, nil)
 	require.NoError(t, err)
 	secret := func(name string, leaf, key []byte) *corev1.Secret {
 		return &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name},
-			Data:       map[string][]byte{caKey: authority, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
+			Data:       map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
 		}
 	}
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd"}}
 	cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{
-		ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}, OperatorClientSecretRef: &corev1.LocalObjectReference{Name: "client"},
+		ServerSecretRef:         &corev1.LocalObjectReference{Name: "server"},
+		OperatorClientSecretRef: &corev1.LocalObjectReference{Name: "client"},
 	}}
 	check := func(client *corev1.Secret) error {
-		return CheckMemberSecrets(t.Context(), fake.NewClientBuilder().WithObjects(secret("server", chain, key), client).Build(), cluster, time.Now())
+		reader := fake.NewClientBuilder().WithObjects(secret("server", chain, key), client).Build()
+		return CheckMemberSecrets(t.Context(), reader, cluster, time.Now())
 	}
 	require.NoError(t, check(secret("client", chain, key)))
-	for says, err := range map[string]error{
-		"unknown authority": check(secret("client", former, formerKey)),
+	for want, err := range map[string]error{
+		"unknown authority": check(secret("client", previous, previousKey)),
 		"not found":         check(secret("another", chain, key)),
 	} {
-		require.ErrorContains(t, err, says)
-		require.ErrorContains(t, err, `new members would refuse the etcd operator with Secret "client", as they trust the authority in Secret "server"`)
+		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, err,
+			`new members would refuse the etcd operator with Secret "client", because they trust the CA in Secret "server"`)
 		require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	}
 }
 
-func TestAccessWithCertificatesThatTheOperatorRequests(t *testing.T) {
+func TestClientTLSWithCertificatesThatTheOperatorRequests(t *testing.T) {
 	chain, key, err := cert.GenerateSelfSignedCertKey("etcd.tenant.svc", nil, nil)
 	require.NoError(t, err)
-	_, authority := pem.Decode(chain)
+	_, issuerCA := pem.Decode(chain)
 	secrets := fake.NewClientBuilder()
 	for _, name := range []string{"etcd-server-tls", "etcd-operator-client-tls"} {
 		secrets.WithObjects(&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name},
-			Data:       map[string][]byte{caKey: authority, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+			Data:       map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 		})
 	}
 	reader := secrets.Build()

@@ -19,21 +19,23 @@ import (
 // peerPort is where members listen for each other.
 const peerPort = 2380
 
-// Distrusts implements TrustDialer. A server may accept the handshake and refuse the certificate after it, so a request is made.
+// RejectsCA implements Dialer. It sends a request, because a server may reject the certificate only after the handshake.
 func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
 	address := net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
 	if t.Port == peerPort && d.Resolve.Address(address) != address {
-		return false // rules lead to ports for clients
+		return false // resolver rules point to client ports
 	}
 	if t.TLS == nil || len(t.TLS.Certificates) == 0 {
 		return false
 	}
 	config := t.TLS.Clone()
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &config.Certificates[0], nil } // also where the server names other authorities
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	// Send the certificate even if the server lists other CAs.
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &config.Certificates[0], nil }
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
+	transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var nd net.Dialer
 		return nd.DialContext(ctx, "tcp", d.Resolve.Address(address))
-	}}
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/version", nil)
 	if err != nil {
 		return false
@@ -46,7 +48,8 @@ func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
 	return strings.Contains(err.Error(), "unknown certificate authority")
 }
 
-// PeerOf is a member as the others see it, with the certificate that one would have which starts now; without TLS where peers use none that a Secret holds.
+// PeerTarget returns a member's peer endpoint, with the certificate that a member that starts now would present. TLS is nil if the
+// cluster has no peer Secret.
 func PeerOf(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string) (Target, error) {
 	target := Target{Host: host, Port: peerPort}
 	if cluster.PeerSecret() == "" {

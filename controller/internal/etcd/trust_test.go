@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
 )
 
-// A running etcd knows the authority that it has read at its start, whatever lies in the Secret by now.
-func TestAnAuthorityThatARunningMemberDoesNotKnow(t *testing.T) {
+// A running etcd trusts the CA that it loaded at startup, whatever the Secret contains now.
+func TestRunningMemberRejectsAnUnknownCA(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
@@ -35,7 +35,7 @@ func TestAnAuthorityThatARunningMemberDoesNotKnow(t *testing.T) {
 	serve(t, filepath.Join(dir, "data"), "--listen-peer-urls=https://"+address, "--peer-client-cert-auth",
 		"--peer-trusted-ca-file="+file("ca", chain), "--peer-cert-file="+file("crt", chain), "--peer-key-file="+file("key", key))
 
-	distrusts := func(leaf, leafKey []byte) bool {
+	rejects := func(leaf, leafKey []byte) bool {
 		secret := &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "peer"},
 			Data:       map[string][]byte{caKey: chain, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: leafKey},
@@ -49,6 +49,6 @@ func TestAnAuthorityThatARunningMemberDoesNotKnow(t *testing.T) {
 		require.NoError(t, err)
 		return NetDialer{}.Distrusts(t.Context(), target)
 	}
-	require.Eventually(t, func() bool { return distrusts(others, othersKey) }, 30*time.Second, 100*time.Millisecond)
-	require.False(t, distrusts(chain, key))
+	require.Eventually(t, func() bool { return rejects(others, othersKey) }, 30*time.Second, 100*time.Millisecond)
+	require.False(t, rejects(chain, key))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// DisarmNoSpace clears the cluster's NOSPACE alarms through the first target that accepts the request. Each target gets AskTimeout.
+// DisarmNoSpace clears the cluster's NOSPACE alarms through the first target that accepts the request. Each target gets RequestTimeout.
 // Repeating the call is harmless. With probe, it then verifies that etcd accepts a write, which any other active alarm would reject.
 func (a *Asker) DisarmNoSpace(ctx context.Context, probe bool, targets ...etcd.Target) error {
 	var failures error

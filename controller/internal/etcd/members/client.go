@@ -23,7 +23,7 @@ func (a *Asker) ReadOne(ctx context.Context, target etcd.Target) error {
 	return login.ReadOne(ctx)
 }
 
-// AsRoot logs in with what spec.auth names, where auth is on.
+// AsRoot returns the target with root's password from spec.auth. It returns the target unchanged if auth is disabled.
 func (a *Asker) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target) (etcd.Target, error) {
 	name := RootSecret(cluster.Object)
 	if name == "" {
@@ -37,7 +37,7 @@ func (a *Asker) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, 
 	return target, nil
 }
 
-// rootUser is the only user that the operator creates, whatever name the Secret has.
+// rootUser is the only user that the operator creates, regardless of the user name in the Secret.
 const rootUser = "root"
 
 // AdminTarget returns a member with credentials for administrative calls: the operator's client certificate, and root's password if
@@ -56,7 +56,7 @@ func (a *Asker) AdminTarget(ctx context.Context, cluster *unstructured.Unstructu
 	return a.AsRoot(ctx, cluster, target)
 }
 
-// RootSecret names the Secret of an EtcdCluster's login; empty where auth is off.
+// RootSecret returns the name of the Secret with root's password, or "" if auth is disabled.
 func RootSecret(cluster map[string]any) string {
 	if enabled, _, _ := unstructured.NestedBool(cluster, "spec", "auth", "enabled"); !enabled {
 		return ""
@@ -65,7 +65,7 @@ func RootSecret(cluster map[string]any) string {
 	return name
 }
 
-// Maintain does one thing for a member's database, for as long as one round of questions may take.
+// WithBackend connects to a member's backend and calls do, within RequestTimeout.
 func (a *Asker) Maintain(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Upkeep) error) error {
 	u, err := a.Dialer.DialUpkeep(member)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package members asks the members of an etcd cluster for what they say of themselves.
+// Package members queries and maintains the members of an EtcdCluster, with the credentials from its Secrets.
 package members
 
 import (
@@ -23,21 +23,21 @@ import (
 
 const (
 	clientPort = 2379
-	// AskTimeout bounds one round of questions: a member that takes longer is asked again in the next pass.
+	// RequestTimeout limits each call to a member. A slower member is queried again in the next reconcile.
 	AskTimeout = 3 * time.Second
 )
 
-// Asker asks members of etcd.
+// Connector connects to the members of clusters.
 type Asker struct {
 	Reader client.Reader // uncached
 	Dialer etcd.Dialer
 	TLS    TLSConfig
 }
 
-// TLSConfig gives the TLS configuration of a cluster's clients; nil means plaintext.
+// TLSConfig returns the TLS configuration for a cluster's clients; nil means plaintext.
 type TLSConfig func(ctx context.Context, cluster *unstructured.Unstructured) (*tls.Config, error)
 
-// FromSecrets reads the TLS configuration from the Secrets that a cluster's spec names. Reader is uncached.
+// FromSecrets returns a TLSConfig that reads the Secrets in a cluster's spec. reader should be uncached.
 func FromSecrets(reader client.Reader) TLSConfig {
 	return func(ctx context.Context, u *unstructured.Unstructured) (*tls.Config, error) {
 		cluster := &etcdv1alpha2.EtcdCluster{}
@@ -49,18 +49,18 @@ func FromSecrets(reader client.Reader) TLSConfig {
 	}
 }
 
-// ClusterID is written as etcd's own answer; an operator may pad it.
+// ClusterID returns status.clusterID as etcd formats it, without the zero padding that an operator may add.
 func ClusterID(cluster *unstructured.Unstructured) string {
 	id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID")
 	return strings.TrimLeft(id, "0")
 }
 
-// MemberTarget is a member under the name of its Host.
+// MemberTarget returns the client endpoint of a member.
 func MemberTarget(host string, config *tls.Config) etcd.Target {
 	return etcd.Target{Host: host, Port: clientPort, TLS: config}
 }
 
-// AskState asks one member for its state. What goes wrong stands in the answer; the reader is nil where nobody could be reached.
+// Status queries one member. Errors are reported in the result. The caller must close the reader, which is nil if dialing failed.
 func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, observed.Answer) {
 	reader, err := a.Dialer.Dial(target)
 	if err != nil {
@@ -73,8 +73,9 @@ func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, 
 		return reader, failure(err)
 	}
 	return reader, observed.Answer{
-		Asked: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors, Learner: s.Learner, DBSize: s.DBSize,
-		Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID, Version: s.Version, DBInUse: s.DBInUse,
+		Asked: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors,
+		Learner: s.Learner, Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID,
+		Version: s.Version, DBSize: s.DBSize, DBInUse: s.DBInUse,
 	}
 }
 
@@ -82,10 +83,11 @@ func failure(err error) observed.Answer {
 	return observed.Answer{Asked: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
-// MemberHosts are the names under which a cluster's own members answer.
+// MemberHosts returns the DNS names of the members that the cluster owns.
 func (a *Asker) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) ([]string, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := a.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}); err != nil {
+	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
+	if err := a.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}
 	var hosts []string
@@ -97,39 +99,39 @@ func (a *Asker) MemberHosts(ctx context.Context, cluster *unstructured.Unstructu
 	return hosts, nil
 }
 
-// AskRevisions asks members of a cluster for their states, all at once.
+// Statuses queries the given members in parallel.
 func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []observed.Answer {
-	answers := make([]observed.Answer, len(hosts))
+	results := make([]observed.Answer, len(hosts))
 	config, err := a.TLS(ctx, cluster)
 	Each(len(hosts), func(i int) {
 		if err != nil {
-			answers[i].Error = status.Brief(err.Error())
+			results[i].Error = status.Brief(err.Error())
 			return
 		}
-		// A password is the second choice: logging in with one is slow and needs quorum.
+		// Try the password last, because logging in with it is slow and needs quorum.
 		target := MemberTarget(hosts[i], config)
-		if answers[i] = a.askOnce(ctx, target); !answers[i].Unauthorized || RootSecret(cluster.Object) == "" {
+		if results[i] = a.statusOnce(ctx, target); !results[i].Unauthorized || RootSecret(cluster.Object) == "" {
 			return
 		}
 		if target, err := a.AsRoot(ctx, cluster, target); err != nil {
-			answers[i].Error = status.Brief(err.Error())
+			results[i].Error = status.Brief(err.Error())
 		} else {
-			answers[i] = a.askOnce(ctx, target)
+			results[i] = a.statusOnce(ctx, target)
 		}
 	})
-	return answers
+	return results
 }
 
-func (a *Asker) askOnce(ctx context.Context, target etcd.Target) observed.Answer {
-	reader, answer := a.AskState(ctx, target)
+func (a *Asker) statusOnce(ctx context.Context, target etcd.Target) observed.Answer {
+	reader, result := a.AskState(ctx, target)
 	if reader != nil {
 		_ = reader.Close()
 	}
-	return answer
+	return result
 }
 
-// AskHashes compares the members at the highest revision that each of them has. Hashes count only where all have compacted equally far, as what is
-// compacted is not hashed.
+// FetchHashes sets each member's hash at the highest revision that all of them have. Compacted revisions are not hashed, so hashes are
+// comparable only between members with the same compaction revision.
 func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
 	var revision int64
 	for i := range members {
@@ -157,7 +159,7 @@ func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Re
 	}
 }
 
-// Each does something for all of n at once, and waits for the last.
+// InParallel calls f for 0 to n-1 concurrently, and waits for all calls.
 func Each(n int, f func(i int)) {
 	var group sync.WaitGroup
 	for i := range n {

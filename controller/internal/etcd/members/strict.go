@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 )
 
-// Whole lists EtcdMembers only if all of each could be read: one without its conditions would count as not ready, and a cluster with data as one that needs no
-// safety copy.
+// StrictReader fails a list of EtcdMembers if any of them could be decoded only in part. A member without its conditions would count as
+// not ready, and a cluster with data would then seem to need no safety snapshot.
 type Whole struct{ client.Reader }
 
 // List implements client.Reader.

@@ -1,4 +1,4 @@
-// Package quorum counts votes. It is pure: facts in, verdicts out.
+// Package quorum does the quorum arithmetic of an etcd cluster. It has no dependencies and no side effects.
 package quorum
 
 import (
@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// Member is what one EtcdMember says of itself.
+// Member is the state of one EtcdMember.
 type Member struct {
 	Name  string
 	Ready bool // condition Ready is True
-	Voter bool // status.isVoter; a learner is no voter
-	// Since is when Ready changed last; zero where that is not known.
+	Voter bool // status.isVoter; false for a learner
+	// Since is when Ready last changed, or zero if unknown.
 	Since time.Time
 	// Current is false for a member that an earlier incarnation of the cluster owns (owner UID differs) or that is being deleted.
 	Current bool
 }
 
-// Verdict says whether a cluster can serve.
+// Verdict is the result of Count.
 type Verdict struct {
 	ReadyVoters int
 	Voters      int
 	Needed      int // voters/2 + 1; at least 1
-	// LostAt is when the quorum was lost, by the times that the members tell; zero while there is one.
+	// LostAt is when the quorum was lost, according to the members' transition times. It is zero while there is a quorum.
 	LostAt time.Time
 }
 
-// CanServe is true when the ready voters reach the quorum.
+// CanServe reports whether the ready voters form a quorum.
 func (v Verdict) CanServe() bool { return v.ReadyVoters >= v.Needed }
 
-// Count counts the votes of the current members. Neither the cluster's Available condition nor its readyMembers takes part: the first appears before any
-// member is ready, the second is stale while a member is being added.
+// Count counts the current voters. It ignores the cluster's own status: the Available condition appears before any member is ready, and
+// readyMembers is stale while a member is being added.
 func Count(members []Member) Verdict {
 	var v Verdict
 	var down []time.Time
@@ -48,15 +48,16 @@ func Count(members []Member) Verdict {
 	v.Needed = Of(v.Voters)
 	if spare := v.Voters - v.Needed; len(down) > spare && spare >= 0 {
 		slices.SortFunc(down, time.Time.Compare)
-		v.LostAt = down[spare] // as many may fail; with this one it was one more
+		v.LostAt = down[spare] // the first failure beyond what the cluster tolerates
 	}
 	return v
 }
 
-// Of is the quorum of n voters: n/2 + 1.
+// Of returns the quorum of n voters.
 func Of(n int) int { return n/2 + 1 }
 
-// Step is the next size on the way from one number of members to another. It is odd, so that whoever stops there has a cluster that bears what its size promises.
+// NextSize returns the next cluster size when scaling from one size to another. It is odd, so that the cluster has the full fault
+// tolerance of its size if the scaling stops there.
 func Step(from, to int) int {
 	switch {
 	case from < to:
@@ -67,7 +68,7 @@ func Step(from, to int) int {
 	return to
 }
 
-// Shrinks tells that a cluster keeps its quorum while its last voters leave one by one, until so many are left. Healthy says of each voter whether it is.
+// CanShrink reports whether a cluster keeps its quorum while voters are removed one by one from the end of healthy, until to remain.
 func Shrinks(healthy []bool, to int) bool {
 	up := 0
 	for i, one := range healthy {

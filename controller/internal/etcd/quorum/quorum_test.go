@@ -18,13 +18,13 @@ func TestCount(t *testing.T) {
 		want    Verdict
 		serve   bool
 	}{
-		{"nobody", nil, Verdict{ReadyVoters: 0, Voters: 0, Needed: 1}, false},
+		{"no members", nil, Verdict{ReadyVoters: 0, Voters: 0, Needed: 1}, false},
 		{"one", []Member{voter}, Verdict{ReadyVoters: 1, Voters: 1, Needed: 1}, true},
 		{"one of three is down", []Member{voter, voter, down}, Verdict{ReadyVoters: 2, Voters: 3, Needed: 2}, true},
 		{"two of three are down", []Member{voter, down, down}, Verdict{ReadyVoters: 1, Voters: 3, Needed: 2}, false},
 		{"a learner has no vote", []Member{voter, learner}, Verdict{ReadyVoters: 1, Voters: 1, Needed: 1}, true},
 		{"only a learner", []Member{learner}, Verdict{ReadyVoters: 0, Voters: 0, Needed: 1}, false},
-		{"members of the former cluster do not count", []Member{old, old, old}, Verdict{ReadyVoters: 0, Voters: 0, Needed: 1}, false},
+		{"members of the previous cluster", []Member{old, old, old}, Verdict{ReadyVoters: 0, Voters: 0, Needed: 1}, false},
 		{"two of four are down", []Member{voter, voter, down, down}, Verdict{ReadyVoters: 2, Voters: 4, Needed: 3}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestCount(t *testing.T) {
 	}
 }
 
-// Whatever the members do, no step ends at an even number, goes past the target, or takes so many away that the healthy ones are no quorum of what is left.
+// No step ends at an even size, overshoots the target, or leaves the remaining healthy members without a quorum.
 func TestStepsKeepTheQuorum(t *testing.T) {
 	for from := 1; from <= 9; from++ {
 		for to := 1; to <= 9; to += 2 {
@@ -72,8 +72,8 @@ func TestLostAt(t *testing.T) {
 	up := Member{Ready: true, Voter: true, Current: true, Since: at(9)}
 	down := func(minute int) Member { return Member{Voter: true, Current: true, Since: at(minute)} }
 	require.Zero(t, Count([]Member{up, up, down(3)}).LostAt, "two of three serve")
-	require.Equal(t, at(3), Count([]Member{down(3), up, down(1)}).LostAt, "with the second it was lost")
-	require.Equal(t, at(2), Count([]Member{down(7), down(2), down(1)}).LostAt, "a third that comes and goes changes nothing")
+	require.Equal(t, at(3), Count([]Member{down(3), up, down(1)}).LostAt, "the second failure lost the quorum")
+	require.Equal(t, at(2), Count([]Member{down(7), down(2), down(1)}).LostAt, "a third failure changes nothing")
 	require.Equal(t, at(4), Count([]Member{down(4)}).LostAt)
 	require.Zero(t, Count(nil).LostAt)
 }

@@ -17,7 +17,8 @@ import (
 // AutoscalerKind is the kind of VerticalPodAutoscalers.
 var AutoscalerKind = schema.GroupVersionKind{Group: "autoscaling.k8s.io", Version: "v1", Kind: "VerticalPodAutoscaler"}
 
-// Autoscaler names the VerticalPodAutoscaler that owns the resources; empty where none does. What it gives would look like an edit for ever.
+// Autoscaler describes the VerticalPodAutoscaler that manages the cluster's resources, or returns "" if there is none. The values that
+// it sets would otherwise look like a permanent difference from the spec.
 func Autoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(AutoscalerKind.GroupVersion().WithKind(AutoscalerKind.Kind + "List"))

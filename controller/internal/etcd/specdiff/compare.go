@@ -14,7 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// etcdContainer is the name that the operator gives to etcd in a member's Pod.
+// etcdContainer is the name of the etcd container in a member's Pod.
 const etcdContainer = "etcd"
 
 func (m Member) container() *corev1.Container {
@@ -29,32 +29,34 @@ func (m Member) container() *corev1.Container {
 	return nil
 }
 
-// Crashed tells that the member's etcd has ended, and waits for its next start.
+// Crashed reports whether the member's etcd has exited and is waiting to be restarted.
 func (m Member) Crashed() bool {
 	return m.Pod != nil && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.Name == etcdContainer && (c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil)
 	})
 }
 
-// HasResources tells that the member is made with these resources, and that its container, where there is one, has them. More than that does not matter: a LimitRange may have added it.
+// HasResources reports whether the member's spec and its container, if any, have these resources. Additional resources on the container
+// are ignored, because a LimitRange may have added them.
 func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 	c := m.container()
-	return SameResources(m.Spec.Resources, want) && (c == nil || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
+	return SameResources(m.Spec.Resources, want) &&
+		(c == nil || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
 }
 
-func has(there, wanted corev1.ResourceList) bool {
+func has(actual, wanted corev1.ResourceList) bool {
 	for name, amount := range wanted {
-		if q, ok := there[name]; !ok || q.Cmp(amount) != 0 {
+		if q, ok := actual[name]; !ok || q.Cmp(amount) != 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// bound tells that the member has its volume. One that is still to come has the size that was asked for.
+// bound reports whether the member's volume is provisioned. A pending volume will get the requested size.
 func (m Member) bound() bool { return m.Claim != nil && len(m.Claim.Status.Capacity) > 0 }
 
-// HasVolume tells that the member's volume has this size. A larger one will do.
+// HasVolume reports whether the member's volume has at least this size.
 func (m Member) HasVolume(size resource.Quantity) bool {
 	if m.Claim == nil {
 		return false
@@ -63,12 +65,12 @@ func (m Member) HasVolume(size resource.Quantity) bool {
 	return has.Cmp(size) >= 0
 }
 
-// HasClass tells that the member's volume is of this StorageClass.
+// HasClass reports whether the member's volume has this StorageClass.
 func (m Member) HasClass(name string) bool {
 	return m.Claim != nil && m.Claim.Spec.StorageClassName != nil && *m.Claim.Spec.StorageClassName == name
 }
 
-// SameResources compares what Kubernetes makes of them: what is limited and not requested is requested like that.
+// SameResources compares resources after Kubernetes' defaulting, in which a missing request equals the limit.
 func SameResources(a, b corev1.ResourceRequirements) bool {
 	return equality.Semantic.DeepEqual(a.Limits, b.Limits) && equality.Semantic.DeepEqual(requests(a), requests(b))
 }
@@ -80,8 +82,8 @@ func requests(r corev1.ResourceRequirements) corev1.ResourceList {
 	return all
 }
 
-// hasVersion tells that the member is made with this version, and runs no other. For that, image and status have to agree: the status lags behind a restart, and a
-// mirror may name images as it likes.
+// hasVersion reports whether the member's spec has this version and the member runs no other. Another version counts only if image and
+// status agree on it: the status lags behind a restart, and a mirror may use any image name.
 func (m Member) hasVersion(want string) bool {
 	c, runs := m.container(), m.Status.Version
 	if c == nil || runs == "" || runs == want {
@@ -91,7 +93,7 @@ func (m Member) hasVersion(want string) bool {
 	return m.Spec.Version == want && !strings.HasSuffix(image, ":v"+runs)
 }
 
-// HasOptions tells that the member is made with these options, and that its container, where there is one, was started with them.
+// HasOptions reports whether the member's spec has these options, and its container, if any, was started with them.
 func (m Member) HasOptions(want *etcdv1alpha2.EtcdOptions) bool {
 	c := m.container()
 	return SameOptions(m.Spec.Options, want) && (c == nil || SameOptions(optionsOf(c), want))
@@ -99,7 +101,7 @@ func (m Member) HasOptions(want *etcdv1alpha2.EtcdOptions) bool {
 
 func optionsOf(c *corev1.Container) *etcdv1alpha2.EtcdOptions {
 	o := &etcdv1alpha2.EtcdOptions{}
-	for _, arg := range append(append([]string{}, c.Command...), c.Args...) {
+	for _, arg := range slices.Concat(c.Command, c.Args) {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		number, _ := strconv.ParseInt(value, 10, 64)
 		switch name {
@@ -116,13 +118,13 @@ func optionsOf(c *corev1.Container) *etcdv1alpha2.EtcdOptions {
 	return o
 }
 
-// SameOptions compares what etcd makes of them, and not how they are written.
+// SameOptions compares options by their effect on etcd.
 func SameOptions(a, b *etcdv1alpha2.EtcdOptions) bool { return tuningOf(a) == tuningOf(b) }
 
-// tuning is what options come to.
+// tuning is the canonical form of EtcdOptions. Its JSON is hashed into request names and must not change.
 type tuning struct {
 	Quota      int64  `json:"quota"`
-	Snapshots  int64  `json:"snapshots,omitempty"` // 0: etcd's own number
+	Snapshots  int64  `json:"snapshots,omitempty"` // 0 is etcd's default
 	Compaction string `json:"compaction,omitempty"`
 }
 
@@ -138,7 +140,7 @@ func tuningOf(o *etcdv1alpha2.EtcdOptions) tuning {
 	return t
 }
 
-// compaction is empty where etcd does none by itself. It reads a plain number as hours, unless revisions are meant.
+// compaction returns the canonical retention, or "" if automatic compaction is off. In periodic mode a plain number means hours.
 func compaction(mode, retention string) string {
 	if mode == "revision" {
 		if n, _ := strconv.ParseInt(retention, 10, 64); n > 0 {
@@ -156,13 +158,21 @@ func compaction(mode, retention string) string {
 	return kept.String()
 }
 
-// defaultQuota is what etcd takes without the option.
+// defaultQuota is etcd's default.
 const defaultQuota = 2 << 30
 
-// Quota is the size at which etcd refuses writes.
+// Quota returns the database size at which etcd rejects writes.
 func Quota(o *etcdv1alpha2.EtcdOptions) int64 {
 	if o != nil && o.QuotaBackendBytes != nil && *o.QuotaBackendBytes > 0 {
 		return *o.QuotaBackendBytes
 	}
 	return defaultQuota
+}
+
+// RunningQuota returns the quota that the member's etcd was started with, or that of its spec while it has no Pod.
+func (m Member) RunningQuota() int64 {
+	if c := m.container(); c != nil {
+		return Quota(optionsOf(c))
+	}
+	return Quota(m.Spec.Options)
 }

@@ -15,17 +15,17 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// Edit is one part of a spec that has not reached every member.
+// Edit is a part of the spec that has not been rolled out to every member.
 type Edit struct {
 	Type opsv1alpha1.Type
-	// Wanted is the value, in one spelling.
+	// Wanted is the desired value in canonical form. Its JSON is hashed into request names.
 	Wanted any
-	// Members do not have it.
+	// Members are the names of the members that lack it.
 	Members []string
 }
 
-// Edits lists what a spec asks for and members do not have, in the order in which it is brought to them: volume and memory before options, as a larger quota wants
-// more of both, and the version last. It compares values, and not how they are written.
+// Edits returns the differences between a spec and the members, in rollout order: volume and resources before options, because a larger
+// quota needs more of both, and the version last. Values are compared by meaning, not by spelling.
 func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 	var edits []Edit
 	for _, part := range []struct {
@@ -51,10 +51,12 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 	return edits
 }
 
-// Request is the one that brings an edit to the members: that among those which were made, or a new one without a UID. It is named after the cluster, the type, the wanted
-// value and the attempt, so that nothing is made twice, a restored cluster gets requests of its own, and an edit that was taken back and made again is not swallowed. One that
-// was denied or has failed stands for its edit until somebody deletes it.
-func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, made ...opsv1alpha1.EtcdOpsRequest) (*opsv1alpha1.EtcdOpsRequest, error) {
+// Request returns the request that rolls out the edit: one of the existing requests, or a new one without a UID.
+//
+// Its name is derived from the cluster's UID, the type, the desired value and the attempt. So no request is created twice, a restored
+// cluster gets its own requests, and an edit that is reverted and repeated gets a new one. A denied or failed request keeps representing
+// its edit until it is deleted.
+func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest) (*opsv1alpha1.EtcdOpsRequest, error) {
 	parts := []any{cluster.UID, e.Type, e.Wanted}
 	for attempt := 1; ; attempt++ {
 		raw, err := json.Marshal(parts)
@@ -63,25 +65,26 @@ func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, made ...opsv1alpha1.Etc
 		}
 		sum := sha256.Sum256(raw)
 		name := fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(e.Type)), hex.EncodeToString(sum[:4]))
-		i := slices.IndexFunc(made, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == name })
+		i := slices.IndexFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == name })
 		if i < 0 {
-			return e.named(cluster, name), nil
+			return e.newRequest(cluster, name), nil
 		}
-		if phase := made[i].Status.Phase; phase != opsv1alpha1.Successful && phase != opsv1alpha1.Skipped {
-			return &made[i], nil
+		if phase := existing[i].Status.Phase; phase != opsv1alpha1.Successful && phase != opsv1alpha1.Skipped {
+			return &existing[i], nil
 		}
 		parts = append(parts[:3:3], attempt)
 	}
 }
 
-func (e Edit) named(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1alpha1.EtcdOpsRequest {
+func (e Edit) newRequest(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1alpha1.EtcdOpsRequest {
 	var annotations map[string]string
 	if e.Type == opsv1alpha1.UpdateVersion {
 		annotations = map[string]string{opsv1alpha1.AnnotationForVersion: fmt.Sprint(e.Wanted)}
 	}
 	return &opsv1alpha1.EtcdOpsRequest{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: name, Labels: map[string]string{opsv1alpha1.LabelEdited: cluster.Name}, Annotations: annotations,
+			Namespace: cluster.Namespace, Name: name,
+			Labels: map[string]string{opsv1alpha1.LabelEdited: cluster.Name}, Annotations: annotations,
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		},
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: cluster.Name}, Type: e.Type},

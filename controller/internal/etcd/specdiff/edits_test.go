@@ -31,28 +31,34 @@ func running(version string, resources corev1.ResourceRequirements, options *etc
 	return []Member{{EtcdMember: m}}
 }
 
-// What is only written differently is no edit.
-func TestSpellingIsNoEdit(t *testing.T) {
-	for name, c := range map[string]struct{ want, has etcdv1alpha2.EtcdOptions }{
-		"hours":                     {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "periodic", AutoCompactionRetention: "1"}, etcdv1alpha2.EtcdOptions{AutoCompactionRetention: "60m"}},
-		"no compaction":             {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "0"}, etcdv1alpha2.EtcdOptions{}},
-		"the quota of etcd's own":   {etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](2 << 30)}, etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](0)}},
-		"leading zeros of a number": {etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "0100"}, etcdv1alpha2.EtcdOptions{AutoCompactionMode: "revision", AutoCompactionRetention: "100"}},
+func TestEquivalentValuesAreNotEdits(t *testing.T) {
+	type options = etcdv1alpha2.EtcdOptions
+	for name, c := range map[string]struct{ want, has options }{
+		"hours":         {options{AutoCompactionMode: "periodic", AutoCompactionRetention: "1"}, options{AutoCompactionRetention: "60m"}},
+		"no compaction": {options{AutoCompactionMode: "revision", AutoCompactionRetention: "0"}, options{}},
+		"default quota": {options{QuotaBackendBytes: ptr.To[int64](2 << 30)}, options{QuotaBackendBytes: ptr.To[int64](0)}},
+		"leading zeros": {
+			options{AutoCompactionMode: "revision", AutoCompactionRetention: "0100"},
+			options{AutoCompactionMode: "revision", AutoCompactionRetention: "100"},
+		},
 	} {
 		require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Options: &c.want}, running("", memory("", ""), &c.has)), name)
 	}
 	for _, r := range [][2]corev1.ResourceRequirements{
-		{memory("1Gi", "1Gi"), memory("", "1024Mi")}, {memory("0.5Gi", "1073741824"), memory("512Mi", "1Gi")}, {{Requests: corev1.ResourceList{}}, {}},
+		{memory("1Gi", "1Gi"), memory("", "1024Mi")}, {memory("0.5Gi", "1073741824"), memory("512Mi", "1Gi")},
+		{{Requests: corev1.ResourceList{}}, {}},
 	} {
 		require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Resources: r[0]}, running("", r[1], nil)), "%v", r)
 	}
 }
 
 func TestEditsComeInOrder(t *testing.T) {
-	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi"), Options: &etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](4 << 30)}}
+	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi")}
+	want.Options = &etcdv1alpha2.EtcdOptions{QuotaBackendBytes: ptr.To[int64](4 << 30)}
 	want.Storage.Size = resource.MustParse("8Gi")
 	members := running("3.6.11", memory("", "512Mi"), nil)
-	members[0].Claim = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("4Gi")}}}
+	members[0].Claim = &corev1.PersistentVolumeClaim{}
+	members[0].Claim.Status.Capacity = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("4Gi")}
 	edits := Edits(want, members)
 	var order []opsv1alpha1.Type
 	names := map[string]bool{}
@@ -65,23 +71,28 @@ func TestEditsComeInOrder(t *testing.T) {
 			names[r.Name] = true
 		}
 	}
-	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion}, order)
+	require.Equal(t, []opsv1alpha1.Type{
+		opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion,
+	}, order)
 	require.Len(t, names, 8, "a restored cluster gets requests of its own")
 }
 
-func TestAVolumeThatIsStillToComeIsNoEdit(t *testing.T) {
+func TestPendingVolumeIsNotAnEdit(t *testing.T) {
 	members := running("3.6.11", memory("", ""), nil)
 	members[0].Claim = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}}
-	require.Empty(t, Edits(etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("8Gi")}}, members))
+	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("8Gi")}}
+	require.Empty(t, Edits(want, members))
 }
 
-func TestTheSameEditMadeAgainIsNotSwallowed(t *testing.T) {
+func TestRepeatedEditGetsANewRequest(t *testing.T) {
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "u"}}
 	edit := Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}
 	first, err := edit.Request(cluster)
 	require.NoError(t, err)
 	first.UID = "first"
-	for phase, again := range map[opsv1alpha1.Phase]bool{"": false, opsv1alpha1.Progressing: false, opsv1alpha1.Failed: false, opsv1alpha1.Denied: false, opsv1alpha1.Successful: true} {
+	for phase, again := range map[opsv1alpha1.Phase]bool{
+		"": false, opsv1alpha1.Progressing: false, opsv1alpha1.Failed: false, opsv1alpha1.Denied: false, opsv1alpha1.Successful: true,
+	} {
 		first.Status.Phase = phase
 		second, err := edit.Request(cluster, *first)
 		require.NoError(t, err)
@@ -95,25 +106,26 @@ func TestTheSameEditMadeAgainIsNotSwallowed(t *testing.T) {
 	}
 }
 
-// Somebody has patched the EtcdMember and left its Pod, or an autoscaler that is off by now has made that.
-func TestWhatRunsCounts(t *testing.T) {
+// A Pod can differ from its EtcdMember: a user patched only the member, or an autoscaler that is now off changed the Pod.
+func TestEditsConsiderTheRunningPod(t *testing.T) {
 	want := etcdv1alpha2.EtcdClusterSpec{Version: "3.6.16", Resources: memory("", "1Gi")}
 	for name, c := range map[string]struct {
 		runs string
 		pod  func(*corev1.Container)
 		edit opsv1alpha1.Type
 	}{
-		"former memory":      {"3.6.16", func(c *corev1.Container) { c.Resources = memory("", "512Mi") }, opsv1alpha1.VerticalScaling},
-		"former flags":       {"3.6.16", func(c *corev1.Container) { c.Args = []string{"--snapshot-count=5"} }, opsv1alpha1.Reconfigure},
-		"former version":     {"3.6.11", func(c *corev1.Container) { c.Image = "mirror/etcd:v3.6.11@sha256:00" }, opsv1alpha1.UpdateVersion},
-		"a status that lags": {"3.6.11", func(*corev1.Container) {}, ""},
-		"a digest":           {"3.6.16", func(c *corev1.Container) { c.Image = "mirror/etcd@sha256:00" }, ""},
-		"defaults":           {"3.6.16", func(c *corev1.Container) { c.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("1") }, ""},
+		"old memory":   {"3.6.16", func(c *corev1.Container) { c.Resources = memory("", "512Mi") }, opsv1alpha1.VerticalScaling},
+		"old flags":    {"3.6.16", func(c *corev1.Container) { c.Args = []string{"--snapshot-count=5"} }, opsv1alpha1.Reconfigure},
+		"old version":  {"3.6.11", func(c *corev1.Container) { c.Image = "mirror/etcd:v3.6.11@sha256:00" }, opsv1alpha1.UpdateVersion},
+		"stale status": {"3.6.11", func(*corev1.Container) {}, ""},
+		"a digest":     {"3.6.16", func(c *corev1.Container) { c.Image = "mirror/etcd@sha256:00" }, ""},
+		"defaults":     {"3.6.16", func(c *corev1.Container) { c.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("1") }, ""},
 	} {
 		members := running(want.Version, want.Resources, nil)
 		etcd := corev1.Container{Name: "etcd", Image: "etcd:v3.6.16", Resources: memory("1Gi", "1Gi")}
 		c.pod(&etcd)
-		members[0].Status.Version, members[0].Pod = c.runs, &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "sidecar"}, etcd}}}
+		members[0].Status.Version = c.runs
+		members[0].Pod = &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "sidecar"}, etcd}}}
 		var found opsv1alpha1.Type
 		for _, e := range Edits(want, members) {
 			found += e.Type

@@ -1,5 +1,5 @@
-// Package specdiff tells what an EtcdCluster's spec asks for and its running members do not have. The operator hands replicas on, and everything else only to members that
-// it makes later.
+// Package specdiff compares an EtcdCluster's spec with what its members run. The operator applies replicas itself, but everything else
+// only to members that it creates later.
 package specdiff
 
 import (
@@ -15,14 +15,14 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// Member is an EtcdMember with what it runs in.
+// Member is an EtcdMember with its Pod and its volume claim.
 type Member struct {
 	*etcdv1alpha2.EtcdMember
-	Pod   *corev1.Pod                   // nil while there is none
-	Claim *corev1.PersistentVolumeClaim // of its volume; nil where there is none
+	Pod   *corev1.Pod                   // nil if there is none
+	Claim *corev1.PersistentVolumeClaim // nil if there is none
 }
 
-// Members reads those of a cluster, by name. Whoever changes them by that reads uncached.
+// Members returns a cluster's members, sorted by name. Use an uncached reader if the result leads to a change.
 func Members(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) ([]Member, error) {
 	in := []client.ListOption{client.InNamespace(cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}}
 	members, pods, claims := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}

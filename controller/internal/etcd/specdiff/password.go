@@ -11,8 +11,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// OtherRootSecret is the Secret that a wish names for root's password, where the cluster names another one; else empty. The cluster keeps its own for life, so only
-// the password can move.
+// OtherRootSecret returns the root Secret that the desired spec names, if the cluster uses a different one. The cluster's reference is
+// immutable, so only the password can be copied.
 func OtherRootSecret(want, has etcdv1alpha2.EtcdClusterSpec) string {
 	if rootSecret(has) == "" || rootSecret(want) == rootSecret(has) {
 		return ""
@@ -27,8 +27,10 @@ func rootSecret(spec etcdv1alpha2.EtcdClusterSpec) string {
 	return ""
 }
 
-// Password reads that other Secret, and tells whether the cluster's own has its password. One that is not there is empty.
-func Password(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, other string) (wanted *corev1.Secret, arrived bool, err error) {
+// ComparePassword reads the other Secret, and reports whether the cluster's Secret has the same password. A missing Secret is empty.
+func Password(
+	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, other string,
+) (wanted *corev1.Secret, same bool, err error) {
 	wanted, own := &corev1.Secret{}, &corev1.Secret{}
 	for name, secret := range map[string]*corev1.Secret{other: wanted, rootSecret(cluster.Spec): own} {
 		if err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {

@@ -2,25 +2,25 @@ package specdiff
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
-// VersionPath says why etcd cannot, or should not, go from one version to another; empty where it can.
+// CheckVersionChange explains why etcd cannot, or should not, change from one version to another. It is empty if the change is safe.
 func VersionPath(from, to string) string {
-	f, t := numbers(from), numbers(to)
+	f, t := parseVersion(from), parseVersion(to)
 	switch {
-	case f[0] != t[0]:
-		return "another major version takes a backup and a restore"
-	case t[1] < f[1]:
-		return "going back to an earlier minor version takes a backup and a restore"
-	case t[1] > f[1]+1:
-		return fmt.Sprintf("etcd takes one minor version at a time: go to %d.%d first", f[0], f[1]+1)
-	case f[1] == 5 && t[1] == 6 && f[2] < 26:
+	case f.Major() != t.Major():
+		return "changing the major version requires a backup and a restore"
+	case t.Minor() < f.Minor():
+		return "downgrading to an earlier minor version requires a backup and a restore"
+	case t.Minor() > f.Minor()+1:
+		return fmt.Sprintf("etcd upgrades one minor version at a time: go to %d.%d first", f.Major(), f.Minor()+1)
+	case f.Minor() == 5 && t.Minor() == 6 && f.Patch() < 26:
 		return "before 3.6 every member has to run 3.5.26 or later"
-	case f[1] == 6 && t[1] == 7 && f[2] < 11:
+	case f.Minor() == 6 && t.Minor() == 7 && f.Patch() < 11:
 		return "before 3.7 every member has to run 3.6.11 or later"
 	}
 	return ""
@@ -38,12 +38,12 @@ func MixedMinors(members []Member) bool {
 	return len(minors) > 1
 }
 
-// Misfit explains why the members cannot move to a version, judged by the versions that they run. It is empty if they can.
+// VersionConflict explains why the members cannot move from the versions that they run to another. It is empty if they can.
 func Misfit(members []Member, to string) string {
-	mixed := MixedMinors(members)
+	mixed, target := MixedMinors(members), parseVersion(to)
 	for _, m := range members {
 		runs := m.RunningVersion()
-		if runs == "" || mixed && numbers(runs)[0] == numbers(to)[0] && numbers(runs)[1] == numbers(to)[1]+1 {
+		if runs == "" || mixed && parseVersion(runs).Major() == target.Major() && parseVersion(runs).Minor() == target.Minor()+1 {
 			continue
 		}
 		if why := VersionPath(runs, to); why != "" {
@@ -53,10 +53,10 @@ func Misfit(members []Member, to string) string {
 	return ""
 }
 
-func numbers(version string) [3]int {
-	var n [3]int
-	for i, part := range strings.SplitN(version, ".", 3) {
-		n[i], _ = strconv.Atoi(part) // the CRD lets nothing else through
+// parseVersion returns 0.0 for an invalid version, which is then reported as another major version.
+func parseVersion(s string) *version.Version {
+	if v, err := version.ParseGeneric(s); err == nil {
+		return v
 	}
-	return n
+	return version.MajorMinor(0, 0)
 }
