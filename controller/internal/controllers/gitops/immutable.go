@@ -15,16 +15,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// immutable is a field that the API server lets nobody change of an EtcdCluster, and that a request brings.
+// immutable is an EtcdCluster field that cannot be updated, and that only a request can change.
 type immutable struct {
 	path string
-	// request is the one that was made, or a new one without a UID; nil where the members have what the field says.
+	// request returns the existing request, a new one without a UID, or nil if the members already match the field.
 	request func(*reconcileContext, context.Context) (*opsv1alpha1.EtcdOpsRequest, error)
 }
 
-// immutables are those in which the spec differs from the cluster, in the order in which they are brought. What no request can bring is left to the dry run, which refuses it.
+// immutables returns the immutable fields in which the spec differs from the cluster, in rollout order. A difference that no request can
+// apply is left to the dry run, which rejects it.
 func (p *reconcileContext) immutables() (fields []immutable) {
-	if !p.seen.Cluster.Started {
+	if !p.state.Cluster.Started {
 		return nil
 	}
 	want, has := p.etcd.Spec, p.cluster.Spec
@@ -35,18 +36,18 @@ func (p *reconcileContext) immutables() (fields []immutable) {
 		fields = append(fields, immutable{"spec.storage.storageClassName", (*reconcileContext).migration})
 	}
 	if want.TLS != nil && !equality.Semantic.DeepEqual(want.TLS, has.TLS) {
-		fields = append(fields, immutable{"spec.tls", (*reconcileContext).reconfiguration})
+		fields = append(fields, immutable{"spec.tls", (*reconcileContext).tlsChange})
 	}
 	return fields
 }
 
-// keepImmutables leaves those fields of the wanted cluster as the live one has them.
+// keepImmutables resets those fields of the desired cluster to their live values.
 func (p *reconcileContext) keepImmutables() error {
 	for _, field := range p.immutables() {
 		path := strings.Split(field.path, ".")
-		unstructured.RemoveNestedField(p.wanted.Object, path...)
+		unstructured.RemoveNestedField(p.desired.Object, path...)
 		if value, has, _ := unstructured.NestedFieldNoCopy(p.live.Object, path...); has {
-			if err := unstructured.SetNestedField(p.wanted.Object, value, path...); err != nil {
+			if err := unstructured.SetNestedField(p.desired.Object, value, path...); err != nil {
 				return err
 			}
 		}
@@ -54,14 +55,14 @@ func (p *reconcileContext) keepImmutables() error {
 	return nil
 }
 
-// ask is the request for an immutable field.
-type ask struct {
+// fieldRequest is the request for an immutable field.
+type fieldRequest struct {
 	path string
 	*opsv1alpha1.EtcdOpsRequest
 }
 
-// observeAsks finds the requests that the immutable fields ask for, and one of the Etcd's that is obsolete.
-func (p *reconcileContext) observeAsks(ctx context.Context) error {
+// observeFieldRequests finds the requests that the immutable fields need, and any obsolete request.
+func (p *reconcileContext) observeFieldRequests(ctx context.Context) error {
 	for _, field := range p.immutables() {
 		request, err := field.request(p, ctx)
 		if err != nil {
@@ -70,61 +71,61 @@ func (p *reconcileContext) observeAsks(ctx context.Context) error {
 		if request == nil {
 			continue
 		}
-		if request.UID == "" { // the EtcdCluster must not own it: it would take the request along when it is made anew
+		if request.UID == "" { // if the EtcdCluster owned it, recreating the cluster would delete it
 			request.OwnerReferences = []metav1.OwnerReference{{
 				APIVersion: gitopsv1alpha1.GroupVersion.String(), Kind: "Etcd", Name: p.etcd.Name, UID: p.etcd.UID, Controller: ptr.To(true),
 			}}
 		}
-		p.asks = append(p.asks, ask{field.path, request})
+		p.fieldRequests = append(p.fieldRequests, fieldRequest{field.path, request})
 	}
 	for i := range p.requests {
 		if r := &p.requests[i]; p.isObsolete(r) || p.supersededScaling(r) {
-			p.obsolete, p.seen.Cluster.Obsolete = r, r.Name
+			p.obsolete, p.state.Cluster.Obsolete = r, r.Name
 		}
 	}
 	return nil
 }
 
-// isObsolete tells that a request has changed nothing, and that the spec asks for it no more, or that its denial is old enough for another attempt.
+// isObsolete reports whether a request has not started, and is either no longer needed or was denied long enough ago to retry.
 func (p *reconcileContext) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if !metav1.IsControlledBy(r, p.etcd) || r.Status.StartedAt != nil || !r.DeletionTimestamp.IsZero() {
 		return false
 	}
-	asked := slices.ContainsFunc(p.asks, func(a ask) bool { return a.UID == r.UID })
+	asked := slices.ContainsFunc(p.fieldRequests, func(a fieldRequest) bool { return a.UID == r.UID })
 	if r.Status.Phase == opsv1alpha1.Denied {
-		return !asked || r.Status.CompletedAt != nil && p.Now().Sub(r.Status.CompletedAt.Time) >= deniedFor
+		return !asked || r.Status.CompletedAt != nil && p.Now().Sub(r.Status.CompletedAt.Time) >= denialTTL
 	}
 	return !asked && !r.Status.Phase.Terminal()
 }
 
-// observeAsk makes a request for an immutable field the next step.
-func (p *reconcileContext) observeAsk(a ask) {
-	step := &Step{Part: a.path, Asks: true, Mode: p.mode()}
+// setNextStep makes the request for an immutable field the next step.
+func (p *reconcileContext) setNextStep(a fieldRequest) {
+	step := &Step{Part: a.path, NeedsRequest: true, Policy: p.policy()}
 	switch {
 	case a.UID != "":
 		step.Request = requestOf(a.EtcdOpsRequest)
 	case recreates(a.EtcdOpsRequest):
-		step.Lacks = p.noBackupClass
+		step.NoBackupClass = p.noBackupClass
 	}
-	p.seen.Cluster.Next, p.asked = step, a.EtcdOpsRequest
+	p.state.Cluster.Next, p.request = step, a.EtcdOpsRequest
 }
 
-// rotation is named after the version of the Secret: a hash of the password would give a weak one away. Only the first attempt goes by itself, as whoever has
-// written the former password back would do so again.
+// rotation returns the request that changes root's password. It is named after the Secret's resource version, because a hash would
+// reveal a weak password. Only the first attempt is approved automatically: a client that wrote the old password back would do so again.
 func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
-	p.seen.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
+	p.state.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 	other := specdiff.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
 	secret, arrived, err := specdiff.Password(ctx, p.Reader, p.cluster, other)
 	if err != nil || arrived {
 		return nil, err
 	}
-	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.mode(), p.etcd.Generation}}
+	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.policy(), p.etcd.Generation}}
 	first, err := edit.Request(p.cluster)
 	if err != nil {
 		return nil, err
 	}
 	request, err := edit.Request(p.cluster, p.requests...)
-	if err == nil && request.UID == "" && request.Name == first.Name && p.mode() == "" {
+	if err == nil && request.UID == "" && request.Name == first.Name && p.policy() == "" {
 		autoApprove(request)
 	}
 	return request, err

@@ -20,19 +20,24 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// migrating is a commit of StorageClass fast, for volumes of the default class slow. The BackupClasses, by name, each back up one kind. The API server is a double.
+// migrating returns a commit of StorageClass fast for volumes of the default class slow, on a fake API server. classes maps the name of
+// each BackupClass to the kind that it backs up.
 func migrating(classes map[string]string) *reconcileContext {
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	for name, kind := range classes {
 		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{StrategyRef: backupstrategy.StrategyRef("s3"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}}}
+		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{
+			{StrategyRef: backupstrategy.StrategyRef("s3"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}},
+		}
 		objects.WithObjects(class)
 	}
 	p := &reconcileContext{
 		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
-		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wish"}},
+		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wrapper"}},
 		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
-		members:    []specdiff.Member{{Claim: &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}}, {}},
+		members: []specdiff.Member{
+			{Claim: &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}}, {},
+		},
 	}
 	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: ptr.To("fast"), Size: resource.MustParse("4Gi")}
 	return p
@@ -40,34 +45,34 @@ func migrating(classes map[string]string) *reconcileContext {
 
 func decided(t *testing.T, p *reconcileContext) Decision {
 	t.Helper()
-	p.seen, p.asks, p.noBackupClass = seen(), nil, ""
-	require.NoError(t, p.observeAsks(t.Context()))
-	for _, a := range p.asks {
-		p.observeAsk(a)
+	p.state, p.fieldRequests, p.noBackupClass = healthy(), nil, ""
+	require.NoError(t, p.observeFieldRequests(t.Context()))
+	for _, a := range p.fieldRequests {
+		p.setNextStep(a)
 	}
-	return Table.Decide(p.seen)
+	return Table.Decide(p.state)
 }
 
-func TestWhichBackupClassKeepsTheData(t *testing.T) {
+func TestBackupClassSelection(t *testing.T) {
 	require.Contains(t, decided(t, migrating(map[string]string{"a": "Postgres"})).Message, "no BackupClass backs up etcds")
 	p := migrating(map[string]string{"a": "Postgres", "b": "Etcd"})
-	require.Equal(t, "Ask", decided(t, p).Rule)
-	require.Equal(t, "b", p.asked.Spec.BackupClassName)
+	require.Equal(t, "CreateRequest", decided(t, p).Rule)
+	require.Equal(t, "b", p.request.Spec.BackupClassName)
 
 	p = migrating(map[string]string{"a": "Etcd", "b": "Etcd"})
 	require.Contains(t, decided(t, p).Message, "(a, b): name one")
 	p.etcd.Annotations = map[string]string{gitopsv1alpha1.AnnotationBackupClass: "a"}
-	require.Equal(t, "Ask", decided(t, p).Rule)
-	require.Equal(t, "a", p.asked.Spec.BackupClassName)
+	require.Equal(t, "CreateRequest", decided(t, p).Rule)
+	require.Equal(t, "a", p.request.Spec.BackupClassName)
 }
 
-func TestTheDefaultClassSpeltOutIsNoMigration(t *testing.T) {
+func TestNamingTheDefaultClassNeedsNoMigration(t *testing.T) {
 	p := migrating(nil)
 	p.etcd.Spec.Storage.StorageClassName = ptr.To("slow")
 	require.Equal(t, "Current", decided(t, p).Rule)
 }
 
-func TestWhatBecomesOfAMigration(t *testing.T) {
+func TestMigrationRequestLifecycle(t *testing.T) {
 	ago := func(d time.Duration) *metav1.Time { return &metav1.Time{Time: time.Now().Add(-d)} }
 	restored := func(p *reconcileContext) { p.cluster.UID = "second" }
 	reverted := func(p *reconcileContext) { p.etcd.Spec.Storage.StorageClassName = nil }
@@ -76,37 +81,38 @@ func TestWhatBecomesOfAMigration(t *testing.T) {
 	for name, c := range map[string]struct {
 		status status
 		then   func(*reconcileContext)
-		row    string
+		rule   string
 	}{
-		"proposed":                  {status{Phase: opsv1alpha1.Proposed}, same, "AwaitConfirmation"},
-		"proposed, and reverted":    {status{Phase: opsv1alpha1.Proposed}, reverted, "Retract"},
-		"proposed for other data":   {status{Phase: opsv1alpha1.Proposed}, restored, "Retract"},
-		"denied":                    {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(0)}, same, "RequestFailed"},
-		"denied long ago":           {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(time.Hour)}, same, "Retract"},
-		"failed, with the way back": {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, restored, "RequestFailed"},
-		"failed, and reverted":      {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, reverted, "Current"},
+		"proposed":                {status{Phase: opsv1alpha1.Proposed}, same, "AwaitConfirmation"},
+		"proposed, and reverted":  {status{Phase: opsv1alpha1.Proposed}, reverted, "DeleteObsoleteRequest"},
+		"proposed for other data": {status{Phase: opsv1alpha1.Proposed}, restored, "DeleteObsoleteRequest"},
+		"denied":                  {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(0)}, same, "RequestFailed"},
+		"denied long ago":         {status{Phase: opsv1alpha1.Denied, CompletedAt: ago(time.Hour)}, same, "DeleteObsoleteRequest"},
+		"failed and rolled back":  {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, restored, "RequestFailed"},
+		"failed, and reverted":    {status{Phase: opsv1alpha1.Failed, StartedAt: ago(time.Hour)}, reverted, "Current"},
 	} {
 		p := migrating(map[string]string{"a": "Etcd"})
 		decided(t, p)
-		p.asked.UID, p.asked.Status = "request", c.status
-		p.requests = append(p.requests, *p.asked)
+		p.request.UID, p.request.Status = "request", c.status
+		p.requests = append(p.requests, *p.request)
 		c.then(p)
-		require.Equal(t, c.row, decided(t, p).Rule, name)
+		require.Equal(t, c.rule, decided(t, p).Rule, name)
 	}
 }
 
-func TestAPasswordThatIsWrittenBackIsNotRotatedOnAndOn(t *testing.T) {
+func TestRevertedPasswordIsNotRotatedAgainAutomatically(t *testing.T) {
 	p := migrating(nil)
 	p.Reader, p.cluster.Spec = p.Client, p.etcd.Spec
 	for name, spec := range map[string]*etcdv1alpha2.EtcdClusterSpec{"first": &p.cluster.Spec, "second": &p.etcd.Spec} {
 		spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: name}}
-		require.NoError(t, p.Client.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}))
+		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}
+		require.NoError(t, p.Client.Create(t.Context(), secret))
 	}
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
-		require.Equal(t, "Ask", decided(t, p).Rule)
-		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.asked).Automatic)
-		p.asked.UID, p.asked.Status.Phase = "request", phase
-		p.requests = append(p.requests, *p.asked)
+		require.Equal(t, "CreateRequest", decided(t, p).Rule)
+		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.request).Automatic)
+		p.request.UID, p.request.Status.Phase = "request", phase
+		p.requests = append(p.requests, *p.request)
 	}
-	require.Contains(t, decided(t, p).Message, `another password into Secret "first"`)
+	require.Contains(t, decided(t, p).Message, `another password to Secret "first"`)
 }

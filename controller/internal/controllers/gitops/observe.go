@@ -19,30 +19,30 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// reconcileContext is what one pass has read, and what it works with.
+// reconcileContext holds the objects that one reconcile has read, for its action and its status.
 type reconcileContext struct {
 	*Reconciler
-	etcd     *gitopsv1alpha1.Etcd
-	live     *unstructured.Unstructured // nil where there is none
-	cluster  *etcdv1alpha2.EtcdCluster  // the same, as far as its type is known
-	wanted   *unstructured.Unstructured // as the API server would store it
-	members  []specdiff.Member
-	requests []opsv1alpha1.EtcdOpsRequest // of this cluster and of this Etcd, the oldest first
-	next     *part
-	asks     []ask
-	asked    *opsv1alpha1.EtcdOpsRequest // by the next step
-	obsolete *opsv1alpha1.EtcdOpsRequest
-	// noBackupClass says why the data could be kept nowhere while the etcd is made anew.
+	etcd          *gitopsv1alpha1.Etcd
+	live          *unstructured.Unstructured // the EtcdCluster; nil if there is none
+	cluster       *etcdv1alpha2.EtcdCluster  // the same, typed
+	desired       *unstructured.Unstructured // the EtcdCluster with the Etcd's spec, as the API server would store it
+	members       []specdiff.Member
+	requests      []opsv1alpha1.EtcdOpsRequest // owned by this cluster or this Etcd, oldest first
+	next          *part
+	fieldRequests []fieldRequest
+	request       *opsv1alpha1.EtcdOpsRequest // the one to create for the next step
+	obsolete      *opsv1alpha1.EtcdOpsRequest
+	// noBackupClass explains why no BackupClass could be chosen for a recreation.
 	noBackupClass string
-	seen          Observed
+	state         Observed
 }
 
-// observe reads everything uncached but the requests, which are only told of.
+// observe reads everything uncached, except for the requests and BackupClasses.
 func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Observed, *reconcileContext, error) {
 	p := &reconcileContext{Reconciler: r, etcd: e}
-	s := &p.seen
-	s.Name, s.Deleting, s.Held = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
-	s.Unclear, s.Had = readable.Problem(e), e.Status.ClusterID != ""
+	s := &p.state
+	s.Name, s.Deleting, s.HasFinalizer = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
+	s.Unreadable, s.HadData = readable.Problem(e), e.Status.ClusterID != ""
 	p.observeDeletionPolicy()
 	err := p.observeRestore(ctx)
 	if err == nil {
@@ -54,31 +54,33 @@ func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Obser
 	if err == nil {
 		err = p.observeUsers(ctx)
 	}
-	if err != nil || s.Deleting || s.Unclear != "" || s.Restore != "" || s.Recreating != "" {
+	if err != nil || s.Deleting || s.Unreadable != "" || s.Restore != "" || s.Recreating != "" {
 		return *s, p, err
 	}
-	err = p.observeWish(ctx)
+	err = p.observeDesired(ctx)
 	return *s, p, err
 }
 
-// observeRestore looks who replaces the cluster. A restore captures it, deletes it and makes it anew, and after one that has failed only another may do so.
+// observeRestore checks for a restore, which captures, deletes and recreates the cluster. After a failed restore, only another restore
+// may create it.
 func (p *reconcileContext) observeRestore(ctx context.Context) error {
 	l, err := p.Locks.Get(ctx, p.etcd.Namespace, p.etcd.Name)
 	if err != nil {
 		return err
 	}
 	if h := l.Holder; h != nil && h.Kind == "RestoreJob" {
-		ended, err := p.Locks.Ended(ctx, p.etcd.Namespace, *h)
+		failedRequest, err := p.Locks.Ended(ctx, p.etcd.Namespace, *h)
 		if err != nil {
 			return err
 		}
-		if !ended {
-			p.seen.Restore = fmt.Sprintf("%s works on this etcd", h)
+		if !failedRequest {
+			p.state.Restore = fmt.Sprintf("%s is restoring this etcd", h)
 			return nil
 		}
 	}
 	if l.Fence != nil {
-		p.seen.Restore = fmt.Sprintf("RestoreJob %q has left no EtcdCluster: create another one. If an empty etcd is wanted, delete Lease %s and this Etcd, and apply it again", l.Fence.Job, l.Key())
+		p.state.Restore = fmt.Sprintf("RestoreJob %q left no EtcdCluster: create another RestoreJob. "+
+			"To start with an empty etcd instead, delete Lease %s and this Etcd, and apply it again", l.Fence.Job, l.Key())
 	}
 	return nil
 }
@@ -97,45 +99,46 @@ func (p *reconcileContext) observeCluster(ctx context.Context) error {
 	}
 	p.live = live
 	c := &Cluster{
-		Deleting: live.GetDeletionTimestamp() != nil, Marked: p.marked(), Started: p.cluster.Status.ClusterID != "", Wanted: specdiff.Replicas(p.cluster.Spec),
+		Deleting: live.GetDeletionTimestamp() != nil, MetadataSynced: p.metadataSynced(), Started: p.cluster.Status.ClusterID != "",
+		Desired: specdiff.Replicas(p.cluster.Spec),
 	}
 	for _, condition := range p.cluster.Status.Conditions {
 		if condition.Reason == etcdv1alpha2.ReasonBootstrapFailed {
-			c.GaveUp = cmp.Or(condition.Message, condition.Reason)
+			c.BootstrapError = cmp.Or(condition.Message, condition.Reason)
 		}
 	}
-	p.seen.Cluster = c
+	p.state.Cluster = c
 	return nil
 }
 
-// observeWish compares the spec with the cluster, and both with what members run.
-func (p *reconcileContext) observeWish(ctx context.Context) error {
-	if err := p.tryWish(ctx); err != nil || p.live == nil || p.wanted == nil {
+// observeDesired compares the spec with the EtcdCluster, and both with what the members run.
+func (p *reconcileContext) observeDesired(ctx context.Context) error {
+	if err := p.dryRunSpec(ctx); err != nil || p.live == nil || p.desired == nil {
 		return err
 	}
 	var err error
 	if p.members, err = specdiff.Members(ctx, p.Reader, p.cluster); err != nil {
 		return err
 	}
-	c := p.seen.Cluster
+	c := p.state.Cluster
 	c.Present, c.Ready = specdiff.Count(p.members)
 	c.StaleTarget = specdiff.StaleTarget(p.cluster)
-	if err := p.observeAsks(ctx); err != nil {
+	if err := p.observeFieldRequests(ctx); err != nil {
 		return err
 	}
 	return p.observeStep(ctx)
 }
 
-// tryWish asks the API server what it would make of the spec. Where the EtcdCluster has the same already, it need not be asked.
-func (p *reconcileContext) tryWish(ctx context.Context) error {
+// dryRunSpec validates the spec and has the API server apply its defaults. It is skipped if the EtcdCluster already has that spec.
+func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
 	if p.live != nil && sameSpec(p.etcd.Spec, p.cluster.Spec) {
-		p.wanted = p.live
+		p.desired = p.live
 		return nil
 	}
 	if p.live != nil {
-		p.seen.Shrinks = p.shrinks()
+		p.state.Shrinks = p.shrinks()
 	}
-	if p.seen.Refused = p.invalid(); p.seen.Refused != "" || p.seen.Shrinks != "" {
+	if p.state.Refused = p.invalid(); p.state.Refused != "" || p.state.Shrinks != "" {
 		return nil
 	}
 	raw := &unstructured.Unstructured{}
@@ -149,31 +152,31 @@ func (p *reconcileContext) tryWish(ctx context.Context) error {
 	spec, _, _ := unstructured.NestedMap(raw.Object, "spec")
 	var err error
 	if p.live == nil {
-		p.wanted = p.newCluster(spec)
-		err = p.Client.Create(ctx, p.wanted.DeepCopy(), client.DryRunAll, fieldOwner)
+		p.desired = p.newCluster(spec)
+		err = p.Client.Create(ctx, p.desired.DeepCopy(), client.DryRunAll, fieldOwner)
 	} else {
-		p.wanted = p.live.DeepCopy()
-		if err = replaceSpec(p.wanted, p.cluster, spec); err != nil {
+		p.desired = p.live.DeepCopy()
+		if err = replaceSpec(p.desired, p.cluster, spec); err != nil {
 			return err
 		}
 		if err = p.keepImmutables(); err != nil {
 			return err
 		}
-		err = p.Client.Patch(ctx, p.wanted, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
+		err = p.Client.Patch(ctx, p.desired, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
 	}
 	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) {
-		p.seen.Refused, p.wanted = "the API server refuses this spec: "+err.Error()+p.classLeftOut(), nil
+		p.state.Refused, p.desired = "the API server refuses this spec: "+err.Error()+p.storageClassHint(), nil
 		return nil
 	}
 	return err
 }
 
-// classLeftOut adds the remedy for the revert of a commit that has named a StorageClass for the first time.
-func (p *reconcileContext) classLeftOut() string {
+// storageClassHint returns the remedy for reverting the commit that first set a StorageClass.
+func (p *reconcileContext) storageClassHint() string {
 	if p.cluster == nil || p.cluster.Spec.Storage.StorageClassName == nil || p.etcd.Spec.Storage.StorageClassName != nil {
 		return ""
 	}
-	return fmt.Sprintf(". Write %q as spec.storage.storageClassName, or the class to move to", *p.cluster.Spec.Storage.StorageClassName)
+	return fmt.Sprintf(". Set spec.storage.storageClassName to %q, or to the class to migrate to", *p.cluster.Spec.Storage.StorageClassName)
 }
 
 func (p *reconcileContext) shrinks() string {
@@ -181,13 +184,15 @@ func (p *reconcileContext) shrinks() string {
 	if want.Cmp(has) >= 0 {
 		return ""
 	}
-	return fmt.Sprintf("spec.storage.size: %s is less than the %s of the running etcd, and its volumes never shrink: write %s or more", &want, &has, &has)
+	return fmt.Sprintf("spec.storage.size: %s is less than the %s of the running etcd, and volumes cannot shrink: use %s or more",
+		&want, &has, &has)
 }
 
-// observeRequests reads those of the Etcd, and those of this very cluster: another one of the same name has others.
+// observeRequests lists the requests owned by the Etcd or by this cluster, but not by an earlier cluster of the same name.
 func (p *reconcileContext) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := p.Client.List(ctx, list, client.InNamespace(p.etcd.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: p.etcd.Name}); err != nil {
+	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: p.etcd.Name}
+	if err := p.Client.List(ctx, list, client.InNamespace(p.etcd.Namespace), labels); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	p.requests = []opsv1alpha1.EtcdOpsRequest{}
@@ -196,7 +201,7 @@ func (p *reconcileContext) observeRequests(ctx context.Context) error {
 			p.requests = append(p.requests, r)
 		}
 		if recreates(&r) && !r.AwaitsWord() && !r.Status.Phase.Terminal() {
-			p.seen.Recreating, p.seen.Replaced = r.Name, p.cluster == nil || r.CreationTimestamp.Before(&p.cluster.CreationTimestamp)
+			p.state.Recreating, p.state.Replaced = r.Name, p.cluster == nil || r.CreationTimestamp.Before(&p.cluster.CreationTimestamp)
 		}
 	}
 	slices.SortFunc(p.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {

@@ -13,17 +13,17 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// part of a spec that is written at once.
+// part is a group of spec fields that are written to the EtcdCluster together.
 type part struct {
-	field string           // empty: all that has no part of its own
-	what  opsv1alpha1.Type // of the request that brings it to running members; empty where none is needed
-	of    func(etcdv1alpha2.EtcdClusterSpec) any
+	field       string           // empty for all fields that have no part of their own
+	requestType opsv1alpha1.Type // of the request that rolls it out, if it needs one
+	value       func(etcdv1alpha2.EtcdClusterSpec) any
 }
 
-// parts in the order in which they are written. The first touches no running member. The volume comes before the quota that fits it, memory before options that want
-// more of it, and the version is the last.
+// parts lists the parts in rollout order. The first affects no running member. The volume and the resources come before options such as
+// the quota that depend on them, and the version is last.
 var parts = []part{
-	{"", "", rest},
+	{"", "", otherFields},
 	{"storage", opsv1alpha1.VolumeExpansion, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Storage }},
 	{"resources", opsv1alpha1.VerticalScaling, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Resources }},
 	{"options", opsv1alpha1.Reconfigure, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Options }},
@@ -31,47 +31,49 @@ var parts = []part{
 	{"version", opsv1alpha1.UpdateVersion, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Version }},
 }
 
-// rest is what has no part of its own. The source of the first data is read once, and a restore has put another one there.
-func rest(s etcdv1alpha2.EtcdClusterSpec) any {
-	s.Storage, s.Resources, s.Options, s.Replicas, s.Version, s.Bootstrap = etcdv1alpha2.StorageSpec{}, corev1.ResourceRequirements{}, nil, nil, "", nil
+// otherFields returns the fields that have no part of their own. It omits bootstrap, which is read only once and which a restore
+// changes.
+func otherFields(s etcdv1alpha2.EtcdClusterSpec) any {
+	s.Storage, s.Resources = etcdv1alpha2.StorageSpec{}, corev1.ResourceRequirements{}
+	s.Options, s.Replicas, s.Version, s.Bootstrap = nil, nil, "", nil
 	return s
 }
 
-// sameSpec compares values, and not how they are written.
+// sameSpec compares specs by value, regardless of spelling.
 func sameSpec(a, b etcdv1alpha2.EtcdClusterSpec) bool {
-	return !slices.ContainsFunc(parts, func(one part) bool { return !one.same(a, b) })
+	return !slices.ContainsFunc(parts, func(pt part) bool { return !pt.same(a, b) })
 }
 
-func (one part) same(a, b etcdv1alpha2.EtcdClusterSpec) bool {
-	return equality.Semantic.DeepEqual(one.of(a), one.of(b))
+func (pt part) same(a, b etcdv1alpha2.EtcdClusterSpec) bool {
+	return equality.Semantic.DeepEqual(pt.value(a), pt.value(b))
 }
 
-func (one part) String() string {
-	if one.field == "" {
-		return "what reaches no running member"
+func (pt part) String() string {
+	if pt.field == "" {
+		return "the fields that need no rollout"
 	}
-	return "spec." + one.field
+	return "spec." + pt.field
 }
 
-// owns tells whether a field of the spec belongs to the part.
-func (one part) owns(field string) bool {
-	if one.field != "" {
-		return field == one.field
+// owns reports whether a field of the spec belongs to the part.
+func (pt part) owns(field string) bool {
+	if pt.field != "" {
+		return field == pt.field
 	}
 	return field != "bootstrap" && !slices.ContainsFunc(parts, func(other part) bool { return other.field == field })
 }
 
-// copy makes the fields of a part in one cluster what they are in another.
-func (one part) copy(from, to *unstructured.Unstructured) error {
+// copy copies the part's fields from one cluster to another.
+func (pt part) copy(from, to *unstructured.Unstructured) error {
 	source, _, _ := unstructured.NestedMap(from.Object, "spec")
 	spec, _, _ := unstructured.NestedMap(to.Object, "spec")
-	maps.DeleteFunc(spec, func(field string, _ any) bool { return one.owns(field) })
-	maps.DeleteFunc(source, func(field string, _ any) bool { return !one.owns(field) })
+	maps.DeleteFunc(spec, func(field string, _ any) bool { return pt.owns(field) })
+	maps.DeleteFunc(source, func(field string, _ any) bool { return !pt.owns(field) })
 	maps.Copy(spec, source)
 	return unstructured.SetNestedMap(to.Object, spec, "spec")
 }
 
-// replaceSpec gives a cluster the spec of an Etcd. What the Etcd leaves out goes, but for fields that its type does not know.
+// replaceSpec sets a cluster's spec to that of an Etcd. Fields that the Etcd omits are removed, unless the Go type does not know them.
 func replaceSpec(u *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, spec map[string]any) error {
 	known, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&cluster.Spec)
 	if err != nil {

@@ -38,11 +38,13 @@ func newFakePlatform(t *testing.T, objects ...client.Object) *fakePlatform {
 	uid := 0
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).
 		WithStatusSubresource(&gitopsv1alpha1.Etcd{}, &etcdv1alpha2.EtcdCluster{}, &opsv1alpha1.EtcdOpsRequest{}).
-		WithInterceptorFuncs(interceptor.Funcs{Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			uid++
-			o.SetUID(types.UID(fmt.Sprint("uid-", t.Name(), uid)))
-			return c.Create(ctx, o, opts...)
-		}}).Build()
+		WithInterceptorFuncs(interceptor.Funcs{
+			Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+				uid++
+				o.SetUID(types.UID(fmt.Sprint("uid-", t.Name(), uid)))
+				return c.Create(ctx, o, opts...)
+			},
+		}).Build()
 	return &fakePlatform{t, c, &Reconciler{
 		Client: c, Reader: c, Events: &events.FakeRecorder{}, Now: time.Now, Locks: &lock.Store{Client: c, Leases: c, Live: c, Now: time.Now},
 	}}
@@ -51,7 +53,9 @@ func newFakePlatform(t *testing.T, objects ...client.Object) *fakePlatform {
 func newEtcd(replicas int32, annotations map[string]string) *gitopsv1alpha1.Etcd {
 	return &gitopsv1alpha1.Etcd{
 		ObjectMeta: metav1.ObjectMeta{Namespace: etcdKey.Namespace, Name: etcdKey.Name, UID: "etcd", Generation: 1, Annotations: annotations},
-		Spec:       etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &replicas, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")}},
+		Spec: etcdv1alpha2.EtcdClusterSpec{
+			Version: "3.6.11", Replicas: &replicas, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")},
+		},
 	}
 }
 

@@ -1,4 +1,5 @@
-// Package gitops makes EtcdClusters what Etcds in Git say, without a risk to running members. STATES.md lists the states.
+// Package gitops applies Etcd objects, which are meant to be kept in Git, to their EtcdClusters without endangering running members.
+// STATES.md lists the rules.
 package gitops
 
 import (
@@ -31,86 +32,90 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=get;list;watch
 // +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=get;list;watch;create;delete
 
-// Reconciler follows Etcds.
+// Reconciler reconciles Etcds.
 type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
-	Locks  *lock.Store   // read uncached
+	Locks  *lock.Store   // must read uncached
 	Events events.EventRecorder
 	Now    func() time.Time
 
 	once      sync.Once
-	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]
+	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]
 }
 
-// Reconcile makes one pass over one Etcd.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.initOperation)
 	if err := r.Client.Get(ctx, req.NamespacedName, &gitopsv1alpha1.Etcd{}); apierrors.IsNotFound(err) {
-		return ctrl.Result{}, r.part(ctx, req.NamespacedName)
+		return ctrl.Result{}, r.releaseCluster(ctx, req.NamespacedName)
 	}
 	return r.operation.Reconcile(ctx, req)
 }
 
-func (r *Reconciler) assemble() {
-	r.operation = statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]{
+func (r *Reconciler) initOperation() {
+	r.operation = statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
 		Status: func(e *gitopsv1alpha1.Etcd) statemachine.Status {
 			return statemachine.Status{Conditions: &e.Status.Conditions}
 		},
-		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, gitopsv1alpha1.ChangeRequestStatus]{APIReader: r.Reader, UpdateStatus: show, AfterStatusPatch: r.tell},
+		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
+			APIReader: r.Reader, UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
+		},
 	}
 }
 
-// part takes the mark off a cluster whose Etcd is gone. What keeps it from being pruned stays: a release that has its EtcdCluster back deletes it all the same when it goes.
-func (r *Reconciler) part(ctx context.Context, key client.ObjectKey) error {
+// releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted. The annotations that prevent pruning stay: a Helm
+// release that takes the EtcdCluster back still deletes it on uninstall.
+func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) error {
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, key, cluster); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	mode, marked := cluster.GetAnnotations()[gitopsv1alpha1.AnnotationWrapper]
-	if !marked {
+	policy, managed := cluster.GetAnnotations()[gitopsv1alpha1.AnnotationWrapper]
+	if !managed {
 		return nil
 	}
 	if err := r.Reader.Get(ctx, key, &gitopsv1alpha1.Etcd{}); !apierrors.IsNotFound(err) {
-		return err // it has come since
+		return err // the cache was stale
 	}
 	after := cluster.DeepCopy()
 	annotations := after.GetAnnotations()
 	delete(annotations, gitopsv1alpha1.AnnotationWrapper)
 	delete(annotations, opsv1alpha1.AnnotationChanges)
-	if mode != "" {
-		annotations[opsv1alpha1.AnnotationChanges] = mode
+	if policy != "" {
+		annotations[opsv1alpha1.AnnotationChanges] = policy
 	}
 	after.SetAnnotations(annotations)
 	return client.IgnoreNotFound(r.Client.Patch(ctx, after, client.MergeFrom(cluster), fieldOwner))
 }
 
-// tell leaves an event for each change of the cluster, and for each end.
-func (r *Reconciler) tell(_, after *gitopsv1alpha1.Etcd, _ *reconcileContext, d Decision, news bool) {
-	if !news || d.Verb == statemachine.Wait {
+// emitEvent records an event for each change to the cluster, and for each success or failure.
+func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContext, d Decision, changed bool) {
+	if !changed || d.Verb == statemachine.Wait {
 		return
 	}
 	kind := corev1.EventTypeNormal
-	if d.Verb == statemachine.Fail || d.Action.Name == "Withdraw" {
+	if d.Verb == statemachine.Fail || d.Detail.warning {
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", statemachine.Note(d.Message))
 }
 
-// concurrency of passes. Most of a pass is waiting for the API server.
+// concurrency is the number of workers. A reconcile mostly waits for the API server.
 const concurrency = 4
 
-// SetupWithManager watches Etcds, and what follows them.
+// SetupWithManager watches Etcds and their clusters, members and requests.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	of := func(name func(client.Object) string) handler.EventHandler {
 		return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
 			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
 		})
 	}
+	edited := predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{})
 	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
-		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{}))).
+		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(edited)).
 		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
 		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))

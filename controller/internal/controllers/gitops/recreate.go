@@ -17,41 +17,47 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// migration is none where the spec only spells out the default class that the volumes have.
+// migration returns the StorageMigration request, or nil if the spec only names the default class that the volumes already have.
 func (p *reconcileContext) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	want := p.etcd.Spec.Storage
 	has := func(m specdiff.Member) bool { return m.HasClass(*want.StorageClassName) }
-	if slices.ContainsFunc(p.members, has) && !slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.Claim != nil && !has(m) }) {
+	if slices.ContainsFunc(p.members, has) &&
+		!slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.Claim != nil && !has(m) }) {
 		return nil, nil
 	}
 	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{
-		Type: opsv1alpha1.StorageMigration, StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: *want.StorageClassName, Size: &want.Size},
+		Type:             opsv1alpha1.StorageMigration,
+		StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: *want.StorageClassName, Size: &want.Size},
 	})
 }
 
-func (p *reconcileContext) reconfiguration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
-	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReconfigureTLS, ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{TLS: *p.etcd.Spec.TLS}})
+func (p *reconcileContext) tlsChange(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+	return p.recreation(ctx, opsv1alpha1.EtcdOpsRequestSpec{
+		Type: opsv1alpha1.ReconfigureTLS, ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{TLS: *p.etcd.Spec.TLS},
+	})
 }
 
-// recreates tells that a request makes the etcd anew.
+// recreates reports whether a request recreates the cluster.
 func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return r.Spec.Type == opsv1alpha1.StorageMigration || r.Spec.Type == opsv1alpha1.ReconfigureTLS
 }
 
-// recreation is never confirmed here: a commit is no word for an outage. One that has failed is found by what it brings, as its way back leaves a cluster with another UID.
-func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSpec) (request *opsv1alpha1.EtcdOpsRequest, err error) {
+// recreation returns the request that recreates the cluster. It is never approved automatically, because a commit does not count as
+// approval of downtime. A failed request is found by its spec, not its name: its rollback leaves a cluster with another UID.
+func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.EtcdOpsRequestSpec) (*opsv1alpha1.EtcdOpsRequest, error) {
+	var err error
 	if spec.BackupClassName, err = p.backupClass(ctx); err != nil {
 		return nil, err
 	}
-	brings := func(s opsv1alpha1.EtcdOpsRequestSpec) []any {
+	change := func(s opsv1alpha1.EtcdOpsRequestSpec) []any {
 		return []any{s.BackupClassName, s.StorageMigration, s.ReconfigureTLS}
 	}
 	for i := range p.requests {
-		if r := &p.requests[i]; r.Status.Phase == opsv1alpha1.Failed && equality.Semantic.DeepEqual(brings(r.Spec), brings(spec)) {
+		if r := &p.requests[i]; r.Status.Phase == opsv1alpha1.Failed && equality.Semantic.DeepEqual(change(r.Spec), change(spec)) {
 			return r, nil
 		}
 	}
-	request, err = specdiff.Edit{Type: spec.Type, Wanted: brings(spec)}.Request(p.cluster, p.requests...)
+	request, err := specdiff.Edit{Type: spec.Type, Wanted: change(spec)}.Request(p.cluster, p.requests...)
 	if err == nil && request.UID == "" {
 		spec.ClusterRef = request.Spec.ClusterRef
 		request.Spec = spec
@@ -59,7 +65,7 @@ func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.Etcd
 	return request, err
 }
 
-// backupClass is the one that the annotation names, or else the only one that backs up etcds. Where it is empty, noBackupClass says why.
+// backupClass returns the BackupClass in the annotation, or else the only one for etcd. If it returns "", noBackupClass explains why.
 func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
 	if name := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationBackupClass]); name != "" {
 		return name, nil
@@ -68,10 +74,12 @@ func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
 	if err := p.Client.List(ctx, classes); err != nil {
 		return "", fmt.Errorf("list BackupClasses: %w", err)
 	}
-	ref := corev1.TypedLocalObjectReference{APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: p.etcd.Name}
+	ref := corev1.TypedLocalObjectReference{
+		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: p.etcd.Name,
+	}
 	var names []string
 	for i := range classes.Items {
-		if row, err := backupstrategy.Resolve(&classes.Items[i], ref); err == nil && backupstrategy.IsEtcdStrategy(row.StrategyRef) {
+		if entry, err := backupstrategy.Resolve(&classes.Items[i], ref); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
 			names = append(names, classes.Items[i].Name)
 		}
 	}
@@ -79,9 +87,10 @@ func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
 	case 1:
 		return names[0], nil
 	case 0:
-		p.noBackupClass = "no BackupClass backs up etcds: have one made, as in examples/backup"
+		p.noBackupClass = "no BackupClass backs up etcds: ask an administrator to create one, as in examples/backup"
 	default:
-		p.noBackupClass = fmt.Sprintf("several BackupClasses back up etcds (%s): name one in annotation %s, or as gitops.backupClassName of the chart",
+		p.noBackupClass = fmt.Sprintf("several BackupClasses back up etcds (%s): "+
+			"name one in annotation %s, or as gitops.backupClassName of the chart",
 			strings.Join(names, ", "), gitopsv1alpha1.AnnotationBackupClass)
 	}
 	return "", nil

@@ -11,7 +11,7 @@ import (
 // scales reports whether a request changes the number of members, which it does from one odd number to another.
 // Anything else, such as scaling to or from zero, is left to the operator.
 func (p *reconcileContext) scales(want etcdv1alpha2.EtcdClusterSpec) bool {
-	return p.seen.Cluster.Started && specdiff.Replicas(want)%2 == 1 && specdiff.Replicas(p.cluster.Spec)%2 == 1
+	return p.state.Cluster.Started && specdiff.Replicas(want)%2 == 1 && specdiff.Replicas(p.cluster.Spec)%2 == 1
 }
 
 // scalesOutFirst reports whether the commit adds the members without which a rolling restart would be denied.
@@ -22,7 +22,8 @@ func (p *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
 // scaling returns the scaling request of the current commit. Each commit has its own, so that a new commit retries a failed one.
 func (p *reconcileContext) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
 	to := specdiff.Replicas(p.etcd.Spec)
-	request, err := specdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(to), p.etcd.Generation}}.Request(p.cluster, p.requests...)
+	edit := specdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(to), p.etcd.Generation}}
+	request, err := edit.Request(p.cluster, p.requests...)
 	if err == nil && request.UID == "" {
 		request.Spec.HorizontalScaling, request.Spec.AllowDowntime = &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}, to == 1
 		autoApprove(request)
@@ -32,11 +33,11 @@ func (p *reconcileContext) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
 
 // observeScaling makes that request the next step.
 func (p *reconcileContext) observeScaling(step *Step) (err error) {
-	if p.asked, err = p.scaling(); err != nil {
+	if p.request, err = p.scaling(); err != nil {
 		return err
 	}
-	if step.Asks = true; p.asked.UID != "" {
-		step.Request = requestOf(p.asked)
+	if step.NeedsRequest = true; p.request.UID != "" {
+		step.Request = requestOf(p.request)
 	}
 	return nil
 }

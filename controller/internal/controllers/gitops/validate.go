@@ -55,7 +55,8 @@ func storageProblems(spec etcdv1alpha2.EtcdClusterSpec) []string {
 		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d (%s) exceeds spec.storage.size %s: lower the quota or increase the size",
 			quota, resource.NewQuantity(quota, resource.BinarySI), resource.NewQuantity(size.Value(), resource.BinarySI))}
 	case quota > 0 && quota < minStorage: // 0 selects etcd's default
-		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d is less than 1Mi: the unit is bytes, for example 2147483648 for 2Gi", quota)}
+		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d is less than 1Mi: "+
+			"the unit is bytes, for example 2147483648 for 2Gi", quota)}
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ func placementProblems(spec etcdv1alpha2.EtcdClusterSpec) (found []string) {
 		if c.MaxSkew < 1 {
 			errs = append(errs, field.Invalid(path.Child("maxSkew"), c.MaxSkew, "must be at least 1"))
 		}
-		if actions := []corev1.UnsatisfiableConstraintAction{corev1.DoNotSchedule, corev1.ScheduleAnyway}; !slices.Contains(actions, c.WhenUnsatisfiable) {
+		actions := []corev1.UnsatisfiableConstraintAction{corev1.DoNotSchedule, corev1.ScheduleAnyway}
+		if !slices.Contains(actions, c.WhenUnsatisfiable) {
 			errs = append(errs, field.NotSupported(path.Child("whenUnsatisfiable"), c.WhenUnsatisfiable, actions))
 		}
 	}
@@ -66,7 +67,8 @@ func validatePodAffinity(a corev1.PodAffinity, path *field.Path) (errs field.Err
 	}
 	for i, weighted := range a.PreferredDuringSchedulingIgnoredDuringExecution {
 		at, term := path.Child(preferred).Index(i), weighted.PodAffinityTerm
-		errs = slices.Concat(errs, validateWeight(weighted.Weight, at), validateTopology(term.TopologyKey, term.LabelSelector, at.Child("podAffinityTerm")))
+		errs = slices.Concat(errs, validateWeight(weighted.Weight, at),
+			validateTopology(term.TopologyKey, term.LabelSelector, at.Child("podAffinityTerm")))
 	}
 	return errs
 }

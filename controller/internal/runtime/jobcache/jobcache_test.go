@@ -49,7 +49,9 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // job creates a job that ended an hour ago, and its snapshot.
-func (s *fixture) job(name string, phase backupsv1alpha1.BackupJobPhase, snapshot etcdv1alpha2.EtcdSnapshotPhase) *backupsv1alpha1.BackupJob {
+func (s *fixture) job(
+	name string, phase backupsv1alpha1.BackupJobPhase, snapshot etcdv1alpha2.EtcdSnapshotPhase,
+) *backupsv1alpha1.BackupJob {
 	s.Helper()
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}}
 	job.Spec.ApplicationRef, job.Spec.BackupClassName = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, "daily"
@@ -167,7 +169,8 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	require.Eventually(t, func() bool { return s.labelled(old) == "true true" && s.labelled(failed) == "true true" },
 		time.Minute, 50*time.Millisecond)
 
-	again := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "again", Labels: old.Labels}, Spec: old.Spec}
+	again := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "again", Labels: old.Labels}}
+	again.Spec = old.Spec
 	require.NoError(t, s.Create(t.Context(), again))
 	require.Eventually(t, func() bool { return slices.Equal(s.cached(c), []string{"again", "postgres", "running"}) },
 		time.Minute, 50*time.Millisecond)

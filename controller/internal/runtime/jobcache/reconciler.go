@@ -41,7 +41,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
 		return ok && !ended(snapshot)
 	}})
-	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").For(&backupsv1alpha1.BackupJob{}, finished).Owns(&etcdv1alpha2.EtcdSnapshot{}, blocking)
+	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").
+		For(&backupsv1alpha1.BackupJob{}, finished).Owns(&etcdv1alpha2.EtcdSnapshot{}, blocking)
 	return errors.Join(ratelimit.Complete(b, controller.Options{}, r.wrap(r)), r.setupCopies(mgr))
 }
 

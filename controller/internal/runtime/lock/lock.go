@@ -126,7 +126,8 @@ func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 	before := decode(l.Namespace, l.Application, l.lease)
 	set(&lease.Labels, map[string]string{Label: LabelValue, labelManagedBy: managedBy, LabelFence: ""})
 	set(&lease.Annotations, map[string]string{
-		AnnotationApplication: l.Application, AnnotationHighWater: "", AnnotationFenceJob: "", AnnotationFenceSource: "", AnnotationFenceRelease: "",
+		AnnotationApplication: l.Application, AnnotationHighWater: "",
+		AnnotationFenceJob: "", AnnotationFenceSource: "", AnnotationFenceRelease: "",
 	})
 	if l.HighWater > 0 {
 		lease.Annotations[AnnotationHighWater] = strconv.FormatInt(l.HighWater, 10)

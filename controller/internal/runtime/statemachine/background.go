@@ -109,7 +109,8 @@ func (b *Background[R]) Begin(ctx context.Context, job client.Object, step strin
 		return
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	t := &task[R]{step: step, cancel: cancel, done: make(chan struct{}), left: timeout, since: time.Now(), timer: time.AfterFunc(timeout, cancel)}
+	t := &task[R]{step: step, cancel: cancel, done: make(chan struct{}), left: timeout, since: time.Now()}
+	t.timer = time.AfterFunc(timeout, cancel)
 	b.tasks[job.GetUID()] = t
 	ctx = b.onWaiting(ctx, func(waiting bool) { b.setWaiting(job, t, waiting) })
 	go func() {

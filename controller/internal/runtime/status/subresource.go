@@ -25,13 +25,13 @@ type mainResourceWriter struct {
 }
 
 // Patch implements client.SubResourceWriter.
-func (w mainResourceWriter) Patch(ctx context.Context, o client.Object, patch client.Patch, options ...client.SubResourcePatchOption) error {
+func (w mainResourceWriter) Patch(ctx context.Context, o client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
 	wanted, ok := o.DeepCopyObject().(client.Object)
 	if err := w.client.Patch(ctx, o, patch); err != nil || !ok || sameStatus(wanted, o) {
 		return err
 	}
 	wanted.SetResourceVersion(o.GetResourceVersion())
-	return w.SubResourceWriter.Patch(ctx, wanted, client.MergeFrom(o), options...)
+	return w.SubResourceWriter.Patch(ctx, wanted, client.MergeFrom(o), opts...)
 }
 
 func sameStatus(a, b client.Object) bool {

@@ -32,8 +32,8 @@ func memory(amount string) corev1.ResourceList {
 func TestDeletionWaitsWhileTheDataStoreIsInUse(t *testing.T) {
 	const allow = "cozy-etcd.io/allow-deletion"
 	for name, release := range map[string]func(*fakePlatform, *kamajiv1alpha1.TenantControlPlane){
-		"control plane deleted": func(p *fakePlatform, plane *kamajiv1alpha1.TenantControlPlane) {
-			require.NoError(p, p.Delete(p.Context(), plane))
+		"control plane deleted": func(p *fakePlatform, controlPlane *kamajiv1alpha1.TenantControlPlane) {
+			require.NoError(p, p.Delete(p.Context(), controlPlane))
 		},
 		"allowed on the Etcd": func(p *fakePlatform, _ *kamajiv1alpha1.TenantControlPlane) { p.commit(annotate(allow, "True")) },
 		"allowed on the EtcdCluster": func(p *fakePlatform, _ *kamajiv1alpha1.TenantControlPlane) {
@@ -47,10 +47,10 @@ func TestDeletionWaitsWhileTheDataStoreIsInUse(t *testing.T) {
 			p := running(t, e)
 			store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "store"}}
 			store.Spec.Driver, store.Spec.Endpoints = kamajiv1alpha1.DriverEtcd, []string{"etcd.tenant.svc:2379"}
-			plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "plane"}}
-			plane.Spec.DataStore = store.Name
+			controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "plane"}}
+			controlPlane.Spec.DataStore = store.Name
 			require.NoError(t, p.Create(t.Context(), store))
-			require.NoError(t, p.Create(t.Context(), plane))
+			require.NoError(t, p.Create(t.Context(), controlPlane))
 
 			require.NoError(t, p.Delete(t.Context(), e))
 			ready := p.settle()
@@ -58,7 +58,7 @@ func TestDeletionWaitsWhileTheDataStoreIsInUse(t *testing.T) {
 			require.Equal(t, "DataStoreInUse", ready.Reason)
 			require.Contains(t, ready.Message, "1 control plane, such as other/plane")
 
-			release(p, plane)
+			release(p, controlPlane)
 			require.Nil(t, p.settle())
 			require.True(t, apierrors.IsNotFound(p.Get(t.Context(), etcdKey, &etcdv1alpha2.EtcdCluster{})))
 		})
@@ -172,7 +172,9 @@ func TestAnEtcdGetsTheChecksOfTheChart(t *testing.T) {
 		"limits.cpu 500 means whole CPUs":      func(s *spec) { s.Resources.Limits = corev1.ResourceList{"cpu": resource.MustParse("500")} },
 		"topologySpreadConstraints[0].maxSkew": func(s *spec) { s.TopologySpreadConstraints = make([]corev1.TopologySpreadConstraint, 1) },
 		"nodeSelectorTerms is empty": func(s *spec) {
-			s.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{}}}
+			s.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
+				RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{},
+			}}
 		},
 		"[0].weight": func(s *spec) {
 			terms := make([]corev1.WeightedPodAffinityTerm, 1)

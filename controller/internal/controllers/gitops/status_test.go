@@ -12,8 +12,9 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// A request of an earlier commit that is denied under a later one with the same value counts for both: else the value would be written, denied and withdrawn without end.
-func TestADenialCountsForTheCommitThatMeetsIt(t *testing.T) {
+// A request of an earlier commit that is denied under a later commit with the same value counts for both. Otherwise the value would be
+// written, denied and rolled back endlessly.
+func TestDenialIsRecordedForTheCurrentGeneration(t *testing.T) {
 	e := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
 	request := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: "r"}}
 	all := history(nil, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
@@ -21,25 +22,27 @@ func TestADenialCountsForTheCommitThatMeetsIt(t *testing.T) {
 	request.Status.Phase = opsv1alpha1.Denied
 	e.Status.GitOps.Generations = history(all, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
 	require.Len(t, e.Status.GitOps.Generations, 1)
-	require.False(t, noted(e, "r"))
+	require.False(t, isRecorded(e, "r"))
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
-	require.True(t, noted(e, "r"))
+	require.True(t, isRecorded(e, "r"))
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
-	require.NotNil(t, (&reconcileContext{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).denied("r"), "though the request is gone by now")
+	require.NotNil(t, (&reconcileContext{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).recentDenial("r"), "although the request was deleted")
 }
 
-func TestRequestsThatHaveLeftTheHistoryStayOut(t *testing.T) {
+func TestRequestsDroppedFromTheHistoryAreNotAddedAgain(t *testing.T) {
 	e := &gitopsv1alpha1.Etcd{}
 	var all []gitopsv1alpha1.Generation
 	var requests []opsv1alpha1.EtcdOpsRequest
 	for range 2 * maxGenerations {
 		e.Generation++
-		r := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: strconv.FormatInt(e.Generation, 10), CreationTimestamp: metav1.Unix(e.Generation, 0)}}
+		r := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
+			Name: strconv.FormatInt(e.Generation, 10), CreationTimestamp: metav1.Unix(e.Generation, 0),
+		}}
 		r.Status.Phase = opsv1alpha1.Successful
 		requests = append(requests, r)
 		all = history(history(all, e, requests, ""), e, requests, "")
-		require.Equal(t, []gitopsv1alpha1.ChangeRequest{shown(&r)}, all[0].Requests)
+		require.Equal(t, []gitopsv1alpha1.ChangeRequest{summarize(&r)}, all[0].Requests)
 	}
 	require.Len(t, all, maxGenerations)
 }

@@ -1,6 +1,7 @@
 package gitops
 
 import (
+	"cmp"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,52 +16,48 @@ import (
 // maxGenerations bounds the history in the status.
 const maxGenerations = 10
 
-// show writes the status of the cluster, and how far the spec has come.
-func show(e *gitopsv1alpha1.Etcd, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
+// updateStatus copies the EtcdCluster's status, and adds the progress of the rollout.
+func updateStatus(e *gitopsv1alpha1.Etcd, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	st := &e.Status
-	ours := slices.DeleteFunc(slices.Clone(st.Conditions), func(c metav1.Condition) bool { return !own(c) })
+	ours := slices.DeleteFunc(slices.Clone(st.Conditions), func(c metav1.Condition) bool { return !isOwnCondition(c) })
 	if p.cluster != nil {
 		st.EtcdClusterStatus = *p.cluster.Status.DeepCopy()
 		st.GitOps.ClusterUID = p.cluster.UID
-	} else { // that there was one is remembered: the next one must not be empty by accident
+	} else { // keep the cluster ID, so that an empty cluster is not created by accident
 		st.EtcdClusterStatus = etcdv1alpha2.EtcdClusterStatus{ClusterID: st.ClusterID}
 	}
-	st.Conditions = append(ours, slices.DeleteFunc(st.Conditions, own)...)
+	st.Conditions = append(ours, slices.DeleteFunc(st.Conditions, isOwnCondition)...)
 	st.ObservedGeneration = e.Generation
-	if d.Detail != "" {
-		st.GitOps.ChangeRequestStatus = d.Detail
-	}
+	st.GitOps.ChangeRequestStatus = cmp.Or(d.Detail.summary, st.GitOps.ChangeRequestStatus)
 	if p.requests != nil {
-		ended := ""
-		if d.Rule == "Note" {
-			ended = s.next().Request.Name
-		}
-		st.GitOps.Generations = history(st.GitOps.Generations, e, p.requests, ended)
+		st.GitOps.Generations = history(st.GitOps.Generations, e, p.requests, d.Detail.failedRequest)
 	}
 }
 
-func own(c metav1.Condition) bool {
+func isOwnCondition(c metav1.Condition) bool {
 	return c.Type == status.Ready || c.Type == status.Reconciling || c.Type == status.Stalled
 }
 
-// history adds requests that no earlier generation has led to, and brings the phases of the others up to date. Those that went before they had ended were never made.
-// One that has ended without bringing what the present generation says counts for that, too, whichever it was made for.
-func history(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest, ended string) []gitopsv1alpha1.Generation {
+// history adds new requests to the current generation, updates the phases of the others, and drops those that were deleted before they
+// ended. failedRequest is listed under the current generation even if it was created for an earlier one.
+func history(
+	all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest, failedRequest string,
+) []gitopsv1alpha1.Generation {
 	for i := range all {
 		all[i].Requests = slices.DeleteFunc(all[i].Requests, func(c gitopsv1alpha1.ChangeRequest) bool {
 			return !c.Phase.Terminal() && !slices.ContainsFunc(requests, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == c.Name })
 		})
 	}
 	all = slices.DeleteFunc(all, func(g gitopsv1alpha1.Generation) bool { return len(g.Requests) == 0 })
-	first := horizon(all, e, requests)
+	first := historyStart(all, e, requests)
 	for _, r := range requests {
-		if r.Name != ended && r.CreationTimestamp.Before(first) {
+		if r.Name != failedRequest && r.CreationTimestamp.Before(first) {
 			continue
 		}
-		now, known := shown(&r), false
+		now, known := summarize(&r), false
 		for _, g := range all {
 			if i := slices.IndexFunc(g.Requests, func(c gitopsv1alpha1.ChangeRequest) bool { return c.Name == r.Name }); i >= 0 {
-				g.Requests[i], known = now, known || r.Name != ended || g.Generation == e.Generation
+				g.Requests[i], known = now, known || r.Name != failedRequest || g.Generation == e.Generation
 			}
 		}
 		if known {
@@ -74,8 +71,9 @@ func history(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 	return all[:min(len(all), maxGenerations)]
 }
 
-// horizon is how far the history goes back: to the Etcd's creation, or to the oldest request in it. Older ones have left it, and must not come back as new.
-func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest) *metav1.Time {
+// historyStart returns the creation time of the oldest request in the history, or else of the Etcd. Older requests have been dropped
+// from the history and must not be added again.
+func historyStart(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest) *metav1.Time {
 	for i := range requests {
 		r := &requests[i]
 		listed := func(g gitopsv1alpha1.Generation) bool {
@@ -88,7 +86,7 @@ func horizon(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, requests [
 	return &e.CreationTimestamp
 }
 
-func shown(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
+func summarize(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
 	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
 	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
 		now.Reason, now.Message = specdiff.ReasonOf(r), status.Brief(r.Status.Message)
