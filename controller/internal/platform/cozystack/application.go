@@ -1,28 +1,31 @@
-// Package cozystack tells whether an etcd is there, and whether it shall run.
 package cozystack
 
 import (
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// State of an application.
+// State is the state of an etcd application.
 type State string
 
-// States. Nobody needs backups of an application that is Gone or Parked.
+// States of an application. Only one that is InUse needs backups.
 const (
-	Gone   State = "Gone"   // neither a cluster nor a release of its name is there
-	Parked State = "Parked" // its cluster shall have no members for now
+	Gone   State = "Gone"   // neither an EtcdCluster nor a HelmRelease has its name
+	Parked State = "Parked" // its EtcdCluster has zero replicas
 	InUse  State = "InUse"
 )
 
-// StateOf reads what bears the application's name; flux tells that HelmReleases are served.
+// StateOf looks up the EtcdCluster with the application's name. If there is none and flux is true, it looks up the HelmRelease.
 func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bool) (State, error) {
 	cluster := etcdv1alpha2.WholeCluster()
 	err := r.Get(ctx, key, cluster)
@@ -38,4 +41,37 @@ func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bo
 		return Parked, nil
 	}
 	return InUse, nil
+}
+
+// leftoverKinds are the kinds that the operator creates for a cluster, each with the kind of its controller. Pods of snapshot Jobs
+// and the chart's Service have the same label, but another controller or none.
+var leftoverKinds = []struct {
+	kind  schema.GroupVersionKind
+	owner string
+}{
+	{etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "EtcdCluster"},
+	{corev1.SchemeGroupVersion.WithKind("Pod"), "EtcdMember"},
+	{corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), "EtcdMember"},
+	{corev1.SchemeGroupVersion.WithKind("Service"), "EtcdCluster"},
+	{policyv1.SchemeGroupVersion.WithKind("PodDisruptionBudget"), "EtcdCluster"},
+}
+
+// Leftovers lists the remaining objects of a deleted cluster.
+func Leftovers(ctx context.Context, r client.Reader, key client.ObjectKey) (left []*metav1.PartialObjectMetadata, err error) {
+	for _, k := range leftoverKinds {
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(k.kind.GroupVersion().WithKind(k.kind.Kind + "List"))
+		labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}
+		if err := r.List(ctx, list, client.InNamespace(key.Namespace), labels); err != nil {
+			return nil, fmt.Errorf("list leftover objects of kind %s: %w", k.kind.Kind, err)
+		}
+		for i := range list.Items {
+			o := &list.Items[i]
+			if c := metav1.GetControllerOf(o); c != nil && c.Kind == k.owner {
+				o.SetGroupVersionKind(k.kind)
+				left = append(left, o)
+			}
+		}
+	}
+	return left, nil
 }

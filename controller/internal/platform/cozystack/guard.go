@@ -1,5 +1,9 @@
-// Package cozystack keeps Cozystack's own strategy driver and the backup controllers out of each other's way: both act on the same objects, and two drivers on one cluster would
-// delete it twice. Where admission policies leave etcds to us, both run, and each ends what it has begun; without them, the controllers begin nothing while that driver is alive.
+// Package cozystack integrates with the Cozystack platform. It looks up the state of applications, coordinates with Cozystack's
+// built-in backup driver, and hands etcd jobs back to that driver.
+//
+// Both drivers act on the same objects, and two restores of one cluster would delete it twice. If the takeover policies reserve etcd
+// jobs for this controller, both run and each finishes the jobs it started. Otherwise this controller starts no job while the
+// built-in driver is running.
 package cozystack
 
 import (
@@ -27,49 +31,50 @@ const LeaseName = "strategy.backups.cozystack.io"
 // DefaultNamespace is where Cozystack runs that controller.
 const DefaultNamespace = "cozy-backup-controller"
 
-// Reasons of events: on the Lease, and on a job that waits.
+// Reasons of the events on the Lease and on a waiting job.
 const (
-	ReasonStockDriverAlive = "StockDriverAlive"
-	ReasonHeldBack         = "HeldBack"
+	ReasonBuiltInDriverRunning = "StockDriverAlive"
+	ReasonHeldBack             = "HeldBack"
 )
 
 const (
-	// firstSight is how long a Lease that looks abandoned is watched at first: a driver that lives renews it every 2 seconds, whatever its clock says.
-	firstSight = 5 * time.Second
-	// patience is how long after the end of its Lease the driver counts as gone. Where its node fails, Kubernetes takes more than five minutes to start it on another,
-	// and then it goes on with what it was doing, as with a restore that ours would be in the middle of.
-	patience = 10 * time.Minute
+	// initialWatch is how long an apparently abandoned Lease is watched at startup. A running driver renews it every 2 seconds,
+	// whatever its clock shows.
+	initialWatch = 5 * time.Second
+	// gracePeriod is how long after its Lease expired the driver counts as stopped. After a node failure Kubernetes takes more than
+	// five minutes to reschedule it, and it then resumes its work, possibly in the middle of one of our restores.
+	gracePeriod = 10 * time.Minute
 )
 
-// Guard watches the Lease. The driver counts as alive until the first look at it.
+// Guard watches the built-in driver's Lease. The driver counts as running until the Lease has been read.
 type Guard struct {
 	Client client.Client
 	Events events.EventRecorder
 	Now    func() time.Time
-	// Namespace is the driver's. A Lease of that name anywhere else counts for nothing, as any tenant can make one.
+	// DriverNamespace is where the built-in driver runs. A Lease elsewhere is ignored, because any tenant can create one.
 	Namespace string
-	// Own is the namespace of this controller.
+	// ControllerNamespace is where this controller runs.
 	Own string
 
-	holder atomic.Pointer[coordinationv1.Lease]
-	synced atomic.Bool
-	off    atomic.Bool // and it was said
+	heldLease atomic.Pointer[coordinationv1.Lease]
+	synced    atomic.Bool
+	blocked   atomic.Bool // new jobs are blocked, and that has been logged
 
-	mu        sync.Mutex
-	sightings map[types.NamespacedName]sighting
+	mu       sync.Mutex
+	renewals map[types.NamespacedName]renewal
 
-	fence struct {
+	probe struct {
 		sync.Mutex
-		asked   time.Time
+		at      time.Time
 		problem string
 	}
 }
 
-// sighting is when a state of the Lease was seen first, by the clock of this process. The driver's clock may be another.
-type sighting struct {
-	renewed time.Time
-	at      time.Time
-	first   bool // nobody has seen it change
+// renewal is when this process first observed a renewTime. The driver's clock may differ from ours.
+type renewal struct {
+	renewTime  time.Time
+	observedAt time.Time
+	first      bool // the Lease has not been observed to change
 }
 
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=strategy.backups.cozystack.io,verbs=get;list;watch
@@ -77,7 +82,7 @@ type sighting struct {
 // SetupWithManager starts the watch. The manager's cache must select the Lease by name (see the manager's options).
 func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 	named := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetName() == LeaseName && o.GetNamespace() == g.Namespace })
-	if err := mgr.Add(&firstLook{g}); err != nil {
+	if err := mgr.Add(&initialSync{g}); err != nil {
 		return err
 	}
 	return ctrl.NewControllerManagedBy(mgr).Named("stock-driver-guard").
@@ -85,94 +90,95 @@ func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).Complete(g)
 }
 
-// firstLook opens the guard once the cache shows that there is no such Lease at all.
-type firstLook struct{ g *Guard }
+// initialSync reads the Lease once at startup, because no event arrives if it does not exist.
+type initialSync struct{ g *Guard }
 
-// NeedLeaderElection implements manager.LeaderElectionRunnable: a replica that waits for the Lease must know too whether it would be free to work.
-func (*firstLook) NeedLeaderElection() bool { return false }
+// NeedLeaderElection implements manager.LeaderElectionRunnable. Standby replicas also need to know whether they would be blocked.
+func (*initialSync) NeedLeaderElection() bool { return false }
 
 // Start implements manager.Runnable.
-func (f *firstLook) Start(ctx context.Context) error {
-	_, err := f.g.look(ctx)
+func (f *initialSync) Start(ctx context.Context) error {
+	_, err := f.g.refresh(ctx)
 	return err
 }
 
-// Reconcile looks again whenever the Lease changes, and when it would expire.
+// Reconcile runs when the Lease changes and when it would expire.
 func (g *Guard) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
-	until, err := g.look(ctx)
-	g.Blocked(ctx) // says so
+	until, err := g.refresh(ctx)
+	g.Blocked(ctx) // logs a change and emits the event
 	return ctrl.Result{RequeueAfter: until}, err
 }
 
-// look reads the Lease from the cache and returns how long the current holder is trusted to live; 0 means that nobody holds it.
-func (g *Guard) look(ctx context.Context) (time.Duration, error) {
+// refresh reads the Lease from the cache and returns how long its holder still counts as running, or 0 if it has none.
+func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 	var leases coordinationv1.LeaseList
 	if err := g.Client.List(ctx, &leases); err != nil {
-		return 0, fmt.Errorf("look for the Lease %s of Cozystack's driver: %w", LeaseName, err)
+		return 0, fmt.Errorf("look up the Lease %s of Cozystack's built-in driver: %w", LeaseName, err)
 	}
 	for i := range leases.Items {
 		lease := &leases.Items[i]
 		if lease.Namespace != g.Namespace {
 			if !g.synced.Load() {
-				log.FromContext(ctx).Info("a Lease of the name of Cozystack's driver counts for nothing here; if the driver does run there, set --stock-driver-namespace", "namespace", lease.Namespace)
+				log.FromContext(ctx).Info("ignoring a Lease with the name of Cozystack's built-in driver in another namespace; "+
+					"if the driver runs there, set --stock-driver-namespace", "namespace", lease.Namespace)
 			}
 			continue
 		}
-		left, sure := g.alive(lease)
-		if !sure && !g.synced.Load() {
+		left, certain := g.remaining(lease)
+		if !certain && !g.synced.Load() {
 			return left, nil
 		}
-		if left > 0 && sure {
+		if left > 0 && certain {
 			g.synced.Store(true)
-			g.close(ctx, lease)
+			g.setHolder(ctx, lease)
 			return left, nil
 		}
 	}
 	g.synced.Store(true)
-	if g.holder.Swap(nil) != nil {
-		log.FromContext(ctx).Info("Cozystack's backup strategy driver is gone")
+	if g.heldLease.Swap(nil) != nil {
+		log.FromContext(ctx).Info("Cozystack's built-in driver has stopped")
 	}
 	return 0, nil
 }
 
-// alive tells how long the Lease's holder is trusted to live, by how long ago this process saw the Lease change. At first sight its own time has to do; where
-// that is long ago the answer is not sure before a while has passed without a change.
-func (g *Guard) alive(lease *coordinationv1.Lease) (left time.Duration, sure bool) {
+// remaining returns how long the Lease's holder still counts as running, measured from when this process saw the Lease change. The
+// first observation has to rely on renewTime. If that is long ago, the result is uncertain until initialWatch has passed.
+func (g *Guard) remaining(lease *coordinationv1.Lease) (left time.Duration, certain bool) {
 	s := lease.Spec
 	if lease.Name != LeaseName || s.HolderIdentity == nil || *s.HolderIdentity == "" || s.RenewTime == nil {
 		return 0, true
 	}
-	lasts := time.Duration(ptr.Deref(s.LeaseDurationSeconds, 0)) * time.Second
+	duration := time.Duration(ptr.Deref(s.LeaseDurationSeconds, 0)) * time.Second
 	now := g.Now()
-	seen := g.sight(types.NamespacedName{Namespace: lease.Namespace, Name: lease.Name}, s.RenewTime.Time, now)
-	since := seen.at
-	if seen.first && s.RenewTime.Time.Before(since) {
+	last := g.recordRenewal(types.NamespacedName{Namespace: lease.Namespace, Name: lease.Name}, s.RenewTime.Time, now)
+	since := last.observedAt
+	if last.first && s.RenewTime.Time.Before(since) {
 		since = s.RenewTime.Time
 	}
-	left = since.Add(lasts + patience).Sub(now)
-	if watch := seen.at.Add(firstSight).Sub(now); seen.first && left <= 0 && watch > 0 {
+	left = since.Add(duration + gracePeriod).Sub(now)
+	if watch := last.observedAt.Add(initialWatch).Sub(now); last.first && left <= 0 && watch > 0 {
 		return watch, false
 	}
 	return left, true
 }
 
-func (g *Guard) sight(lease types.NamespacedName, renewed, now time.Time) sighting {
+func (g *Guard) recordRenewal(lease types.NamespacedName, renewed, now time.Time) renewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	seen, known := g.sightings[lease]
-	if !known || !seen.renewed.Equal(renewed) {
-		if g.sightings == nil {
-			g.sightings = map[types.NamespacedName]sighting{}
+	last, known := g.renewals[lease]
+	if !known || !last.renewTime.Equal(renewed) {
+		if g.renewals == nil {
+			g.renewals = map[types.NamespacedName]renewal{}
 		}
-		seen = sighting{renewed: renewed, at: now, first: !known}
-		g.sightings[lease] = seen
+		last = renewal{renewTime: renewed, observedAt: now, first: !known}
+		g.renewals[lease] = last
 	}
-	return seen
+	return last
 }
 
-func (g *Guard) close(ctx context.Context, lease *coordinationv1.Lease) {
-	if before := g.holder.Swap(lease); before == nil || holderOf(before) != holderOf(lease) {
-		log.FromContext(ctx).Info("Cozystack's backup strategy driver is alive", "lease", lease.Namespace+"/"+lease.Name, "holder", holderOf(lease))
+func (g *Guard) setHolder(ctx context.Context, lease *coordinationv1.Lease) {
+	if before := g.heldLease.Swap(lease); before == nil || holderOf(before) != holderOf(lease) {
+		log.FromContext(ctx).Info("Cozystack's built-in driver is running", "lease", lease.Namespace+"/"+lease.Name, "holder", holderOf(lease))
 	}
 }
 
@@ -180,5 +186,5 @@ func holderOf(lease *coordinationv1.Lease) string {
 	return lease.Namespace + "/" + *lease.Spec.HolderIdentity
 }
 
-// Alive tells that the driver may be at work.
-func (g *Guard) Alive() bool { return !g.synced.Load() || g.holder.Load() != nil }
+// DriverRunning reports whether the built-in driver may be running.
+func (g *Guard) DriverRunning() bool { return !g.synced.Load() || g.heldLease.Load() != nil }

@@ -17,82 +17,85 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// LabelHandBack is on the Job by which the chart waits before it goes, or gives etcds back to Cozystack's driver. While that Job is there, nothing new is begun.
+// LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the built-in driver. No
+// new work starts while that Job exists.
 const LabelHandBack = "cozy-etcd.io/hand-back"
 
 // +kubebuilder:rbac:groups=batch,resources=jobs,namespace=system,verbs=list;watch
 
-// HandingBack says why nobody here begins anything any more; empty: there is no such Job. The manager's cache has no other Jobs.
+// HandBackMessage describes the hand-back in progress, or returns "" if there is none. The manager caches no other Jobs.
 func (g *Guard) HandingBack(ctx context.Context) string {
 	var list batchv1.JobList
 	if err := g.Client.List(ctx, &list); err != nil || len(list.Items) == 0 {
 		return ""
 	}
 	hook := &list.Items[0]
-	return fmt.Sprintf("etcds are being handed back by Job %s/%s of the chart etcd-controller; to keep them, delete that Job", hook.Namespace, hook.Name)
+	return fmt.Sprintf("Job %s/%s of the chart etcd-controller is handing etcd management back; to cancel, delete that Job",
+		hook.Namespace, hook.Name)
 }
 
-// HandBack is what that Job runs.
+// HandBack is the command that the hook Job runs.
 type HandBack struct {
 	Reader client.Reader // uncached
 	Say    func(string)
-	// Every is the time between two looks. The controller may have begun a last job just before it saw the Job, so that one look is not enough.
+	// Interval is the time between two polls. One poll is not enough, because the controller may have started a job just before it
+	// saw the hook Job.
 	Every time.Duration
 }
 
-// Wait ends when no job is under way that this controller has begun, and no member of an etcd is away for it, and names those that are.
+// Wait blocks until this controller has no job in progress and no etcd member is down on its account. It prints what it waits for.
 func (h HandBack) Wait(ctx context.Context) error {
-	said := ""
+	printed := ""
 	for idle := 0; ; {
-		now := h.look(ctx)
-		if idle++; now != "" {
+		pending := h.poll(ctx)
+		if idle++; pending != "" {
 			idle = 0
 		}
 		if idle == 2 {
-			h.Say("no job of this controller is under way")
+			h.Say("no job of this controller is in progress")
 			return nil
 		}
-		if now != "" && now != said {
-			h.Say(now)
-			said = now
+		if pending != "" && pending != printed {
+			h.Say(pending)
+			printed = pending
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("given up: %s", said)
+			return fmt.Errorf("gave up: %s", printed)
 		case <-time.After(h.Every):
 		}
 	}
 }
 
-// look says what is waited for; empty: nothing.
-func (h HandBack) look(ctx context.Context) string {
-	jobs, err := h.underWay(ctx)
+// poll describes what is still in progress, or returns "".
+func (h HandBack) poll(ctx context.Context) string {
+	jobs, err := h.inProgress(ctx)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("it is not known whether jobs are under way: %v", err)
+		return fmt.Sprintf("cannot determine whether jobs are in progress: %v", err)
 	case len(jobs) == 0:
 		return ""
-	case len(jobs) > most:
-		return fmt.Sprintf("waiting for %s, and %d more", strings.Join(jobs[:most], ", "), len(jobs)-most)
+	case len(jobs) > maxListed:
+		return fmt.Sprintf("waiting for %s, and %d more", strings.Join(jobs[:maxListed], ", "), len(jobs)-maxListed)
 	}
 	return "waiting for " + strings.Join(jobs, ", ")
 }
 
-// most is how many jobs one message names.
-const most = 10
+// maxListed is the number of jobs that one message names.
+const maxListed = 10
 
-// changing names members that an EtcdOpsRequest has restarted, since nobody else would give one its former values again that does not come back, and passwords that are
-// half changed. All other requests go on with the next controller.
-func (h HandBack) changing(ctx context.Context) ([]string, error) {
+// unfinishedChanges lists the EtcdOpsRequest work that must not be abandoned: restarted members that may need a rollback,
+// half-rotated passwords and scaled-down control planes. The next controller can continue all other requests.
+func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
 	members := &metav1.PartialObjectMetadataList{}
 	members.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdMemberList"))
 	if err := h.Reader.List(ctx, members); err != nil && !meta.IsNoMatchError(err) {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}
-	var away []string
+	var unfinished []string
 	for i := range members.Items {
 		if m := &members.Items[i]; m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
-			away = append(away, "EtcdMember "+m.Namespace+"/"+m.Name+" (it was restarted and has to come back)")
+			unfinished = append(unfinished, "EtcdMember "+m.Namespace+"/"+m.Name+" (it was restarted and must become healthy)")
 		}
 	}
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
@@ -102,12 +105,12 @@ func (h HandBack) changing(ctx context.Context) ([]string, error) {
 	for i := range requests.Items {
 		switch r := &requests.Items[i]; {
 		case r.Spec.Type == opsv1alpha1.RotateAuth && r.Status.Phase == opsv1alpha1.Progressing:
-			away = append(away, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (etcd and its Secret must have the same password)")
+			unfinished = append(unfinished, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (etcd and its Secret must have the same password)")
 		case migrating(r):
-			away = append(away, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (it has to scale its control planes back up)")
+			unfinished = append(unfinished, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (it must scale its control planes back up)")
 		}
 	}
-	return away, nil
+	return unfinished, nil
 }
 
 // migrating reports whether a request may have control planes scaled down. It keeps its finalizer until they are scaled back up,
@@ -121,15 +124,16 @@ func migrating(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer) && !paused
 }
 
-// underWay names what this controller has begun and not ended, restores past their deletion first: without it, their tenants have no etcd.
-func (h HandBack) underWay(ctx context.Context) ([]string, error) {
-	others, err := h.changing(ctx)
+// inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because their tenants have
+// no etcd until they finish.
+func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
+	others, err := h.unfinishedChanges(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var restores backupsv1alpha1.RestoreJobList
 	if err := h.Reader.List(ctx, &restores); meta.IsNoMatchError(err) {
-		return others, nil // somebody has deleted the definitions, and all jobs with them
+		return others, nil // the CRDs were deleted, and all jobs with them
 	} else if err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
@@ -139,12 +143,12 @@ func (h HandBack) underWay(ctx context.Context) ([]string, error) {
 		switch name := "RestoreJob " + job.Namespace + "/" + job.Name; {
 		case RestoreJobBy(job) != Us:
 		case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil && !job.Status.Phase.Terminal():
-			deleted = append(deleted, name+" (it has deleted its EtcdCluster and has to bring it back)")
+			deleted = append(deleted, name+" (it has deleted its EtcdCluster and must recreate it)")
 		default:
 			others = append(others, name)
 		}
 	}
-	for next := ""; ; { // in pages, as there may be years of them
+	for next := ""; ; { // paginated, because there may be years of history
 		var page backupsv1alpha1.BackupJobList
 		if err := h.Reader.List(ctx, &page, client.Limit(500), client.Continue(next)); err != nil {
 			return nil, fmt.Errorf("list BackupJobs: %w", err)

@@ -13,9 +13,9 @@ import (
 
 func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T) {
 	for _, c := range []struct {
-		name, reason string
-		phase        opsv1alpha1.Phase
-		held, waits  bool
+		name, reason     string
+		phase            opsv1alpha1.Phase
+		finalizer, waits bool
 	}{
 		{"scaling down", opsv1alpha1.ReasonWaitingForSleep, opsv1alpha1.Progressing, true, true},
 		{"failed, and not yet scaled back up", opsv1alpha1.ReasonRestoreFailed, opsv1alpha1.Failed, true, true},
@@ -25,10 +25,10 @@ func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T)
 		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move"}}
 		r.Spec.Type, r.Status.Phase, r.Status.StartedAt = opsv1alpha1.StorageMigration, c.phase, new(metav1.Now())
 		r.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: c.reason}}
-		if c.held {
+		if c.finalizer {
 			r.Finalizers = []string{opsv1alpha1.Finalizer}
 		}
-		waitingFor := HandBack{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(r).Build()}.look(t.Context())
+		waitingFor := HandBack{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(r).Build()}.poll(t.Context())
 		if c.waits {
 			require.Contains(t, waitingFor, "EtcdOpsRequest a/move", c.name)
 		} else {

@@ -14,102 +14,106 @@ import (
 )
 
 const (
-	// recheck is how often what is held back is looked at again.
-	recheck = 5 * time.Second
-	// lag is how long the API server may take to know a new job before somebody has to hear of it.
-	lag = 10 * time.Second
+	// requeueInterval is how often a blocked object is reconciled again.
+	requeueInterval = 5 * time.Second
+	// admissionLag is how long the policies may take to see a new job. No warning is emitted before that.
+	admissionLag = 10 * time.Second
 )
 
-// jobs is a reconciler of jobs that either driver may begin. It gives a job as the cache has it; nil where the guard has no say, as over jobs of other kinds.
-type jobs interface {
+// jobReconciler reconciles jobs that either driver may start. Begun returns the cached job and its owner, or nil if the guard does
+// not apply, as for jobs of other application kinds.
+type jobReconciler interface {
 	Begun(ctx context.Context, key types.NamespacedName) (client.Object, By)
 }
 
-// Wrap lets a reconciler work beside the driver: a job that either has begun it also ends, and new ones need the fence.
+// Wrap lets a reconciler run alongside the built-in driver. Each driver finishes the jobs it started, and a new job starts only if
+// the takeover policies are effective.
 func (g *Guard) Wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	work, _ := inner.(jobs)
+	jobs, _ := inner.(jobReconciler)
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-		if again := g.hold(ctx, work, req.NamespacedName); again > 0 {
-			return reconcile.Result{RequeueAfter: again}, nil
+		if after := g.delay(ctx, jobs, req.NamespacedName); after > 0 {
+			return reconcile.Result{RequeueAfter: after}, nil
 		}
 		return inner.Reconcile(ctx, req)
 	})
 }
 
-// WrapAlone keeps a reconciler off while the driver is alive, whatever the fence: it does that one's work.
+// WrapExclusive suspends a reconciler while the built-in driver is running, regardless of the policies. It is for reconcilers that do
+// that driver's work.
 func (g *Guard) WrapAlone(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-		if g.Alive() {
-			return reconcile.Result{RequeueAfter: recheck}, nil
+		if g.DriverRunning() {
+			return reconcile.Result{RequeueAfter: requeueInterval}, nil
 		}
 		return inner.Reconcile(ctx, req)
 	})
 }
 
-// hold is how long something is to be left alone.
-func (g *Guard) hold(ctx context.Context, work jobs, key types.NamespacedName) time.Duration {
+// delay returns how long to postpone the reconcile, or 0 to run it now.
+func (g *Guard) delay(ctx context.Context, jobs jobReconciler, key types.NamespacedName) time.Duration {
 	why := g.HandingBack(ctx)
 	switch {
-	case why == "" && !g.Alive():
+	case why == "" && !g.DriverRunning():
 		return 0
-	case work == nil && g.Blocked(ctx) != "":
-		return recheck
-	case work == nil:
+	case jobs == nil && g.Blocked(ctx) != "":
+		return requeueInterval
+	case jobs == nil:
 		return 0
 	}
-	job, by := work.Begun(ctx, key)
+	job, owner := jobs.Begun(ctx, key)
 	switch {
-	case job == nil, by == Us, by == Over:
+	case job == nil, owner == Us, owner == Finished:
 		return 0
-	case by == Other, g.Blocked(ctx) != "":
-		return recheck
+	case owner == Other, g.Blocked(ctx) != "":
+		return requeueInterval
 	}
 	if why == "" {
-		why = g.unfencedJob(ctx, job)
+		why = g.probeJob(ctx, job)
 	}
 	switch {
 	case why == "":
 		return 0
-	case g.Now().Sub(job.GetCreationTimestamp().Time) < lag:
-		return recheck / 10
+	case g.Now().Sub(job.GetCreationTimestamp().Time) < admissionLag:
+		return requeueInterval / 10
 	}
-	g.Events.Eventf(job, nil, corev1.EventTypeWarning, ReasonHeldBack, "Guard", "This job does not begin: %s", why)
-	return recheck
+	g.Events.Eventf(job, nil, corev1.EventTypeWarning, ReasonHeldBack, "Guard", "This job cannot start: %s", why)
+	return requeueInterval
 }
 
-// Blocked says why no new job is begun; empty where nothing is in the way.
+// Blocked returns why no new job can start, or "".
 func (g *Guard) Blocked(ctx context.Context) string {
-	if !g.Alive() {
-		return g.on(ctx)
+	if !g.DriverRunning() {
+		return g.unblock(ctx)
 	}
-	problem := g.unfenced(ctx)
-	lease := g.holder.Load()
+	problem := g.probePolicy(ctx)
+	lease := g.heldLease.Load()
 	switch {
 	case problem == "":
-		return g.on(ctx)
+		return g.unblock(ctx)
 	case lease == nil:
-		return "the Lease of Cozystack's driver has not been looked at yet"
+		return "the Lease of Cozystack's built-in driver has not been read yet"
 	}
-	why := fmt.Sprintf("Cozystack's backup strategy driver is alive (Lease %s held by %s), and %s: set takeover.enabled of the chart etcd-controller; or scale that driver to 0, and then delete the Lease",
-		LeaseName, holderOf(lease), problem)
-	if !g.off.Swap(true) {
-		log.FromContext(ctx).Info("the backup controllers begin nothing new: " + why)
-		g.Events.Eventf(lease, nil, corev1.EventTypeWarning, ReasonStockDriverAlive, "Guard", "The backup controllers of cozy-etcd begin nothing new: %s", why)
+	why := fmt.Sprintf("Cozystack's built-in driver is running (Lease %s held by %s), and %s: set takeover.enabled in the chart "+
+		"etcd-controller, or scale that driver to 0 and then delete the Lease", LeaseName, holderOf(lease), problem)
+	if !g.blocked.Swap(true) {
+		log.FromContext(ctx).Info("the backup controllers start no new jobs: " + why)
+		g.Events.Eventf(lease, nil, corev1.EventTypeWarning, ReasonBuiltInDriverRunning, "Guard",
+			"The backup controllers of cozy-etcd start no new jobs: %s", why)
 	}
 	return why
 }
 
-func (g *Guard) on(ctx context.Context) string {
-	if g.off.Swap(false) {
-		log.FromContext(ctx).Info("the backup controllers begin new jobs again")
+func (g *Guard) unblock(ctx context.Context) string {
+	if g.blocked.Swap(false) {
+		log.FromContext(ctx).Info("the backup controllers start new jobs again")
 	}
 	return ""
 }
 
-// Check is the readiness detail (healthz.Checker).
+// Check is a healthz.Checker that fails while new jobs are blocked.
 func (g *Guard) Check(r *http.Request) error {
 	if why := g.Blocked(r.Context()); why != "" {
-		return fmt.Errorf("the backup controllers begin nothing new: %s", why)
+		return fmt.Errorf("the backup controllers start no new jobs: %s", why)
 	}
 	return nil
 }

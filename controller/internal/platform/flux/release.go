@@ -1,4 +1,4 @@
-// Package flux keeps somebody else's HelmRelease from acting while a cluster is replaced, and lets go of it again.
+// Package flux suspends a tenant's HelmRelease while its cluster is replaced, and checks that it is safe to resume.
 package flux
 
 import (
@@ -18,13 +18,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-// Release is a HelmRelease, whole and as far as its type is known here.
+// Release is a HelmRelease, both complete and as the subset of fields that has a Go type.
 type Release struct {
 	Object *unstructured.Unstructured
 	Typed  *fluxv2.HelmRelease
 }
 
-// TypedRelease reads a HelmRelease as far as its type is known here.
+// TypedRelease converts an unstructured HelmRelease.
 func TypedRelease(u *unstructured.Unstructured) (*fluxv2.HelmRelease, error) {
 	hr := &fluxv2.HelmRelease{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, hr); err != nil {
@@ -33,7 +33,7 @@ func TypedRelease(u *unstructured.Unstructured) (*fluxv2.HelmRelease, error) {
 	return hr, nil
 }
 
-// ReleaseFacts tells what a restore has to know of a release. Cluster is the live EtcdCluster, or nil.
+// Observe returns the state of a release that a restore needs. cluster is the live EtcdCluster, or nil.
 func ReleaseFacts(r *Release, cluster *unstructured.Unstructured, job types.UID) *observed.Release {
 	f := &observed.Release{
 		Name: r.Typed.Name, Deleting: !r.Typed.DeletionTimestamp.IsZero(), Suspended: r.Typed.Spec.Suspend,
@@ -58,15 +58,17 @@ func releaseTimeout(hr *fluxv2.HelmRelease) time.Duration {
 	return defaultReleaseTimeout
 }
 
-// defaultReleaseTimeout is Flux's for a Helm action, where spec.timeout is absent.
+// defaultReleaseTimeout is Flux's default for spec.timeout.
 const defaultReleaseTimeout = 5 * time.Minute
 
-// NoticeTime is what helm-controller gets to see a suspension. Where it does not run, a restore must not wait for it.
+// SuspendGracePeriod is how long helm-controller gets to observe a suspension. It bounds the wait if that is not running.
 const NoticeTime = 10 * time.Second
 
-// BusyRelease tells that helm-controller may be in the middle of an action, which a suspension does not stop. It works on one generation of a release after the other,
-// and observes a suspended one, too: from then on nothing is under way, whatever its conditions say. Until then they count, but for one that is older than
-// any action may be, which was left behind. What an action that nobody knows of would create, the fence holds.
+// IsBusy reports whether helm-controller may be in the middle of a Helm action, which a suspension does not interrupt.
+//
+// It reconciles one generation at a time, so once it has observed the suspended one it is idle, whatever the conditions say. Until
+// then the Reconciling condition counts, unless it is older than any action can be. The fence blocks what an undetected action would
+// create.
 func BusyRelease(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && hr.Status.ObservedGeneration >= hr.Generation {
 		return false
@@ -75,10 +77,12 @@ func BusyRelease(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 		return true
 	}
 	c := meta.FindStatusCondition(hr.Status.Conditions, fluxv2.ConditionReconciling)
-	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == "Progressing" && now.Sub(c.LastTransitionTime.Time) < releaseTimeout(hr)+time.Minute
+	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == "Progressing" &&
+		now.Sub(c.LastTransitionTime.Time) < releaseTimeout(hr)+time.Minute
 }
 
-// appliedByFlux tells that helm-controller applied the cluster server-side. Where spec.upgrade.serverSideApply is not set, it goes on as it began.
+// appliedByFlux reports whether helm-controller applied the cluster server-side. It keeps doing so unless
+// spec.upgrade.serverSideApply is set.
 func appliedByFlux(cluster *unstructured.Unstructured) bool {
 	if cluster == nil {
 		return false
@@ -88,44 +92,44 @@ func appliedByFlux(cluster *unstructured.Unstructured) bool {
 	})
 }
 
-// fluxFieldManager is the name under which helm-controller applies.
+// fluxFieldManager is helm-controller's field manager.
 const fluxFieldManager = "helm-controller"
 
-// UnsafeRelease tells why a release could delete or replace the restored cluster as soon as it is resumed. With server-side apply, force only settles
-// conflicts between field managers; without it, objects are replaced.
+// UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "". With server-side apply,
+// force only resolves conflicts between field managers. Without it, force replaces objects.
 func UnsafeRelease(hr *fluxv2.HelmRelease, applied bool) string {
 	if why := unsafeInstall(hr); why != "" {
 		return why
 	}
-	up := hr.Spec.Upgrade
-	if up == nil {
+	upgrade := hr.Spec.Upgrade
+	if upgrade == nil {
 		return ""
 	}
 	replaces := func(force bool, serverSideApply string) bool {
 		return force && serverSideApply != "enabled" && (serverSideApply == "disabled" || !applied)
 	}
-	if replaces(up.Force, up.ServerSideApply) {
-		return "spec.upgrade.force replaces what it cannot patch, and spec.bootstrap of a restored cluster cannot be patched away: " +
+	if replaces(upgrade.Force, upgrade.ServerSideApply) {
+		return "spec.upgrade.force replaces objects that cannot be patched, and a patch cannot remove a restored cluster's spec.bootstrap: " +
 			"remove it, or set spec.upgrade.serverSideApply to enabled"
 	}
-	if up.Strategy != nil && up.Strategy.Name == fluxv2.StrategyRetryOnFailure {
+	if upgrade.Strategy != nil && upgrade.Strategy.Name == fluxv2.StrategyRetryOnFailure {
 		return ""
 	}
-	m, back := up.Remediation, hr.Spec.Rollback
+	remediation, rollback := upgrade.Remediation, hr.Spec.Rollback
 	switch {
-	case m == nil || (m.Retries == 0 && (m.RemediateLastFailure == nil || !*m.RemediateLastFailure)):
-	case m.Strategy == fluxv2.RemediationUninstall:
-		return "spec.upgrade.remediation uninstalls after a failed upgrade, and would take the restored cluster along: " +
+	case remediation == nil || (remediation.Retries == 0 && (remediation.RemediateLastFailure == nil || !*remediation.RemediateLastFailure)):
+	case remediation.Strategy == fluxv2.RemediationUninstall:
+		return "spec.upgrade.remediation uninstalls after a failed upgrade, which would delete the restored cluster: " +
 			"set spec.upgrade.strategy.name to RetryOnFailure, or remove the remediation"
-	case back != nil && replaces(back.Force, back.ServerSideApply):
-		return "spec.rollback.force replaces what it cannot patch after a failed upgrade, and would take the restored cluster along: " +
+	case rollback != nil && replaces(rollback.Force, rollback.ServerSideApply):
+		return "spec.rollback.force replaces objects that cannot be patched after a failed upgrade, which would delete the restored cluster: " +
 			"remove it, or set spec.rollback.serverSideApply to enabled"
 	}
 	return ""
 }
 
-// unsafeInstall tells why a release that was never deployed could take the restored cluster along: Flux still counts its next action as the first one, and
-// uninstalls after that fails.
+// unsafeInstall returns why a release that was never deployed could delete the restored cluster. Flux treats its next action as an
+// install, and uninstalls if that fails.
 func unsafeInstall(hr *fluxv2.HelmRelease) string {
 	in := hr.Spec.Install
 	if in == nil || in.Remediation == nil || (in.Strategy != nil && in.Strategy.Name == fluxv2.StrategyRetryOnFailure) || deployedOnce(hr) {
@@ -134,8 +138,8 @@ func unsafeInstall(hr *fluxv2.HelmRelease) string {
 	if last := in.Remediation.RemediateLastFailure; in.Remediation.Retries == 0 && (last == nil || !*last) {
 		return ""
 	}
-	return "its first installation has not succeeded, and spec.install.remediation uninstalls after one that fails, and would take the restored cluster along: " +
-		"set spec.install.strategy.name to RetryOnFailure, or remove the remediation"
+	return "it has never been installed successfully, and spec.install.remediation uninstalls after a failed install, " +
+		"which would delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, or remove the remediation"
 }
 
 func deployedOnce(hr *fluxv2.HelmRelease) bool {

@@ -10,14 +10,16 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// LeftSuspended tells that a restore suspended the release, and nobody has lifted that since. The mark alone does not: flux resume leaves it behind, and with it
-// a later suspension would count as ours. Who set spec.suspend last, the API server knows.
+// SuspendedByRestore reports whether a restore suspended the release and it has not been resumed since. The annotation is not enough,
+// because "flux resume" leaves it behind and a later suspension would look like ours. The managed fields show who last set
+// spec.suspend.
 func LeftSuspended(release *unstructured.Unstructured) bool {
 	if release.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] == "" {
 		return false
@@ -26,38 +28,36 @@ func LeftSuspended(release *unstructured.Unstructured) bool {
 		if e.Manager != fieldmanager.Restore || e.Subresource != "" || e.FieldsV1 == nil {
 			return false
 		}
-		var fields struct {
-			Spec map[string]json.RawMessage `json:"f:spec"`
-		}
-		err := json.Unmarshal(e.FieldsV1.GetRawBytes(), &fields)
-		return err == nil && fields.Spec["f:suspend"] != nil
+		var fields fieldpath.Set
+		return fields.FromJSON(e.FieldsV1.GetRawReader()) == nil && fields.Has(fieldpath.MakePathOrDie("spec", "suspend"))
 	})
 }
 
-// Suspension is the patch that pauses a release with these finalizers, marked as that of a restore; without a UID the suspension was somebody else's before.
+// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with the restore's UID. An empty UID
+// means that a user or another controller had already suspended it.
 func Suspension(finalizers []string, by types.UID, suspended bool) map[string]any {
 	if !slices.Contains(finalizers, backupsv1alpha1.RestoreFinalizer) {
 		finalizers = append(slices.Clone(finalizers), backupsv1alpha1.RestoreFinalizer)
 	}
-	mark := map[string]any{backupsv1alpha1.AnnotationSuspendedBy: string(by)}
+	annotations := map[string]any{backupsv1alpha1.AnnotationSuspendedBy: string(by)}
 	if by == "" {
-		mark[backupsv1alpha1.AnnotationSuspendedBy] = nil // of a restore whose suspension was lifted since
+		annotations[backupsv1alpha1.AnnotationSuspendedBy] = nil // left by an earlier restore whose suspension was lifted
 	}
-	patch := map[string]any{"metadata": map[string]any{"finalizers": finalizers, "annotations": mark}}
+	patch := map[string]any{"metadata": map[string]any{"finalizers": finalizers, "annotations": annotations}}
 	if by != "" || !suspended {
 		patch["spec"] = map[string]any{"suspend": true}
 	}
 	return patch
 }
 
-// OthersFinalizers are those that are not ours, of this restore or of an earlier one.
+// ForeignFinalizers returns the finalizers that no restore has added.
 func OthersFinalizers(release *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(slices.Clone(release.GetFinalizers()), func(f string) bool {
 		return f == backupsv1alpha1.RestoreFinalizer || f == backupsv1alpha1.UninstallFinalizer
 	})
 }
 
-// PatchRelease changes exactly the version that was read.
+// PatchRelease applies a merge patch with an optimistic lock.
 func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Unstructured, patch map[string]any, verb string) error {
 	metadata, _ := patch["metadata"].(map[string]any)
 	metadata["resourceVersion"] = release.GetResourceVersion()

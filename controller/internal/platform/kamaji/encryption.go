@@ -43,8 +43,8 @@ type provider struct {
 	} `json:"keys"`
 }
 
-// Reads reports whether an API server with this configuration can read values that were written with a key.
-// For Secrets it follows the API server's order of rules. For other resources any rule counts.
+// CanDecrypt reports whether an API server with this configuration can read values that were written with a key. For Secrets it
+// follows the API server's order of rules. For other resources any rule counts.
 func (c EncryptionConfiguration) Reads(key database.EncryptionKey) bool {
 	if !key.Secrets {
 		return slices.Contains(c.names(""), key.Name)
@@ -89,18 +89,18 @@ func (p provider) names(kind string) (names []string) {
 }
 
 // EncryptionOf reads the EncryptionConfiguration that the next API server of a control plane starts with.
-func (f *Finder) EncryptionOf(ctx context.Context, plane *kamajiv1alpha1.TenantControlPlane) (EncryptionConfiguration, error) {
+func (f *Finder) EncryptionOf(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) (EncryptionConfiguration, error) {
 	var c EncryptionConfiguration
 	d := &appsv1.Deployment{}
-	if err := f.Reader.Get(ctx, client.ObjectKeyFromObject(plane), d); err != nil {
+	if err := f.Reader.Get(ctx, client.ObjectKeyFromObject(tcp), d); err != nil {
 		return c, fmt.Errorf("read the Deployment: %w", err)
 	}
 	source, file := mountedConfiguration(d.Spec.Template.Spec)
-	if !metav1.IsControlledBy(d, plane) {
+	if !metav1.IsControlledBy(d, tcp) {
 		return c, errNoConfiguration
 	}
 	for _, s := range projections(source) {
-		raw, err := f.read(ctx, plane.Namespace, s, file)
+		raw, err := f.read(ctx, tcp.Namespace, s, file)
 		if err != nil {
 			return c, err
 		}

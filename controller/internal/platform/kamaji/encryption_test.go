@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
-func TestWhichKeysAConfigurationReads(t *testing.T) {
+func TestWhichKeysAConfigurationCanDecrypt(t *testing.T) {
 	var c EncryptionConfiguration
 	require.NoError(t, yaml.Unmarshal([]byte(`
 resources:

@@ -13,10 +13,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 )
 
-// withDeployment returns a keeper of a control plane with 2 replicas, and a function that scales its Deployment as Kamaji would.
-func withDeployment(t *testing.T, annotations map[string]string) (k Keeper, deploy func(int32)) {
+// withDeployment returns a Scaler of a control plane with 2 replicas, and a function that scales its Deployment as Kamaji would.
+func withDeployment(t *testing.T, annotations map[string]string) (s Keeper, deploy func(int32)) {
 	t.Helper()
-	tcp := plane(int64(2))
+	tcp := tenantControlPlane(int64(2))
 	tcp.SetAnnotations(annotations)
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
 	d.OwnerReferences, d.Spec.Replicas = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}, new(int32(2))
@@ -27,53 +27,53 @@ func withDeployment(t *testing.T, annotations map[string]string) (k Keeper, depl
 	}
 }
 
-func stop(t *testing.T, k Keeper) *Plane {
+func stop(t *testing.T, s Keeper) *Plane {
 	t.Helper()
 	for range 3 {
-		require.NoError(t, k.Stop(t.Context(), lookAt(t, k)))
+		require.NoError(t, s.Stop(t.Context(), get(t, s)))
 	}
-	return lookAt(t, k)
+	return get(t, s)
 }
 
-func setReplicasBack(t *testing.T, k Keeper) {
+func setReplicasBack(t *testing.T, s Keeper) {
 	t.Helper()
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"controlPlane":{"deployment":{"replicas":2}}}}`))
-	require.NoError(t, k.Client.Patch(t.Context(), lookAt(t, k).object, patch))
+	require.NoError(t, s.Client.Patch(t.Context(), get(t, s).object, patch))
 }
 
 func TestKamajiIsPausedOnlyWhileTheDeploymentIsAtZero(t *testing.T) {
-	k, deploy := withDeployment(t, nil)
-	p := stop(t, k)
+	s, deploy := withDeployment(t, nil)
+	p := stop(t, s)
 	require.False(t, p.Seen.Wanted || p.Seen.Paused || p.Seen.Stopped(), "a paused Kamaji would never scale the Deployment down")
 	deploy(0)
-	require.True(t, stop(t, k).Seen.Stopped())
+	require.True(t, stop(t, s).Seen.Stopped())
 
-	setReplicasBack(t, k)
-	require.True(t, stop(t, k).Seen.Stopped(), "replicas do not matter under the pause")
+	setReplicasBack(t, s)
+	require.True(t, stop(t, s).Seen.Stopped(), "replicas do not matter under the pause")
 	deploy(2) // by a reconcile that had begun before the pause
-	p = stop(t, k)
+	p = stop(t, s)
 	require.False(t, p.Seen.Wanted || p.Seen.Paused || p.Seen.Stopped())
 	deploy(0)
 
-	require.NoError(t, k.Wake(t.Context(), stop(t, k)))
-	require.True(t, lookAt(t, k).Seen.Wanted)
-	require.Empty(t, lookAt(t, k).object.GetAnnotations())
+	require.NoError(t, s.Wake(t.Context(), stop(t, s)))
+	require.True(t, get(t, s).Seen.Wanted)
+	require.Empty(t, get(t, s).object.GetAnnotations())
 }
 
-func TestAPauseOfAnotherPartyIsReportedAndNeverLifted(t *testing.T) {
-	k, deploy := withDeployment(t, map[string]string{kamajiPaused: "true"})
-	require.Contains(t, stop(t, k).Seen.Blocked, kamajiPaused)
+func TestForeignPauseIsReportedAndNeverLifted(t *testing.T) {
+	s, deploy := withDeployment(t, map[string]string{kamajiPaused: "true"})
+	require.Contains(t, stop(t, s).Seen.Blocked, kamajiPaused)
 	deploy(0)
-	require.NoError(t, k.Wake(t.Context(), stop(t, k)))
-	require.Equal(t, map[string]string{kamajiPaused: "true"}, lookAt(t, k).object.GetAnnotations())
+	require.NoError(t, s.Wake(t.Context(), stop(t, s)))
+	require.Equal(t, map[string]string{kamajiPaused: "true"}, get(t, s).object.GetAnnotations())
 }
 
 func TestAJobDoesNotTakeOverAControlPlaneThatAnotherLeftStopped(t *testing.T) {
 	c := released(t, "replicas-3")
-	k := Keeper{Client: c, Reader: c, Job: "second"}
-	require.True(t, stop(t, k).Seen.Stopped())
-	setReplicasBack(t, k)
-	p := stop(t, k)
+	s := Keeper{Client: c, Reader: c, Job: "second"}
+	require.True(t, stop(t, s).Seen.Stopped())
+	setReplicasBack(t, s)
+	p := stop(t, s)
 	require.True(t, p.Seen.Stopped())
 	require.False(t, p.Seen.Marked, "it may be half restored, so a failure of this job must not start it")
 }

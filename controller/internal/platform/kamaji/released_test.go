@@ -24,24 +24,24 @@ func released(t *testing.T, name string) client.Client {
 	return fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects[0], objects[1]).Build()
 }
 
-func lookAt(t *testing.T, k Keeper) *Plane {
+func get(t *testing.T, s Keeper) *Plane {
 	t.Helper()
-	p, err := k.Look(t.Context(), "a/kube")
+	p, err := s.Look(t.Context(), "a/kube")
 	require.NoError(t, err)
 	return p
 }
 
 func TestAControlPlaneThatAnEarlierReleaseStoppedIsScaledBackUp(t *testing.T) {
 	for file, want := range map[string]any{"replicas-3": int64(3), "replicas-absent": nil} {
-		for name, k := range map[string]Keeper{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", All: true}} {
+		for name, s := range map[string]Keeper{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", All: true}} {
 			t.Run(file+" by "+name, func(t *testing.T) {
-				k.Client = released(t, file)
-				k.Reader = k.Client
-				p := lookAt(t, k)
+				s.Client = released(t, file)
+				s.Reader = s.Client
+				p := get(t, s)
 				require.True(t, p.Seen.Asleep() && p.Seen.Marked && p.Seen.OwnerMarked)
-				require.NoError(t, k.ReleaseOwner(t.Context(), p))
-				require.NoError(t, k.Wake(t.Context(), p))
-				p = lookAt(t, k)
+				require.NoError(t, s.ReleaseOwner(t.Context(), p))
+				require.NoError(t, s.Wake(t.Context(), p))
+				p = get(t, s)
 				replicas, _, _ := unstructured.NestedFieldNoCopy(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
 				require.Equal(t, want, replicas)
 				require.Empty(t, p.object.GetAnnotations())

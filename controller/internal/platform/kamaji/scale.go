@@ -1,5 +1,3 @@
-// Package kamaji takes all API servers, schedulers and controllers away from a tenant's control plane for a while, as Kamaji does where somebody sets its replicas to
-// 0, and gives them back. Marks on the objects tell whose sleep it is and how they were before, so that it can be ended without any record.
 package kamaji
 
 import (
@@ -29,47 +27,49 @@ import (
 const (
 	ownerGroup = "controlplane.cluster.x-k8s.io"
 	ownerKind  = "KamajiControlPlane"
-	// paused is Cluster API's annotation; its value does not matter.
-	paused = "cluster.x-k8s.io/paused"
+	// capiPaused is Cluster API's pause annotation. Its value is ignored.
+	capiPaused = "cluster.x-k8s.io/paused"
 	// kamajiPaused stops Kamaji from reconciling a TenantControlPlane, whatever its value. The value ownPause identifies ours.
 	kamajiPaused = "kamaji.clastix.io/paused"
 	ownPause     = "cozy-etcd.io"
-	// absent stands for replicas that were not set.
-	absent = "absent"
+	// replicasUnset is stored in place of the previous replicas if the field was not set.
+	replicasUnset = "absent"
 )
 
-// Keeper puts control planes to sleep for one job.
+// Scaler scales control planes to zero and back up on behalf of one job. Annotations on the objects name the job and the previous
+// replicas, so scaling up needs no checkpoint.
 type Keeper struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Job    types.UID
-	// All is set once the job has restored all keys: it then also scales up what other jobs left stopped or half restored.
+	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or half restored.
 	All bool
 }
 
-func (k Keeper) marked(o *unstructured.Unstructured) bool {
-	mark := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
-	return mark == string(k.Job) || (k.All && mark != "")
+func (s Keeper) owns(o *unstructured.Unstructured) bool {
+	job := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
+	return job == string(s.Job) || (s.All && job != "")
 }
 
-// Plane is a TenantControlPlane, and the KamajiControlPlane that it belongs to, if it does.
+// ControlPlane is a TenantControlPlane and the KamajiControlPlane that owns it, if any.
 type Plane struct {
 	Seen   observed.ControlPlane
 	object *unstructured.Unstructured
 	owner  *unstructured.Unstructured
 }
 
-// For is the UID of the job that it sleeps for; empty where it was never put to sleep.
+// ScaledDownFor returns the UID of the job that scaled the control plane to zero, or "".
 func (p *Plane) For() types.UID {
 	return types.UID(p.object.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor])
 }
 
-// Look reads a control plane by namespace/name; nil where it is gone.
-func (k Keeper) Look(ctx context.Context, name string) (*Plane, error) {
-	namespace, short, _ := strings.Cut(name, "/")
+// Get reads a control plane by namespace/name. It returns nil if there is none.
+func (s Keeper) Look(ctx context.Context, name string) (*Plane, error) {
+	namespace, objectName, _ := strings.Cut(name, "/")
 	p := &Plane{Seen: observed.ControlPlane{Name: name}}
 	var err error
-	if p.object, err = k.read(ctx, kamajiv1alpha1.GroupVersion.String(), "TenantControlPlane", namespace, short); p.object == nil || err != nil {
+	p.object, err = s.read(ctx, kamajiv1alpha1.GroupVersion.String(), "TenantControlPlane", namespace, objectName)
+	if p.object == nil || err != nil {
 		return nil, err
 	}
 	replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
@@ -81,27 +81,27 @@ func (k Keeper) Look(ctx context.Context, name string) (*Plane, error) {
 	_, p.Seen.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
 	_, p.Seen.Paused = annotations[kamajiPaused]
 	p.Seen.OwnPause = annotations[kamajiPaused] == ownPause
-	p.Seen.Marked = k.marked(p.object) || (k.All && p.Seen.HalfRestored)
-	if p.Seen.Wanted && (p.For() == k.Job || p.Seen.OwnPause) {
+	p.Seen.Marked = s.owns(p.object) || (s.All && p.Seen.HalfRestored)
+	if p.Seen.Wanted && (p.For() == s.Job || p.Seen.OwnPause) {
 		p.Seen.ScaledBy = replicasManager(p.object)
 	}
 	if o := metav1.GetControllerOf(p.object); o != nil && o.Kind == ownerKind && strings.HasPrefix(o.APIVersion, ownerGroup+"/") {
-		if p.owner, err = k.read(ctx, o.APIVersion, ownerKind, namespace, o.Name); err != nil {
+		if p.owner, err = s.read(ctx, o.APIVersion, ownerKind, namespace, o.Name); err != nil {
 			return nil, err
 		}
 	}
 	if p.owner != nil {
-		_, p.Seen.OwnerHeld = p.owner.GetAnnotations()[paused]
-		p.Seen.Owner, p.Seen.OwnerMarked = ownerKind+" "+namespace+"/"+p.owner.GetName(), k.marked(p.owner)
+		_, p.Seen.OwnerHeld = p.owner.GetAnnotations()[capiPaused]
+		p.Seen.Owner, p.Seen.OwnerMarked = ownerKind+" "+namespace+"/"+p.owner.GetName(), s.owns(p.owner)
 	}
-	return p, k.observePods(ctx, p)
+	return p, s.observePods(ctx, p)
 }
 
-func (k Keeper) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
+func (s Keeper) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
 	u := &unstructured.Unstructured{}
 	u.SetAPIVersion(version)
 	u.SetKind(kind)
-	err := k.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, u)
+	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, u)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return nil, nil
 	}
@@ -111,60 +111,60 @@ func (k Keeper) read(ctx context.Context, version, kind, namespace, name string)
 	return u, nil
 }
 
-// HoldOwner keeps the owner from setting the replicas. One that somebody else has paused gets no mark, and stays so.
-func (k Keeper) HoldOwner(ctx context.Context, p *Plane) error {
-	return k.patch(ctx, p.owner, map[string]any{paused: "true", backupsv1alpha1.AnnotationAsleepFor: string(k.Job)}, nil)
+// PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays paused afterwards.
+func (s Keeper) HoldOwner(ctx context.Context, p *Plane) error {
+	return s.patch(ctx, p.owner, map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}, nil)
 }
 
-// Stop takes the next step towards Seen.Stopped, if there is one to take. Call it with a fresh Look until that is true.
-func (k Keeper) Stop(ctx context.Context, p *Plane) error {
+// Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that is true.
+func (s Keeper) Stop(ctx context.Context, p *Plane) error {
 	switch {
 	case p.Seen.Driven():
-		return k.HoldOwner(ctx, p)
+		return s.HoldOwner(ctx, p)
 	case p.Seen.NeedsScaleDown():
-		return k.PutToSleep(ctx, p)
+		return s.PutToSleep(ctx, p)
 	case p.Seen.NeedsPause():
-		return k.Pause(ctx, p)
+		return s.Pause(ctx, p)
 	}
 	return nil
 }
 
-// PutToSleep sets the replicas to 0, and notes what they were. It lifts our pause, under which Kamaji would not scale down.
-func (k Keeper) PutToSleep(ctx context.Context, p *Plane) error {
-	annotations := k.claim(p)
+// ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not scale down.
+func (s Keeper) PutToSleep(ctx context.Context, p *Plane) error {
+	annotations := s.claim(p)
 	if p.Seen.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	return k.patch(ctx, p.object, annotations, replicasPatch(int64(0)))
+	return s.patch(ctx, p.object, annotations, replicasPatch(int64(0)))
 }
 
 // Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate regardless.
-func (k Keeper) Pause(ctx context.Context, p *Plane) error {
-	annotations := k.claim(p)
+func (s Keeper) Pause(ctx context.Context, p *Plane) error {
+	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
-	return k.patch(ctx, p.object, annotations, nil)
+	return s.patch(ctx, p.object, annotations, nil)
 }
 
 // claim returns the annotations that make this job responsible for scaling a control plane back up. One that another job left stopped
 // stays with that job: it may be half restored, and must not start if this job fails.
-func (k Keeper) claim(p *Plane) map[string]any {
-	if p.For() == k.Job || (p.For() != "" && (!p.Seen.Wanted || p.Seen.OwnPause)) {
+func (s Keeper) claim(p *Plane) map[string]any {
+	if p.For() == s.Job || (p.For() != "" && (!p.Seen.Wanted || p.Seen.OwnPause)) {
 		return map[string]any{}
 	}
-	before := absent
+	before := replicasUnset
 	if replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas"); set {
 		before = strconv.FormatInt(replicas, 10)
 	}
-	return map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(k.Job), backupsv1alpha1.AnnotationReplicasBefore: before}
+	return map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(s.Job), backupsv1alpha1.AnnotationReplicasBefore: before}
 }
 
 // MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that.
-func (k Keeper) MarkHalfRestored(ctx context.Context, p *Plane) error {
-	return k.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: string(k.Job)}, nil)
+func (s Keeper) MarkHalfRestored(ctx context.Context, p *Plane) error {
+	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: string(s.Job)}, nil)
 }
 
-// Wake gives the control plane the replicas that it had, and lifts our pause. One that was given other replicas meanwhile keeps them.
-func (k Keeper) Wake(ctx context.Context, p *Plane) error {
+// ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are kept.
+func (s Keeper) Wake(ctx context.Context, p *Plane) error {
 	var spec map[string]any
 	if !p.Seen.Wanted && p.For() != "" {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
@@ -176,23 +176,23 @@ func (k Keeper) Wake(ctx context.Context, p *Plane) error {
 	if p.Seen.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	if k.All {
+	if s.All {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
 	}
-	return k.patch(ctx, p.object, annotations, spec)
+	return s.patch(ctx, p.object, annotations, spec)
 }
 
-// ReleaseOwner lets the owner go on.
-func (k Keeper) ReleaseOwner(ctx context.Context, p *Plane) error {
-	return k.patch(ctx, p.owner, map[string]any{paused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
+// ResumeOwner undoes PauseOwner.
+func (s Keeper) ReleaseOwner(ctx context.Context, p *Plane) error {
+	return s.patch(ctx, p.owner, map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
 }
 
 func replicasPatch(replicas any) map[string]any {
 	return map[string]any{"controlPlane": map[string]any{"deployment": map[string]any{"replicas": replicas}}}
 }
 
-// patch changes exactly the object that was read.
-func (k Keeper) patch(ctx context.Context, u *unstructured.Unstructured, annotations, spec map[string]any) error {
+// patch applies a merge patch with an optimistic lock.
+func (s Keeper) patch(ctx context.Context, u *unstructured.Unstructured, annotations, spec map[string]any) error {
 	change := map[string]any{"metadata": map[string]any{"resourceVersion": u.GetResourceVersion(), "annotations": annotations}}
 	if spec != nil {
 		change["spec"] = spec
@@ -201,6 +201,7 @@ func (k Keeper) patch(ctx context.Context, u *unstructured.Unstructured, annotat
 	if err != nil {
 		return err
 	}
-	err = k.Client.Patch(ctx, u.DeepCopy(), client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
-	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonSleepRefused, fmt.Sprintf("change %s %s/%s", u.GetKind(), u.GetNamespace(), u.GetName()))
+	err = s.Client.Patch(ctx, u.DeepCopy(), client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
+	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonSleepRefused,
+		fmt.Sprintf("change %s %s/%s", u.GetKind(), u.GetNamespace(), u.GetName()))
 }

@@ -2,7 +2,6 @@ package kamaji
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -12,21 +11,22 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
 // observePods reads the control plane's Deployment and Pods, and what would keep them from stopping.
-func (k Keeper) observePods(ctx context.Context, p *Plane) error {
+func (s Keeper) observePods(ctx context.Context, p *Plane) error {
 	deployment := &appsv1.Deployment{}
-	if err := k.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment); client.IgnoreNotFound(err) != nil {
+	if err := s.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Deployment %s: %w", p.Seen.Name, err)
 	}
 	if metav1.IsControlledBy(deployment, p.object) {
 		p.Seen.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
 	}
 	p.Seen.Blocked = ignoredByKamaji(p)
-	finder := Finder{Reader: k.Reader}
+	finder := Finder{Reader: s.Reader}
 	servers, err := finder.APIServers(ctx, p.object.GetNamespace(), p.object.GetName(), p.object.GetUID())
 	if err != nil {
 		return err
@@ -34,13 +34,13 @@ func (k Keeper) observePods(ctx context.Context, p *Plane) error {
 	for i := range servers {
 		pod := &servers[i]
 		if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
-			continue // its containers have ended for good, and scaling down does not delete it
+			continue // it has terminated, and scaling down does not delete it
 		}
 		p.Seen.Servers++
 		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
 			p.Seen.Ready++
 		}
-		why, err := pods.StuckTerminating(ctx, k.Reader, pod, time.Now())
+		why, err := pods.StuckTerminating(ctx, s.Reader, pod, time.Now())
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (k Keeper) observePods(ctx context.Context, p *Plane) error {
 	return nil
 }
 
-// ignoredByKamaji says why Kamaji would not scale a running Deployment down, or returns the empty string.
+// ignoredByKamaji returns why Kamaji would not scale a running Deployment down, or "".
 func ignoredByKamaji(p *Plane) string {
 	switch {
 	case p.Seen.Deployed == 0:
@@ -67,12 +67,10 @@ func ignoredByKamaji(p *Plane) string {
 
 // replicasManager returns the field manager that owns the replicas of a TenantControlPlane.
 func replicasManager(tcp *unstructured.Unstructured) string {
+	replicas := fieldpath.MakePathOrDie("spec", "controlPlane", "deployment", "replicas")
 	for _, entry := range tcp.GetManagedFields() {
-		var fields map[string]any
-		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
-			continue
-		}
-		if _, owns, _ := unstructured.NestedFieldNoCopy(fields, "f:spec", "f:controlPlane", "f:deployment", "f:replicas"); owns {
+		var fields fieldpath.Set
+		if entry.FieldsV1 != nil && fields.FromJSON(entry.FieldsV1.GetRawReader()) == nil && fields.Has(replicas) {
 			return entry.Manager
 		}
 	}

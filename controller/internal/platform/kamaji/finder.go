@@ -1,4 +1,5 @@
-// Package kamaji finds the API servers that live on an etcd, and tells which of them is to be restarted next.
+// Package kamaji finds the Kamaji control planes that use an etcd cluster, scales them to zero and back up, plans the restart of
+// their API servers, and reads their encryption configuration.
 package kamaji
 
 import (
@@ -19,7 +20,8 @@ import (
 // Finder finds the control planes that use an etcd, and their API servers.
 type Finder struct {
 	Reader client.Reader // uncached
-	// MayLag takes DataStores and control planes from the API server's cache as it is. After any write, a current list waits up to 0.1 s for that cache.
+	// AllowStale lists DataStores and control planes from the API server's watch cache without waiting for it to catch up, which
+	// takes up to 0.1s after any write.
 	MayLag bool
 }
 
@@ -30,8 +32,8 @@ func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
 	return f.Reader.List(ctx, list)
 }
 
-// APIServers finds the Pods of a control plane's API server: those that its Deployment controls, directly or through a ReplicaSet. Labels are anybody's to
-// set, so they only narrow the search.
+// APIServers returns the Pods that a control plane's Deployment controls, directly or through a ReplicaSet. Any user can set labels,
+// so they only narrow the search.
 func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner types.UID) ([]corev1.Pod, error) {
 	d := &appsv1.Deployment{}
 	err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, d)
@@ -56,21 +58,21 @@ func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner t
 		if c == nil {
 			continue
 		}
-		mine, known := sets[c.UID]
+		owned, known := sets[c.UID]
 		if !known && c.Kind == "ReplicaSet" {
-			if mine, err = f.controls(ctx, namespace, d.UID, c); err != nil {
+			if owned, err = f.controls(ctx, namespace, d.UID, c); err != nil {
 				return nil, err
 			}
-			sets[c.UID] = mine
+			sets[c.UID] = owned
 		}
-		if mine {
+		if owned {
 			pods = append(pods, list.Items[i])
 		}
 	}
 	return pods, nil
 }
 
-// controls tells whether a Deployment controls the ReplicaSet that a Pod names.
+// controls reports whether a Deployment controls the referenced ReplicaSet.
 func (f *Finder) controls(ctx context.Context, namespace string, deployment types.UID, set *metav1.OwnerReference) (bool, error) {
 	rs := &metav1.PartialObjectMetadata{}
 	rs.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
@@ -82,7 +84,7 @@ func (f *Finder) controls(ctx context.Context, namespace string, deployment type
 	return rs.UID == set.UID && c != nil && c.UID == deployment, nil
 }
 
-// ControlPlanes finds those that refer to a DataStore on this cluster, in whatever namespace. Without Kamaji there are none.
+// ControlPlanes returns the DataStores on a cluster and the control planes that use them, in all namespaces.
 func (f *Finder) ControlPlanes(ctx context.Context, namespace, application string) ([]string, []kamajiv1alpha1.TenantControlPlane, error) {
 	stores, err := f.DataStores(ctx, namespace, application)
 	if err != nil || len(stores) == 0 {
@@ -94,11 +96,11 @@ func (f *Finder) ControlPlanes(ctx context.Context, namespace, application strin
 
 // AllControlPlanes lists the control planes of all DataStores. Without Kamaji there are none.
 func (f *Finder) AllControlPlanes(ctx context.Context) ([]kamajiv1alpha1.TenantControlPlane, error) {
-	planes := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := f.list(ctx, planes); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) {
+	list := &kamajiv1alpha1.TenantControlPlaneList{}
+	if err := f.list(ctx, list); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("list TenantControlPlanes: %w", err)
 	}
-	return planes.Items, nil
+	return list.Items, nil
 }
 
 // DataStoreNames returns the names of the DataStores.
@@ -109,7 +111,7 @@ func DataStoreNames(stores []kamajiv1alpha1.DataStore) (names []string) {
 	return names
 }
 
-// DataStores are those whose endpoints are this cluster's. Without Kamaji there are none.
+// DataStores returns the DataStores that point at a cluster. Without Kamaji there are none.
 func (f *Finder) DataStores(ctx context.Context, namespace, application string) ([]kamajiv1alpha1.DataStore, error) {
 	list := &kamajiv1alpha1.DataStoreList{}
 	if err := f.list(ctx, list); meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
@@ -120,7 +122,7 @@ func (f *Finder) DataStores(ctx context.Context, namespace, application string) 
 	return DataStoresOf(list.Items, namespace, application), nil
 }
 
-// PodReady tells that a Pod serves.
+// PodReady reports whether a Pod is ready.
 func PodReady(pod *corev1.Pod) bool {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodReady {

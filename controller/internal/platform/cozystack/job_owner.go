@@ -7,22 +7,22 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// By is who has begun a job.
+// JobOwner identifies the driver that started a job.
 type By int
 
-// Nobody, this controller, or another driver; Over: the job has ended, or nobody will begin it any more.
+// Owners of a job. Finished means that the job has ended or will never start.
 const (
 	Nobody By = iota
 	Us
 	Other
-	Over
+	Finished
 )
 
-// BackupJobBy tells who has begun a BackupJob: one that has started without our condition is another driver's.
+// BackupJobOwner returns the owner of a BackupJob. One that started without our condition belongs to another driver.
 func BackupJobBy(job *backupsv1alpha1.BackupJob) By {
 	switch {
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero():
-		return Over
+		return Finished
 	case job.Status.StartedAt == nil:
 		return Nobody
 	case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil:
@@ -31,14 +31,14 @@ func BackupJobBy(job *backupsv1alpha1.BackupJob) By {
 	return Other
 }
 
-// RestoreJobBy tells who has begun a RestoreJob: one that has started without our finalizer is another driver's, and one that has it is ours until the last trace is cleared
-// away, whatever its phase says.
+// RestoreJobOwner returns the owner of a RestoreJob. One that started without our finalizer belongs to another driver. One with the
+// finalizer is ours until cleanup is complete, whatever its phase.
 func RestoreJobBy(job *backupsv1alpha1.RestoreJob) By {
 	switch {
 	case controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer):
 		return Us
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero(), job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID):
-		return Over
+		return Finished
 	case job.Status.StartedAt == nil:
 		return Nobody
 	}

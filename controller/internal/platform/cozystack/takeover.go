@@ -1,0 +1,86 @@
+package cozystack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backups,verbs=create
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs/status,verbs=patch
+
+// The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. The first covers all writes that
+// can be judged on their own; each of the others needs a parameter object.
+const (
+	policyJobs      = "etcd-takeover.cozy-etcd.io"
+	policyRestores  = "etcd-takeover-restores.cozy-etcd.io"
+	policySnapshots = "etcd-takeover-snapshots.cozy-etcd.io"
+)
+
+// probeTTL is how long the result of a policy probe is cached.
+const probeTTL = time.Second
+
+// DeniedByPolicy reports whether err is a denial by the named ValidatingAdmissionPolicy.
+func RefusedBy(err error, policy string) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+policy+"'")
+}
+
+// probePolicy returns why the built-in driver could start new etcd jobs, or "" if the API server prevents that. The policies treat
+// our dry run as a write of that driver.
+func (g *Guard) probePolicy(ctx context.Context) string {
+	g.probe.Lock()
+	defer g.probe.Unlock()
+	if now := g.Now(); g.probe.at.IsZero() || now.Sub(g.probe.at) >= probeTTL {
+		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: g.Own, Name: "takeover-proof"}}
+		job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+		job.Spec.BackupClassName = "none"
+		g.probe.at, g.probe.problem = now, probeResult(g.Client.Create(ctx, job, client.DryRunAll), policyJobs)
+	}
+	return g.probe.problem
+}
+
+// probeJob is like probePolicy for one unclaimed job, which the policies may not see yet, or whose Backup they may not see. It
+// dry-runs the built-in driver's next write.
+func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
+	var err error
+	policies := []string{policySnapshots}
+	switch job := job.(type) {
+	case *backupsv1alpha1.BackupJob:
+		backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
+		backup.Spec = backupsv1alpha1.BackupSpec{
+			ApplicationRef: job.Spec.ApplicationRef, StrategyRef: backupstrategy.StrategyRef("none"), TakenAt: metav1.NewTime(g.Now()),
+		}
+		err = g.Client.Create(ctx, backup, client.DryRunAll)
+	case *backupsv1alpha1.RestoreJob:
+		started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+g.Now().UTC().Format(time.RFC3339)+`"}}`))
+		err = g.Client.Status().Patch(ctx, job.DeepCopy(), started, client.DryRunAll)
+		policies = []string{policyRestores, policyJobs} // policyJobs denies writes to a copy of one of our jobs
+	}
+	if why := probeResult(err, policies...); why != "" {
+		return "Cozystack's built-in driver is running, and " + why
+	}
+	return ""
+}
+
+// probeResult returns "" if one of the policies denied the write, and otherwise describes the problem.
+func probeResult(err error, policies ...string) string {
+	policy := policies[0]
+	switch {
+	case slices.ContainsFunc(policies, func(p string) bool { return RefusedBy(err, p) }):
+		return ""
+	case err == nil, apierrors.IsAlreadyExists(err):
+		return fmt.Sprintf("ValidatingAdmissionPolicy %q does not block its etcd jobs", policy)
+	}
+	return fmt.Sprintf("it is unknown whether ValidatingAdmissionPolicy %q blocks its etcd jobs: %v", policy, err)
+}

@@ -1,0 +1,123 @@
+// Package etcdoperator detects the capabilities of the running etcd-operator.
+package etcdoperator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/version"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// +kubebuilder:rbac:groups=apps,resources=deployments,verbs=get
+
+// lastCompiledIn is the last release with etcdutl 3.6 compiled in. It refuses every other minor version, and only after the previous
+// cluster has been deleted.
+var lastCompiledIn = version.MustParseSemantic("0.5.4")
+
+// markerKind was added to the operator's chart right after restores began to use the etcdutl of the target image. No other object
+// shows that capability.
+var markerKind = etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag")
+
+// The etcd minor versions that the older and the newer operators can restore.
+var (
+	minorsCompiledIn = []string{"3.6"}
+	minorsOfImages   = []string{"3.5", "3.6", "3.7"}
+)
+
+// Capabilities inspects the running operator.
+type Abilities struct {
+	Reader client.Reader // uncached, because the operator may just have been upgraded or rolled back
+	// Deployment is the operator's Deployment. An empty name disables detection.
+	Deployment types.NamespacedName
+	// Mapper looks up the kinds that the API server serves.
+	Kinds meta.RESTMapper
+	// DefaultMinors is used if neither the image tag nor the served kinds are conclusive.
+	Otherwise []string
+}
+
+// RestorableMinors returns the etcd minor versions that the operator can restore, such as 3.6.
+func (c Abilities) Minors(ctx context.Context) ([]string, error) {
+	d, err := c.deployment(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if d == nil {
+		return c.Otherwise, nil
+	}
+	v, err := version.ParseSemantic(operatorTag(d.Spec.Template.Spec.Containers))
+	switch {
+	case err != nil:
+		return c.Otherwise, nil //nolint:nilerr // the image has no version tag
+	case !v.GreaterThan(lastCompiledIn): // even if a later release left its CRDs behind
+		return minorsCompiledIn, nil
+	}
+	_, err = c.Kinds.RESTMapping(markerKind.GroupKind(), markerKind.Version)
+	switch {
+	case meta.IsNoMatchError(err):
+		return c.Otherwise, nil
+	case err != nil:
+		return nil, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
+	}
+	return minorsOfImages, nil
+}
+
+// deployment returns nil if no Deployment is configured or found.
+func (c Abilities) deployment(ctx context.Context) (*appsv1.Deployment, error) {
+	if c.Deployment.Name == "" {
+		return nil, nil
+	}
+	d := &appsv1.Deployment{}
+	err := c.Reader.Get(ctx, c.Deployment, d)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the operator's Deployment %s: %w", c.Deployment, err)
+	}
+	return d, nil
+}
+
+// CheckAvailable returns a transient error if the operator has no available replica. A Deployment without a status passes.
+func (c Abilities) Runs(ctx context.Context) error {
+	d, err := c.deployment(ctx)
+	if d == nil || err != nil || d.Status.ObservedGeneration == 0 || d.Status.AvailableReplicas > 0 {
+		return err
+	}
+	return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the etcd-operator is not running and could not "+
+		"recreate the cluster, so nothing is deleted. Deployment %s has no available replica", c.Deployment)
+}
+
+// operatorTag returns the image tag of the container whose image is named etcd-operator, or else of the first container.
+func operatorTag(containers []corev1.Container) string {
+	for _, container := range containers {
+		if name, tag := splitImage(container.Image); strings.HasSuffix(name, "etcd-operator") {
+			return tag
+		}
+	}
+	if len(containers) == 0 {
+		return ""
+	}
+	_, tag := splitImage(containers[0].Image)
+	return tag
+}
+
+// splitImage splits an image reference into name and tag. A colon before a slash belongs to the registry's port.
+func splitImage(image string) (name, tag string) {
+	image, _, _ = strings.Cut(image, "@")
+	colon := strings.LastIndexByte(image, ':')
+	if colon < 0 || strings.Contains(image[colon:], "/") {
+		return image, ""
+	}
+	return image[:colon], image[colon+1:]
+}

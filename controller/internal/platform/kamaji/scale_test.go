@@ -1,0 +1,96 @@
+package kamaji
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+func object(version, kind, name string, spec map[string]any) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	u.SetAPIVersion(version)
+	u.SetKind(kind)
+	u.SetNamespace("a")
+	u.SetName(name)
+	u.SetUID("uid")
+	return u
+}
+
+func tenantControlPlane(replicas any) *unstructured.Unstructured {
+	deployment := map[string]any{"other": "kept"}
+	if replicas != nil {
+		deployment["replicas"] = replicas
+	}
+	return object("kamaji.clastix.io/v1alpha1", "TenantControlPlane", "kube", map[string]any{
+		"controlPlane": map[string]any{"deployment": deployment},
+	})
+}
+
+// A fake client is enough to check which fields are written. The tests of live restores use a real API server.
+func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
+	for name, replicas := range map[string]any{"set": int64(3), "absent": nil} {
+		t.Run(name, func(t *testing.T) {
+			ctx := t.Context()
+			owner, tcp := object("controlplane.cluster.x-k8s.io/v1alpha2", "KamajiControlPlane", "kube", nil), tenantControlPlane(replicas)
+			tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
+			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
+			s := Keeper{Client: c, Reader: c, Job: "job"}
+			current := func() *Plane { p, err := s.Look(ctx, "a/kube"); require.NoError(t, err); return p }
+			running := observed.ControlPlane{Name: "a/kube", Owner: "KamajiControlPlane a/kube", Wanted: true}
+			require.Equal(t, running, current().Seen)
+
+			stale := current()
+			require.NoError(t, s.HoldOwner(ctx, current()))
+			require.NoError(t, s.PutToSleep(ctx, current()))
+			scaledDown := current().Seen
+			require.Equal(t, observed.ControlPlane{Name: "a/kube", Owner: running.Owner, OwnerHeld: true, OwnerMarked: true, Marked: true},
+				scaledDown)
+			require.Error(t, s.PutToSleep(ctx, stale), "a stale object is not patched")
+			other, err := Keeper{Client: c, Reader: c, Job: "another"}.Look(ctx, "a/kube")
+			require.NoError(t, err)
+			require.False(t, other.Seen.Marked || other.Seen.OwnerMarked)
+
+			// A user scales it up, and it is scaled to zero again. The original replicas are still the ones restored.
+			u := current().object
+			require.NoError(t, unstructured.SetNestedField(u.Object, int64(7), "spec", "controlPlane", "deployment", "replicas"))
+			require.NoError(t, c.Update(ctx, u))
+			require.NoError(t, s.PutToSleep(ctx, current()))
+			require.NoError(t, s.Wake(ctx, current()))
+			require.NoError(t, s.ReleaseOwner(ctx, current()))
+			require.Equal(t, running, current().Seen)
+			now, set, _ := unstructured.NestedFieldNoCopy(current().object.Object, "spec", "controlPlane", "deployment", "replicas")
+			require.Equal(t, []any{replicas, replicas != nil}, []any{now, set})
+			require.Empty(t, current().object.GetAnnotations())
+		})
+	}
+}
+
+func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
+	ctx := t.Context()
+	tcp := tenantControlPlane(int64(1))
+	labels := map[string]string{"x": "y"}
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube", UID: "d"}}
+	d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}
+	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "p", Labels: labels}}
+	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d, pod).Build()
+	s := Keeper{Client: c, Reader: c, Job: "job"}
+	p, err := s.Look(ctx, "a/kube")
+	require.NoError(t, err)
+	require.Equal(t, observed.ControlPlane{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1, Deployed: 1}, p.Seen)
+	require.NoError(t, client.IgnoreNotFound(c.Delete(ctx, tcp)))
+	p, err = s.Look(ctx, "a/kube")
+	require.NoError(t, err)
+	require.Nil(t, p)
+}
