@@ -10,29 +10,29 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// They are found by the record's name, so that nobody has to list Secrets.
+// The Secret has the checkpoint's name, so no permission to list Secrets is needed.
 // +kubebuilder:rbac:groups="",resources=secrets,namespace=system,verbs=create;update;delete
 
-// Credentials returns what is kept to remove the restore's prepared copies with, or nil.
-func (s *Store) Credentials(ctx context.Context, r *Checkpoint) (map[string][]byte, error) {
+// Credentials returns the S3 credentials that were saved for deleting the restore's staged snapshots, or nil.
+func (s *Store) Credentials(ctx context.Context, cp *Checkpoint) (map[string][]byte, error) {
 	secret := &corev1.Secret{}
-	err := s.Reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: Name(r.Job.UID)}, secret)
+	err := s.Reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: Name(cp.Job.UID)}, secret)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the kept credentials: %w", err)
+		return nil, fmt.Errorf("read the saved credentials: %w", err)
 	}
 	return secret.Data, nil
 }
 
-// KeepCredentials stores them in a Secret of the record's name, which the record owns: whoever deletes that takes them along.
-func (s *Store) KeepCredentials(ctx context.Context, r *Checkpoint, data map[string][]byte) error {
+// SaveCredentials stores S3 credentials in a Secret that the checkpoint's ConfigMap owns.
+func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[string][]byte) error {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, Name: Name(r.Job.UID), Labels: map[string]string{LabelNamespace: r.Job.Namespace},
-			Annotations:     map[string]string{AnnotationRestore: r.Job.Namespace + "/" + r.Job.Name},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: Name(r.Job.UID), UID: r.uid}},
+			Namespace: s.Namespace, Name: Name(cp.Job.UID), Labels: map[string]string{LabelNamespace: cp.Job.Namespace},
+			Annotations:     map[string]string{AnnotationRestoreJob: cp.Job.Namespace + "/" + cp.Job.Name},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: Name(cp.Job.UID), UID: cp.uid}},
 		},
 		Data: data,
 	}
@@ -41,16 +41,16 @@ func (s *Store) KeepCredentials(ctx context.Context, r *Checkpoint, data map[str
 		err = s.Client.Update(ctx, secret)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the credentials of the prepared copies: %w", err)
+		return fmt.Errorf("save the credentials of the staged snapshots: %w", err)
 	}
 	return nil
 }
 
-// DropCredentials removes them. Absent ones are no error.
-func (s *Store) DropCredentials(ctx context.Context, r *Checkpoint) error {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(r.Job.UID)}}
+// DeleteCredentials deletes that Secret if it exists.
+func (s *Store) DropCredentials(ctx context.Context, cp *Checkpoint) error {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
 	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret)); err != nil {
-		return fmt.Errorf("remove the kept credentials: %w", err)
+		return fmt.Errorf("delete the saved credentials: %w", err)
 	}
 	return nil
 }

@@ -17,26 +17,26 @@ import (
 const (
 	documentKey = "record.json"
 	clusterKey  = "cluster.json.gz"
-	// maxCluster bounds what is read back; the API server's own limit for an object is about a tenth of it.
-	maxCluster = 16 << 20
+	// maxClusterBytes bounds the decompressed cluster. The API server's limit for an object is about a tenth of it.
+	maxClusterBytes = 16 << 20
 )
 
-// Labels and annotations of a record. The namespace is a label so that records can be listed by it; a job's name may be too long for one.
+// Labels and annotations of a checkpoint. The namespace is a label so that it can be selected on. A job's name may be too long for one.
 const (
-	LabelKind           = "cozy-etcd.io/record"
-	KindRestore         = "restore"
-	LabelNamespace      = "cozy-etcd.io/namespace"
-	AnnotationRestore   = "cozy-etcd.io/restorejob"
-	AnnotationDescribes = "cozy-etcd.io/application"
+	LabelKind             = "cozy-etcd.io/record"
+	KindRestore           = "restore"
+	LabelNamespace        = "cozy-etcd.io/namespace"
+	AnnotationRestoreJob  = "cozy-etcd.io/restorejob"
+	AnnotationApplication = "cozy-etcd.io/application"
 )
 
-// SetCluster stores the captured object in the record together with its digest.
-func (r *Checkpoint) SetCluster(object map[string]any) error {
+// SetCluster stores the captured EtcdCluster and its digest.
+func (cp *Checkpoint) SetCluster(object map[string]any) error {
 	raw, err := json.Marshal(object)
 	if err != nil {
 		return fmt.Errorf("encode the captured cluster: %w", err)
 	}
-	r.Cluster, r.SHA256 = object, digest(raw)
+	cp.Cluster, cp.SHA256 = object, digest(raw)
 	return nil
 }
 
@@ -45,17 +45,17 @@ func digest(raw []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func (r *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
-	document, err := json.MarshalIndent(r, "", "  ")
+func (cp *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
+	document, err := json.MarshalIndent(cp, "", "  ")
 	if err != nil {
 		return nil, err
 	}
-	raw, err := json.Marshal(r.Cluster)
+	raw, err := json.Marshal(cp.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
 	if _, err := w.Write(raw); err != nil {
 		return nil, err
 	}
@@ -64,51 +64,53 @@ func (r *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
 	}
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: Name(r.Job.UID), ResourceVersion: r.resourceVersion,
-			Labels: map[string]string{LabelKind: KindRestore, LabelNamespace: r.Job.Namespace},
+			Namespace: namespace, Name: Name(cp.Job.UID), ResourceVersion: cp.resourceVersion,
+			Labels: map[string]string{LabelKind: KindRestore, LabelNamespace: cp.Job.Namespace},
 			Annotations: map[string]string{
-				AnnotationRestore:   r.Job.Namespace + "/" + r.Job.Name,
-				AnnotationDescribes: r.Job.Namespace + "/" + r.Application,
+				AnnotationRestoreJob:  cp.Job.Namespace + "/" + cp.Job.Name,
+				AnnotationApplication: cp.Job.Namespace + "/" + cp.Application,
 			},
 		},
 		Data:       map[string]string{documentKey: string(document)},
-		BinaryData: map[string][]byte{clusterKey: packed.Bytes()},
+		BinaryData: map[string][]byte{clusterKey: compressed.Bytes()},
 	}, nil
 }
 
 func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
-	r := &Checkpoint{}
-	if err := json.Unmarshal([]byte(cm.Data[documentKey]), r); err != nil {
-		return nil, fmt.Errorf("record %s: data[%q]: %w", cm.Name, documentKey, err)
+	cp := &Checkpoint{}
+	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
+		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
-	if r.FormatVersion != FormatVersion {
-		return nil, fmt.Errorf("record %s: format version %d, but this controller knows %d only: run the version that wrote it", cm.Name, r.FormatVersion, FormatVersion)
+	if cp.FormatVersion != FormatVersion {
+		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d: run the version that wrote it",
+			cm.Name, cp.FormatVersion, FormatVersion)
 	}
-	raw, err := unpack(cm.BinaryData[clusterKey])
+	raw, err := gunzip(cm.BinaryData[clusterKey])
 	if err != nil {
-		return nil, fmt.Errorf("record %s: binaryData[%q]: %w", cm.Name, clusterKey, err)
+		return nil, fmt.Errorf("checkpoint %s: binaryData[%q]: %w", cm.Name, clusterKey, err)
 	}
-	if got := digest(raw); got != r.SHA256 {
-		return nil, fmt.Errorf("record %s: the captured cluster has sha256 %s, but %s was recorded: it was changed by somebody", cm.Name, got, r.SHA256)
+	if got := digest(raw); got != cp.SHA256 {
+		return nil, fmt.Errorf("checkpoint %s: the captured cluster has sha256 %s, but %s was saved: the ConfigMap was modified",
+			cm.Name, got, cp.SHA256)
 	}
-	if err := utiljson.Unmarshal(raw, &r.Cluster); err != nil {
-		return nil, fmt.Errorf("record %s: captured cluster: %w", cm.Name, err)
+	if err := utiljson.Unmarshal(raw, &cp.Cluster); err != nil {
+		return nil, fmt.Errorf("checkpoint %s: captured cluster: %w", cm.Name, err)
 	}
-	r.resourceVersion, r.uid = cm.ResourceVersion, cm.UID
-	return r, nil
+	cp.resourceVersion, cp.uid = cm.ResourceVersion, cm.UID
+	return cp, nil
 }
 
-func unpack(packed []byte) ([]byte, error) {
-	z, err := gzip.NewReader(bytes.NewReader(packed))
+func gunzip(compressed []byte) ([]byte, error) {
+	z, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, err
 	}
-	raw, err := io.ReadAll(io.LimitReader(z, maxCluster+1))
+	raw, err := io.ReadAll(io.LimitReader(z, maxClusterBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(raw) > maxCluster {
-		return nil, fmt.Errorf("more than %d bytes", maxCluster)
+	if len(raw) > maxClusterBytes {
+		return nil, fmt.Errorf("more than %d bytes", maxClusterBytes)
 	}
 	return raw, z.Close()
 }

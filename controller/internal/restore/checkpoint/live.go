@@ -4,10 +4,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Steps of a restore into the running etcd, in their order.
+// Steps of a live restore, in order.
 const (
-	StepSleep Step = "Sleep" // the control plane is about to be put to sleep
-	StepWrite Step = "Write" // the first key is about to be written: the deletion of the RestoreJob changes nothing from here on
+	StepSleep Step = "Sleep" // the control plane is about to be scaled to zero
+	StepWrite Step = "Write" // the first key is about to be written; deleting the RestoreJob no longer cancels it
 )
 
 // LiveState is the part of a checkpoint about control planes and long steps.
@@ -29,24 +29,24 @@ type Attempt struct {
 	Interruptions int `json:"interruptions,omitempty"`
 }
 
-// Scope is what a restore into the running etcd changes, and for whom.
+// Scope is what a live restore changes.
 type Scope struct {
 	Vanish int64 `json:"vanish"`
 	Appear int64 `json:"appear"`
 	Change int64 `json:"change"`
-	// Groups are the most numerous; Rest counts objects of others.
+	// Groups are the largest groups. Unlisted counts the objects of all others.
 	Groups []Group `json:"groups,omitempty"`
 	Rest   int64   `json:"rest,omitempty"`
-	// Bytes of keys and values that are to be written.
+	// Bytes is the size of the keys and values to write.
 	Bytes int64 `json:"bytes"`
-	// Reason and Message tell why it cannot be; empty where it can.
+	// Reason and Message are set if the restore is refused.
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
 }
 
-// Group is a number of objects of one resource in one namespace.
+// Group counts the changed objects of one resource in one namespace.
 type Group struct {
-	// Prefix of the control plane; empty where one prefix is restored alone.
+	// Prefix is the control plane's prefix. It is empty if only one prefix is restored.
 	Prefix    string `json:"prefix,omitempty"`
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
@@ -55,12 +55,12 @@ type Group struct {
 	Change    int64  `json:"change,omitempty"`
 }
 
-// Written is what a restore into the running etcd has written.
+// WriteResult is what a live restore has written.
 type Written struct {
 	Keys int64       `json:"keys"`
 	At   metav1.Time `json:"at"`
-	// Milliseconds from the first look at the sleeping keys to the last write.
+	// Milliseconds is the time from the first read after the scale-down to the last write.
 	Milliseconds int64 `json:"milliseconds"`
-	// ChangedSince counts the objects that those who ran meanwhile have changed again.
+	// ChangedSince counts the objects that running controllers have changed again.
 	ChangedSince int64 `json:"changedSince,omitempty"`
 }

@@ -1,47 +1,47 @@
 package checkpoint
 
-// Options are what a RestoreJob asks for beyond its Backup. The record keeps them, as the job's own may be edited.
+// Options are the options of a RestoreJob. They are copied because the job may be edited during the restore.
 type Options struct {
-	// TimeoutSeconds of the whole restore.
+	// TimeoutSeconds bounds the whole restore.
 	TimeoutSeconds int64 `json:"timeoutSeconds"`
-	// AllowOtherMinor accepts a snapshot of the minor before the cluster's, or of an unknown one.
+	// AllowOtherMinor accepts a snapshot of the previous or an unknown etcd minor version.
 	AllowOtherMinor bool `json:"allowOtherMinor,omitempty"`
 	// DryRun stops the restore after its report.
 	DryRun bool `json:"dryRun,omitempty"`
-	// KeepConsumers leaves the tenants' API servers alone.
+	// SkipAPIServerRestart leaves the tenant API servers running afterwards.
 	KeepConsumers bool `json:"keepConsumers,omitempty"`
-	// NoSafety tells that no safety copy is wanted.
+	// SkipSafetySnapshot disables the safety snapshot.
 	NoSafety bool `json:"noSafety,omitempty"`
-	// KeepVolumesSeconds is how long the former cluster's volumes outlive it; 0 means that they do not.
+	// KeepVolumesSeconds is how long the previous cluster's volumes are retained. 0 disables that.
 	KeepVolumesSeconds int64 `json:"keepVolumesSeconds,omitempty"`
-	// Prefix is what is restored into the running etcd, with its last slash; empty where the cluster is replaced.
+	// Prefix is the key prefix of a live restore, with its trailing slash. It is empty if the cluster is replaced.
 	Prefix string `json:"prefix,omitempty"`
-	// ControlPlane is whose prefix that is, as namespace/name; empty where it is nobody's that is known.
+	// ControlPlane is the control plane that uses Prefix, as namespace/name, if it is known.
 	ControlPlane string `json:"controlPlane,omitempty"`
-	// Awake leaves the control plane running meanwhile.
+	// KeepRunning leaves the control plane running during a live restore.
 	Awake bool `json:"awake,omitempty"`
-	// Unwritten ends the restore before the deletion if something was written since its Backup.
+	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
 	Unwritten bool `json:"unwritten,omitempty"`
-	// StorageClassName, StorageSize and TLS, in JSON, are what the cluster is made anew with in place of what it had; empty where that stays.
+	// StorageClassName and StorageSize, like TLS (in JSON), replace the values of the recreated cluster unless they are empty.
 	StorageClassName string `json:"storageClassName,omitempty"`
 	StorageSize      string `json:"storageSize,omitempty"`
 	TLS              string `json:"tls,omitempty"`
 	Overrides
 }
 
-// WholePrefix is that of all control planes on an etcd.
+// RootPrefix covers all control planes on an etcd.
 const WholePrefix = "/"
 
-// Live tells that the restore writes into the running etcd, and deletes nothing.
+// Live reports whether the restore writes into the running etcd instead of replacing the cluster.
 func (o Options) Live() bool { return o.Prefix != "" || o.ControlPlane != "" }
 
-// Whole tells that it writes back the keys of all control planes.
+// AllControlPlanes reports whether a live restore covers all control planes.
 func (o Options) Whole() bool { return o.Prefix == WholePrefix }
 
-// Pauses tells that control planes sleep meanwhile. Whoever else has keys in an etcd cannot be put to sleep.
+// ScalesDown reports whether control planes are scaled to zero during the restore. Other clients of etcd cannot be.
 func (o Options) Pauses() bool { return !o.Awake && (o.ControlPlane != "" || o.Whole()) }
 
-// Subject names what is written back into the running etcd.
+// Subject describes the target of a live restore for messages.
 func (o Options) Subject() string {
 	switch {
 	case o.ControlPlane != "":

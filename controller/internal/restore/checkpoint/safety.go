@@ -1,6 +1,8 @@
 package checkpoint
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -9,109 +11,110 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// Safety is the copy of the live cluster that a restore can go back to. It is recorded before anything of it is made.
+// SafetySnapshot is the snapshot of the live cluster that a restore can roll back to. It is saved before anything is created.
 type Safety struct {
-	// ClusterUID is the live cluster that the section is about; empty where none was there.
+	// ClusterUID identifies the live cluster, if there was one.
 	ClusterUID types.UID `json:"clusterUID,omitempty"`
-	// Skipped says why there is no copy; empty where there is to be one.
+	// Skipped is the reason if no snapshot is taken.
 	Skipped string `json:"skipped,omitempty"`
 
-	// Snapshot and Backup are the names of the EtcdSnapshot and of the Backup that is made of it.
+	// Snapshot and Backup are the names of the EtcdSnapshot and of its Backup.
 	Snapshot string `json:"snapshot,omitempty"`
 	Backup   string `json:"backup,omitempty"`
-	// Source is the snapshot's object, beside the one that is restored.
+	// Source is the snapshot's object in S3, next to the one that is restored.
 	Source location.Source `json:"source"`
-	// Proof is what the object turned out to be; nil until it has passed.
+	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Proof *verifier.Verified `json:"proof,omitempty"`
-	// Prepared is the copy that the cluster starts from if the restore is rolled back; recorded with the proof, before it is made.
+	// Staged is the staged snapshot for a rollback. It is planned together with Verified, before the upload.
 	Prepared *verifier.Prepared `json:"prepared,omitempty"`
-	// ReadyAt is when the cluster could first start from the copy; nil until then, and where an older controller wrote the record.
+	// ReadyAt is when a rollback first became possible. It is nil until then, and in checkpoints of earlier releases.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
-	// Renewed counts the copies that were taken before this one, and were out of date when the deletion had its turn.
+	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
 	Renewed int `json:"renewed,omitempty"`
 	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later, like any Backup.
 	Final bool `json:"final,omitempty"`
 }
 
-// Taken tells that there is, or is to be, a copy.
+// Wanted reports whether a safety snapshot has been or will be taken.
 func (s *Safety) Taken() bool { return s != nil && s.Skipped == "" }
 
-// Ready tells that the cluster could start from the copy.
+// Ready reports whether a cluster could start from the safety snapshot.
 func (s *Safety) Ready() bool {
 	return s.Taken() && s.Proof != nil && s.Prepared.Stored() && !s.Prepared.Discarded
 }
 
-// Rollback is the way back from a restored cluster that failed: it is deleted, and the safety copy takes its place.
+// Rollback describes the replacement of a failed restored cluster with one that starts from the safety snapshot.
 type Rollback struct {
-	// At is when it was decided; its deadline counts from here.
+	// At is when the rollback was decided. Its deadline counts from then.
 	At metav1.Time `json:"at"`
 	// FailedUID and FailedClusterID identify the cluster that failed. The ID is empty where no quorum ever formed.
 	FailedUID       types.UID `json:"failedUID"`
 	FailedClusterID string    `json:"failedClusterID,omitempty"`
-	// Cause is why, in words.
+	// Cause describes the failure.
 	Cause string `json:"cause"`
 }
 
-// Ran is what the members of the captured cluster ran with. An edit of the cluster reaches new members only, so its spec may say what was never tried.
+// MemberConfig is what the members of the captured cluster ran with. Edits of an EtcdCluster apply to new members only, so its spec
+// may have values that were never used.
 type Ran struct {
 	Version   string                      `json:"version"`
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 }
 
-// Volume is a PersistentVolume of the former cluster that outlives it for a while.
+// Volume is a retained PersistentVolume of the previous cluster.
 type Volume struct {
 	Name     string    `json:"name"`
 	ClaimUID types.UID `json:"claimUID"`
-	// Policy is the reclaim policy that it had before.
+	// Policy is its previous reclaim policy.
 	Policy string `json:"policy"`
 }
 
-// origin is a place that the recreated cluster can start from.
-type origin struct {
+// bootstrap is a snapshot that the recreated cluster can start from.
+type bootstrap struct {
 	source   location.Source
 	revision int64
-	proof    *verifier.Verified
-	prepared *verifier.Prepared
+	verified *verifier.Verified
+	staged   *verifier.Prepared
 }
 
-// current is what the cluster starts from now: the Backup's object, or, during a rollback, the safety copy.
-func (r *Checkpoint) current() origin {
-	if r.Rollback != nil && r.Safety != nil {
-		return origin{source: r.Safety.Source, proof: r.Safety.Proof, prepared: r.Safety.Prepared}
+// current returns the Backup's snapshot, or the safety snapshot during a rollback.
+func (cp *Checkpoint) current() bootstrap {
+	if cp.Rollback != nil && cp.Safety != nil {
+		return bootstrap{source: cp.Safety.Source, verified: cp.Safety.Proof, staged: cp.Safety.Prepared}
 	}
-	return origin{source: r.Source, revision: r.Revision, proof: r.Proof, prepared: r.Prepared}
+	return bootstrap{source: cp.Source, revision: cp.Revision, verified: cp.Proof, staged: cp.Prepared}
 }
 
-// StartProof is what is known of the data that the cluster starts with; nil where nothing is.
-func (r *Checkpoint) StartProof() *verifier.Verified { return r.current().proof }
+// BootstrapVerified returns the verification result of the snapshot that the cluster starts from, or nil.
+func (cp *Checkpoint) StartProof() *verifier.Verified { return cp.current().verified }
 
-// Start is the object that the cluster starts from: the prepared copy, once there is one.
-func (r *Checkpoint) Start() location.Source {
-	now := r.current()
-	s := now.source
-	if now.prepared.Stored() {
-		s.Key, s.SizeBytes, s.Checksum = now.prepared.Key, now.prepared.SizeBytes, now.prepared.Checksum
+// BootstrapSource returns the object that the cluster starts from, which is the staged snapshot once that is uploaded.
+func (cp *Checkpoint) Start() location.Source {
+	b := cp.current()
+	s := b.source
+	if b.staged.Stored() {
+		s.Key, s.SizeBytes, s.Checksum = b.staged.Key, b.staged.SizeBytes, b.staged.Checksum
 	}
 	return s
 }
 
-// StartRevision is the least revision that the cluster has; 0 where nobody knows.
-func (r *Checkpoint) StartRevision() int64 {
-	now := r.current()
-	if now.prepared.Stored() {
-		return now.prepared.Revision
+// BootstrapRevision returns a lower bound of the recreated cluster's revision, or 0 if unknown.
+func (cp *Checkpoint) StartRevision() int64 {
+	b := cp.current()
+	if b.staged.Stored() {
+		return b.staged.Revision
 	}
-	return now.revision
+	return b.revision
 }
 
-// Highest is the highest revision that this restore knows of. The safety copy counts once a cluster is to start from it.
-func (r *Checkpoint) Highest() int64 {
-	highest := max(r.HighWater, r.Revision)
-	copies := []*verifier.Prepared{r.Prepared}
-	if r.Rollback != nil && r.Safety != nil {
-		copies = append(copies, r.Safety.Prepared)
+// HighestRevision returns the highest revision that this restore knows of. The safety snapshot counts only in a rollback.
+func (cp *Checkpoint) Highest() int64 {
+	highest := max(cp.HighWater, cp.Revision)
+	staged := []*verifier.Prepared{cp.Prepared}
+	if cp.Rollback != nil && cp.Safety != nil {
+		staged = append(staged, cp.Safety.Prepared)
 	}
-	for _, p := range copies {
+	for _, p := range staged {
 		if p != nil {
 			highest = max(highest, p.Live, p.Revision)
 		}
@@ -119,10 +122,19 @@ func (r *Checkpoint) Highest() int64 {
 	return highest
 }
 
-// Former identifies the cluster that has to go before the recreation: the captured one, or, during a rollback, the one that failed.
-func (r *Checkpoint) Former() (uid types.UID, clusterID string) {
-	if r.Rollback != nil {
-		return r.Rollback.FailedUID, r.Rollback.FailedClusterID
+// ClusterToDelete identifies the captured cluster, or the failed one during a rollback.
+func (cp *Checkpoint) Former() (uid types.UID, clusterID string) {
+	if cp.Rollback != nil {
+		return cp.Rollback.FailedUID, cp.Rollback.FailedClusterID
 	}
-	return r.OldUID, r.OldClusterID
+	return cp.OldUID, cp.OldClusterID
+}
+
+// StagedSnapshots returns the staged snapshots that may still exist in S3.
+func (cp *Checkpoint) Copies() []*verifier.Prepared {
+	all := []*verifier.Prepared{cp.Prepared}
+	if cp.Safety != nil {
+		all = append(all, cp.Safety.Prepared)
+	}
+	return slices.DeleteFunc(all, func(p *verifier.Prepared) bool { return p == nil || p.Discarded })
 }

@@ -6,6 +6,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -13,10 +14,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 )
 
-// sweepInterval is long: a record without a job hurts nobody, it only has to be noticed.
+// sweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
 const sweepInterval = time.Hour
 
-// Sweeper reports records whose RestoreJob is gone. It removes none: such a record may be the last place of a cluster's spec.
+// Sweeper reports checkpoints whose RestoreJob is gone. It deletes none, because one may hold the only copy of a cluster's spec.
 type Sweeper struct {
 	Store *Store
 	Jobs  client.Reader // uncached
@@ -24,43 +25,37 @@ type Sweeper struct {
 
 // Start implements manager.Runnable.
 func (s *Sweeper) Start(ctx context.Context) error {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := s.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "look for records without a RestoreJob")
+			log.FromContext(ctx).Error(err, "look for checkpoints without a RestoreJob")
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
+	}, sweepInterval)
+	return nil
 }
 
-// Sweep looks once.
+// Sweep logs and counts the orphaned checkpoints.
 func (s *Sweeper) Sweep(ctx context.Context) error {
-	records, err := s.Store.List(ctx, client.MatchingLabels{LabelKind: KindRestore})
+	checkpoints, err := s.Store.List(ctx, client.MatchingLabels{LabelKind: KindRestore})
 	if err != nil {
 		return err
 	}
 	orphans := 0
-	for _, r := range records {
-		if r.CopiesOnly {
-			continue // it goes with them
+	for _, cp := range checkpoints {
+		if cp.CopiesOnly {
+			continue // it is deleted with its staged snapshots
 		}
 		job := &backupsv1alpha1.RestoreJob{}
-		err := s.Jobs.Get(ctx, types.NamespacedName{Namespace: r.Job.Namespace, Name: r.Job.Name}, job)
+		err := s.Jobs.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Job.Name}, job)
 		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
-		if err == nil && job.UID == r.Job.UID {
+		if err == nil && job.UID == cp.Job.UID {
 			continue
 		}
 		orphans++
-		log.FromContext(ctx).Info("a restore's record has no RestoreJob", "record", s.Store.Namespace+"/"+Name(r.Job.UID),
-			"restorejob", r.Job.Namespace+"/"+r.Job.Name, "kept", r.Outcome != nil && r.Outcome.Keep, "remedy",
-			"restore the application again with a new RestoreJob, or delete the ConfigMap if the cluster is there")
+		log.FromContext(ctx).Info("a restore's checkpoint has no RestoreJob", "record", s.Store.Namespace+"/"+Name(cp.Job.UID),
+			"restorejob", cp.Job.Namespace+"/"+cp.Job.Name, "kept", cp.Outcome != nil && cp.Outcome.Keep, "remedy",
+			"restore the application again with a new RestoreJob, or delete the ConfigMap if the cluster exists")
 	}
 	metrics.OrphanedRecords.Set(float64(orphans))
 	return nil

@@ -22,15 +22,15 @@ var protections = []struct {
 func DroppedTLS(from, to map[string]any) []string {
 	var dropped []string
 	for _, p := range protections {
-		had := slices.IndexFunc(p.refs, namesSomething(from))
-		if had >= 0 && !slices.ContainsFunc(p.refs, namesSomething(to)) {
+		had := slices.IndexFunc(p.refs, hasRef(from))
+		if had >= 0 && !slices.ContainsFunc(p.refs, hasRef(to)) {
 			dropped = append(dropped, p.name+" ("+p.refs[had]+")")
 		}
 	}
 	return dropped
 }
 
-func namesSomething(cluster map[string]any) func(string) bool {
+func hasRef(cluster map[string]any) func(string) bool {
 	return func(ref string) bool {
 		name, _, _ := unstructured.NestedString(cluster, strings.Split("spec.tls."+ref+".name", ".")...)
 		return name != ""

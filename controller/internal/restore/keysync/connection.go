@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// defaultPatience is how long etcd may be unavailable before a restore that has written nothing fails.
-	defaultPatience = 30 * time.Second
+	// defaultUnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
+	defaultUnavailableTimeout = 30 * time.Second
 	// The pause between two attempts doubles within these bounds.
 	minPause, maxPause = 100 * time.Millisecond, 3 * time.Second
 )
 
 // connection is a connection to the running etcd that moves to another member after each failure.
 type connection struct {
-	desk  *Desk
-	order Order
+	runner  *Desk
+	request Order
 	// report is called with the cause of each failure.
 	report func(error)
 
@@ -39,7 +39,7 @@ type connection struct {
 	health health
 }
 
-// retry calls do with a connection until it succeeds. It gives up after the desk's patience, but only while mayGiveUp returns true.
+// retry calls do with a connection until it succeeds. It gives up after UnavailableTimeout, but only while mayGiveUp returns true.
 func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.Space) error) error {
 	var failingSince time.Time
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
@@ -55,7 +55,7 @@ func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(e
 		if failingSince.IsZero() {
 			failingSince = time.Now()
 		}
-		if time.Since(failingSince) >= cmp.Or(c.desk.Patience, defaultPatience) && mayGiveUp() {
+		if time.Since(failingSince) >= cmp.Or(c.runner.Patience, defaultUnavailableTimeout) && mayGiveUp() {
 			return c.health.explain(err)
 		}
 		select {
@@ -78,38 +78,38 @@ func (c *connection) dial(ctx context.Context) error {
 	if c.space != nil {
 		return nil
 	}
-	asker, cluster := c.order.Members, c.order.Cluster
-	hosts, err := asker.MemberHosts(ctx, cluster)
+	memberClient, cluster := c.request.Members, c.request.Cluster
+	hosts, err := memberClient.MemberHosts(ctx, cluster)
 	if err != nil {
 		return err
 	}
-	answers := asker.AskRevisions(ctx, cluster, hosts)
-	c.health = healthOf(hosts, answers, members.ClusterID(cluster))
-	best := c.choose(hosts, answers)
+	statuses := memberClient.AskRevisions(ctx, cluster, hosts)
+	c.health = healthOf(hosts, statuses, members.ClusterID(cluster))
+	best := c.choose(hosts, statuses)
 	if best < 0 {
 		return fmt.Errorf("no member responds: %s", c.health.lastError)
 	}
 	c.host = hosts[best]
-	config, err := asker.TLS(ctx, cluster)
+	config, err := memberClient.TLS(ctx, cluster)
 	if err != nil {
 		return err
 	}
-	target, err := asker.AsRoot(ctx, cluster, members.MemberTarget(c.host, config))
+	target, err := memberClient.AsRoot(ctx, cluster, members.MemberTarget(c.host, config))
 	if err != nil {
 		return err
 	}
-	c.space, err = c.desk.DialSpace(target)
+	c.space, err = c.runner.DialSpace(target)
 	return err
 }
 
 // quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.
 func (c *connection) quota(ctx context.Context) (int64, error) {
-	cluster, list := c.order.Cluster, &etcdv1alpha2.EtcdMemberList{}
+	cluster, list := c.request.Cluster, &etcdv1alpha2.EtcdMemberList{}
 	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := c.order.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
+	if err := c.request.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
 		return 0, fmt.Errorf("list EtcdMembers: %w", err)
 	}
-	quota := c.order.QuotaBytes
+	quota := c.request.QuotaBytes
 	for i := range list.Items {
 		if m := &list.Items[i]; metav1.IsControlledBy(m, cluster) {
 			quota = min(quota, specdiff.Quota(m.Spec.Options))
@@ -119,16 +119,16 @@ func (c *connection) quota(ctx context.Context) (int64, error) {
 }
 
 // choose prefers members that see a leader, then those that did not just fail, then the leader. It returns -1 if none is usable.
-func (c *connection) choose(hosts []string, answers []observed.Answer) int {
+func (c *connection) choose(hosts []string, statuses []observed.Answer) int {
 	best, bestRank := -1, -1
-	for i, a := range answers {
+	for i, a := range statuses {
 		rank := 0
 		for _, good := range []bool{a.HasLeader, hosts[i] != c.host, a.Leads} {
 			if rank *= 2; good {
 				rank++
 			}
 		}
-		if usable(a, members.ClusterID(c.order.Cluster)) && rank > bestRank {
+		if usable(a, members.ClusterID(c.request.Cluster)) && rank > bestRank {
 			best, bestRank = i, rank
 		}
 	}
@@ -148,11 +148,11 @@ type health struct {
 	corrupt             string
 }
 
-func healthOf(hosts []string, answers []observed.Answer, clusterID string) health {
+func healthOf(hosts []string, statuses []observed.Answer, clusterID string) health {
 	h := health{members: len(hosts), lastError: "the cluster has no voting member"}
 	names := map[uint64]string{}
 	var alarms []string
-	for i, a := range answers {
+	for i, a := range statuses {
 		h.lastError = cmp.Or(a.Error, h.lastError)
 		if !usable(a, clusterID) {
 			continue

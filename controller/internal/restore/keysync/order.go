@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// Owners come before what they own, in creations and in deletions: a controller that sees a Pod go before its ReplicaSet makes another one. A claim comes before
-// its volume, which is reclaimed without it. So a write-back that is broken off for good does the least harm.
+// Owners are created and deleted before their dependents, because a controller recreates a Pod that is deleted before its ReplicaSet.
+// A claim comes before its volume, which would otherwise be reclaimed. This order minimizes the damage of a restore that is never
+// completed.
 var (
-	first = []string{
+	writeFirst = []string{
 		"apiextensions.k8s.io/customresourcedefinitions/", "namespaces/", "persistentvolumeclaims/",
 		"cronjobs/", "deployments/", "jobs/", "statefulsets/", "daemonsets/", "replicasets/", "controllers/", "services/specs/",
 	}
-	last = []string{"pods/", "endpointslices/", "services/endpoints/", "persistentvolumes/"}
+	writeLast = []string{"pods/", "endpointslices/", "services/endpoints/", "persistentvolumes/"}
 )
 
-// span is from ≤ key < to.
+// span is the key range [from, to).
 type span struct{ from, to []byte }
 
 // spans divides the keys below a prefix in the order in which they are written.
@@ -23,11 +24,11 @@ func spans(prefix []byte) []span {
 	below := func(names []string) (all []span) {
 		for _, name := range names {
 			from := append(bytes.Clone(prefix), name...)
-			all = append(all, span{from, end(from)})
+			all = append(all, span{from, rangeEnd(from)})
 		}
 		return all
 	}
-	begin, finish := below(first), below(last)
+	begin, finish := below(writeFirst), below(writeLast)
 	named := slices.Concat(begin, finish)
 	slices.SortFunc(named, func(a, b span) int { return bytes.Compare(a.from, b.from) })
 	var rest []span
@@ -36,6 +37,6 @@ func spans(prefix []byte) []span {
 		rest = append(rest, span{from, n.from})
 		from = n.to
 	}
-	rest = append(rest, span{from, end(prefix)})
+	rest = append(rest, span{from, rangeEnd(prefix)})
 	return slices.Concat(begin, rest, finish)
 }

@@ -98,18 +98,18 @@ func TestLongKeyNamesAreRestoredButNotKeptInMemory(t *testing.T) {
 	long := strings.Repeat("n", 950_000)
 	putAll(t, s, "then", "/a/1"+long, "/a/2"+long)
 	snapshot := open(t, s)
-	want, _ := all(t, s)
+	want, _ := dump(t, s)
 	putAll(t, s, "now", "/a/1"+long, "/a/3"+long)
-	w := New(dial(t, s), snapshot, prefix)
-	found, err := w.Compare(t.Context())
+	syncer := New(dial(t, s), snapshot, prefix)
+	found, err := syncer.Compare(t.Context())
 	require.NoError(t, err)
 	require.Len(t, found.Groups(), 2)
 	for _, g := range found.Groups() {
 		require.Less(t, len(g.Resource), 1000)
 	}
-	_, err = w.Write(t.Context(), false)
+	_, err = syncer.Write(t.Context(), false)
 	require.NoError(t, err)
-	got, _ := all(t, s)
+	got, _ := dump(t, s)
 	require.True(t, fmt.Sprint(want) == fmt.Sprint(got)) // a diff would have megabytes
 }
 
@@ -126,15 +126,15 @@ func TestLeasedKeysSurviveAMemberThatOmitsLeasesInKeysOnlyReads(t *testing.T) {
 	_, _, space := behindFake370(t, s)
 	_, err = New(space, snapshot, prefix).Write(ctx, false)
 	require.NoError(t, err)
-	values, _ := all(t, s)
+	values, _ := dump(t, s)
 	require.Equal(t, map[string]string{"/a/pods/ns/1": "then", "/a/events/ns/1": "now"}, values)
 }
 
-func TestExistingNodesAreNeitherDeletedNorRewound(t *testing.T) {
+func TestExistingNodesAreNeitherDeletedNorReverted(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	for _, below := range []string{prefix, "/"} {
-		for _, watched := range []bool{false, true} {
+		for _, keepRunning := range []bool{false, true} {
 			_, err := s.Delete(ctx, "/", clientv3.WithPrefix())
 			require.NoError(t, err)
 			putAll(t, s, "then", "/a/minions/old", "/a/csinodes/old", "/a/minions/deleted", "/a/configmaps/minions/x")
@@ -143,13 +143,13 @@ func TestExistingNodesAreNeitherDeletedNorRewound(t *testing.T) {
 			_, err = s.Delete(ctx, "/a/minions/deleted")
 			require.NoError(t, err)
 
-			w := New(dial(t, s), snapshot, below)
-			found, err := w.Compare(ctx)
+			syncer := New(dial(t, s), snapshot, below)
+			found, err := syncer.Compare(ctx)
 			require.NoError(t, err)
 			require.Equal(t, keyspace.Counts{Appear: 1, Change: 1}, found.Counts)
-			_, err = w.Write(ctx, watched)
+			_, err = syncer.Write(ctx, keepRunning)
 			require.NoError(t, err)
-			values, _ := all(t, s)
+			values, _ := dump(t, s)
 			require.Equal(t, map[string]string{
 				"/a/minions/old": "now", "/a/csinodes/old": "now", "/a/minions/joined": "now", "/a/csinodes/joined": "now",
 				"/a/minions/deleted": "then", "/a/configmaps/minions/x": "then",

@@ -8,39 +8,40 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 const (
 	// maxGroups bounds what a report lists.
 	maxGroups = 200
-	// quotaPart is how much of its quota a database may fill while it is written to, in a hundred. Beyond the quota etcd refuses the writes of everybody.
-	quotaPart = 80
-	// revisionBytes is about what a revision takes in the database beside key and value, with its share of pages that are filled by half.
+	// maxQuotaPercent is how much of its quota the database may fill during a restore. Beyond the quota etcd refuses all writes.
+	maxQuotaPercent = 80
+	// revisionBytes estimates the database overhead of one revision, including its share of half-filled pages.
 	revisionBytes = 256
 )
 
-// limits are what a write-back has to respect.
+// limits are the constraints of a live restore.
 type limits struct {
 	prefix      string
-	keys        int // that the snapshot has below the prefix
+	keys        int // in the snapshot, below the prefix
 	alarms      []artifact.Alarm
 	size, quota int64 // of the database
-	watched     bool  // API servers run meanwhile
-	paused      []string
+	keepRunning bool  // API servers run during the restore
+	scaledDown  []string
 }
 
-// maxWatched is how many objects may differ where API servers run meanwhile.
-const maxWatched = 1000
+// maxChangesWhileRunning is how many objects may differ if the API servers keep running.
+const maxChangesWhileRunning = 1000
 
-// delicate are the resources whose half-restored state costs more than time: disks, whole namespaces, all objects of a kind, tokens.
-var delicate = []string{"persistentvolumes", "persistentvolumeclaims", "namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts"}
+// criticalResources are those whose half-restored state can destroy volumes, namespaces, all objects of a kind, or tokens.
+var criticalResources = []string{
+	"persistentvolumes", "persistentvolumeclaims", "namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts",
+}
 
-// scopeOf boils a finding down to what a record and a report hold, and judges it.
-func scopeOf(f *Finding, l limits) checkpoint.Scope {
-	s := checkpoint.Scope{Vanish: f.Vanish, Appear: f.Appear, Change: f.Change, Bytes: f.Bytes, Rest: f.Rest.Sum()}
-	groups := f.Groups()
+// scopeOf summarizes a Diff for the checkpoint and the report, and checks it against the limits.
+func scopeOf(diff *Diff, l limits) checkpoint.Scope {
+	s := checkpoint.Scope{Vanish: diff.Vanish, Appear: diff.Appear, Change: diff.Change, Bytes: diff.Bytes, Rest: diff.Rest.Sum()}
+	groups := diff.Groups()
 	slices.SortStableFunc(groups, func(a, b keyspace.Group) int { return int(b.Sum() - a.Sum()) })
 	for i, g := range groups {
 		if i >= maxGroups {
@@ -48,52 +49,56 @@ func scopeOf(f *Finding, l limits) checkpoint.Scope {
 			continue
 		}
 		s.Groups = append(s.Groups, checkpoint.Group{
-			Prefix: printable(g.Prefix), Resource: printable(g.Resource), Namespace: printable(g.Namespace), Vanish: g.Vanish, Appear: g.Appear, Change: g.Change,
+			Prefix: printable(g.Prefix), Resource: printable(g.Resource), Namespace: printable(g.Namespace),
+			Vanish: g.Vanish, Appear: g.Appear, Change: g.Change,
 		})
 	}
-	s.Reason, s.Message = judge(f, l)
+	s.Reason, s.Message = refusal(diff, l)
 	return s
 }
 
-func judge(f *Finding, l limits) (reason, message string) {
+func refusal(diff *Diff, l limits) (reason, message string) {
 	corrupt := slices.IndexFunc(l.alarms, func(a artifact.Alarm) bool { return a.Type == artifact.AlarmCorrupt })
-	grown := l.size + f.Bytes + f.Sum()*revisionBytes
+	grown := l.size + diff.Bytes + diff.Sum()*revisionBytes
 	switch {
 	case l.keys == 0:
-		return backupsv1alpha1.ReasonPrefixNotFound, fmt.Sprintf("the snapshot has no key below %s: all that is there now would vanish. Choose a younger Backup, or another control plane or prefix", l.prefix)
+		return backupsv1alpha1.ReasonPrefixNotFound, fmt.Sprintf("the snapshot has no key below %s, so all current keys "+
+			"would be deleted. Choose a newer Backup, or another control plane or prefix", l.prefix)
 	case corrupt >= 0:
-		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
-	case f.Sum() > 0 && grown > l.quota/100*quotaPart:
+		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; "+
+			"choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
+	case diff.Sum() > 0 && grown > l.quota/100*maxQuotaPercent:
 		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, more than %d%% of the "+
 			"quota that the members run with (%d). Beyond the quota etcd refuses the writes of all control planes. Raise the EtcdCluster's "+
 			"spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d and wait for the rollout, or defragment the members",
-			l.size, grown, quotaPart, l.quota, (grown/quotaPart+1)*100)
-	case l.watched:
-		return judgeWatched(f)
+			l.size, grown, maxQuotaPercent, l.quota, (grown/maxQuotaPercent+1)*100)
+	case l.keepRunning:
+		return refusalWhileRunning(diff)
 	}
-	for _, prefix := range f.Running {
-		if !slices.Contains(l.paused, prefix) {
-			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf("an API server runs on the keys below %s, and it is none of Kamaji's that could be put to sleep: its address stands below %s. "+
-				"Stop it until the restore has ended; that key goes 15 seconds later", printable(prefix), printable(prefix+addresses))
+	for _, prefix := range diff.Running {
+		if !slices.Contains(l.scaledDown, prefix) {
+			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf("an API server that Kamaji does not manage uses the keys below %s "+
+				"and cannot be scaled to zero: its address is below %s. Stop it until the restore has ended; "+
+				"that key expires 15 seconds later", printable(prefix), printable(prefix+masterLeases))
 		}
 	}
 	return "", ""
 }
 
-func judgeWatched(f *Finding) (reason, message string) {
-	const remedy = "Leave out spec.options.pauseControlPlane, so that the control plane sleeps meanwhile"
-	for _, g := range f.Groups() {
-		if slices.Contains(delicate, g.Resource) {
-			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf("%d %s differ, and controllers that run would act on a half-restored state of them. %s", g.Sum(), g.Resource, remedy)
+func refusalWhileRunning(diff *Diff) (reason, message string) {
+	const remedy = "Remove spec.options.pauseControlPlane, so that the control plane is scaled to zero during the restore"
+	for _, g := range diff.Groups() {
+		if slices.Contains(criticalResources, g.Resource) {
+			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
+				"%d %s differ, and running controllers would act on their half-restored state. %s", g.Sum(), g.Resource, remedy)
 		}
 	}
-	if f.Sum() > maxWatched {
-		return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf("%d objects differ, and at most %d are written while controllers run. %s", f.Sum(), maxWatched, remedy)
+	if diff.Sum() > maxChangesWhileRunning {
+		return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
+			"%d objects differ, and at most %d are written while controllers are running. %s", diff.Sum(), maxChangesWhileRunning, remedy)
 	}
 	return "", ""
 }
 
-func unfit(s checkpoint.Scope) error { return fault.Terminalf(s.Reason, "%s", s.Message) }
-
-// printable makes a part of a key, which may be any bytes, fit for JSON and a person.
+// printable escapes the non-ASCII and control bytes in a part of a key.
 func printable(s string) string { return strings.Trim(fmt.Sprintf("%+q", s), `"`) }

@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	// writeOverhead is what a change takes in a request beside key and value.
+	// writeOverhead is the size of a change in a request, excluding key and value.
 	writeOverhead = 32
 	// batchBytes leaves space in a request for the transaction's condition, which repeats one key. A larger change is written alone.
 	batchBytes = etcd.MaxWriteBytes / 3
 )
 
-// Write sets back what differs, in transactions of a bounded size. What it found is counted once it is written. Where API servers run meanwhile, each key has a
-// transaction of its own, as watches resume by revision.
-func (w *Writeback) Write(ctx context.Context, watched bool) (keyspace.Counts, error) {
-	b := &batch{write: w.write, most: etcd.MaxWrites}
-	if watched {
-		b.most = 1
+// Write writes the differences in transactions of bounded size, and counts what it has written. If API servers keep running, each key
+// gets its own transaction, because watches resume by revision.
+func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, error) {
+	b := &batch{write: s.write, maxWrites: etcd.MaxWrites}
+	if keepRunning {
+		b.maxWrites = 1
 	}
-	for _, s := range spans(w.prefix) {
-		now := w.live(ctx, s.from, s.to, nil)
-		for c, err := range w.changes(w.snapshot.Range(s.from, s.to), now, w.unchanged) {
+	for _, r := range spans(s.prefix) {
+		now := s.live(ctx, r.from, r.to, nil)
+		for c, err := range s.changes(s.snapshot.Range(r.from, r.to), now, s.unchanged) {
 			if err == nil {
 				err = b.add(ctx, c)
 			}
@@ -39,20 +39,20 @@ func (w *Writeback) Write(ctx context.Context, watched bool) (keyspace.Counts, e
 }
 
 // write sends one transaction, and notes whether any key may have been changed.
-func (w *Writeback) write(ctx context.Context, writes []etcd.Write) error {
-	_, err := w.space.Write(ctx, writes)
-	w.touched = w.touched || !etcd.NotApplied(err)
+func (s *Syncer) write(ctx context.Context, writes []etcd.Write) error {
+	_, err := s.space.Write(ctx, writes)
+	s.touched = s.touched || !etcd.NotApplied(err)
 	return err
 }
 
 // batch gathers changes for one transaction.
 type batch struct {
-	write  func(context.Context, []etcd.Write) error
-	most   int // writes in a transaction
-	writes []etcd.Write
-	bytes  int
-	held   []keyspace.Verdict // of what is not written yet
-	done   keyspace.Counts
+	write     func(context.Context, []etcd.Write) error
+	maxWrites int // writes in a transaction
+	writes    []etcd.Write
+	bytes     int
+	pending   []keyspace.Verdict // one for each of writes
+	done      keyspace.Counts
 }
 
 func (b *batch) add(ctx context.Context, c keyspace.Change) error {
@@ -63,22 +63,22 @@ func (b *batch) add(ctx context.Context, c keyspace.Change) error {
 			return err
 		}
 	}
-	if b.most == 1 && c.Verdict == keyspace.Changes {
+	if b.maxWrites == 1 && c.Verdict == keyspace.Changes {
 		if err := b.replace(ctx, c, write.Value); err != nil {
 			return err
 		}
 	}
 	size := len(write.Key) + len(write.Value) + writeOverhead
-	if len(b.writes) == b.most || b.bytes+size > batchBytes {
+	if len(b.writes) == b.maxWrites || b.bytes+size > batchBytes {
 		if err := b.flush(ctx); err != nil {
 			return err
 		}
 	}
-	b.writes, b.held, b.bytes = append(b.writes, write), append(b.held, c.Verdict), b.bytes+size
+	b.writes, b.pending, b.bytes = append(b.writes, write), append(b.pending, c.Verdict), b.bytes+size
 	return nil
 }
 
-// replace deletes what is another object of the same name, so that whoever watches learns that the one before is gone.
+// replace first deletes a live object that has another UID, so that watchers see a deletion instead of an update.
 func (b *batch) replace(ctx context.Context, c keyspace.Change, then []byte) error {
 	now, err := c.Now.Value()
 	if err != nil || keyspace.UIDOf(now) == keyspace.UIDOf(then) {
@@ -97,9 +97,9 @@ func (b *batch) flush(ctx context.Context) error {
 	if err := b.write(ctx, b.writes); err != nil {
 		return err
 	}
-	for _, v := range b.held {
+	for _, v := range b.pending {
 		b.done.Add(v)
 	}
-	b.writes, b.held, b.bytes = nil, nil, 0
+	b.writes, b.pending, b.bytes = nil, nil, 0
 	return nil
 }

@@ -13,61 +13,63 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// mustBeStated are the resources that every container has to state where a quota is on them. Kubernetes keeps it to these.
-var mustBeStated = []corev1.ResourceName{
-	corev1.ResourceCPU, corev1.ResourceMemory, corev1.ResourceRequestsCPU, corev1.ResourceRequestsMemory, corev1.ResourceLimitsCPU, corev1.ResourceLimitsMemory,
+// requiredResources must be specified by every container if a quota covers them. Kubernetes requires this of no others.
+var requiredResources = []corev1.ResourceName{
+	corev1.ResourceCPU, corev1.ResourceMemory, corev1.ResourceRequestsCPU, corev1.ResourceRequestsMemory,
+	corev1.ResourceLimitsCPU, corev1.ResourceLimitsMemory,
 }
 
-// unstated finds a container that says nothing about a resource that a quota is on.
-func unstated(q *corev1.ResourceQuota, pods []corev1.Pod) string {
+// missingResource finds a container that does not specify a resource that the quota covers.
+func missingResource(q *corev1.ResourceQuota, pods []corev1.Pod) string {
 	for i := range pods {
 		if !covers(q, &pods[i]) {
 			continue
 		}
 		for _, c := range containers(&pods[i]) {
-			for _, name := range mustBeStated {
+			for _, name := range requiredResources {
 				_, limited := q.Status.Hard[name]
-				if _, stated := charges(c.Resources.Requests, c.Resources.Limits)[name]; !limited || stated {
+				if _, specified := charges(c.Resources.Requests, c.Resources.Limits)[name]; !limited || specified {
 					continue
 				}
 				field, short := "defaultRequest", strings.TrimPrefix(string(name), "requests.")
 				if rest, isLimit := strings.CutPrefix(string(name), "limits."); isLimit {
 					field, short = "default", rest
 				}
-				return fmt.Sprintf("ResourceQuota %q is on %s, so every container must state it, and %s does not: give the namespace a LimitRange for containers with %s.%s",
-					q.Name, name, title(c), field, short)
+				return fmt.Sprintf("ResourceQuota %q covers %s, so every container must specify it, but %s does not: "+
+					"add a LimitRange for containers with %s.%s to the namespace", q.Name, name, describe(c), field, short)
 			}
 		}
 	}
 	return ""
 }
 
-// overspent finds a resource of which a quota has too little left for the comers once the leavers are gone.
-func overspent(q *corev1.ResourceQuota, comers, leavers, neighbours Objects) string {
-	needed := usage(q, comers)
+// exceeded finds a resource whose quota the added objects would exceed after the removed ones are gone.
+func exceeded(q *corev1.ResourceQuota, added, removed, remaining Objects) string {
+	needed := usage(q, added)
 	for _, name := range sorted(needed) {
 		hard, limited := q.Status.Hard[name]
 		if !limited {
 			continue
 		}
-		need, others := needed[name], remaining(q, name, comers, leavers, neighbours)
+		need, others := needed[name], usedByOthers(q, name, added, removed, remaining)
 		after := others.DeepCopy()
 		after.Add(need)
 		if after.Cmp(hard) <= 0 {
 			continue
 		}
-		return fmt.Sprintf("ResourceQuota %q allows %s of %s; the new members need %s%s, and others use %s%s: raise it, or remove something else",
-			q.Name, hard.String(), name, need.String(), restoring(comers.Pods, name), others.String(), largest(q, neighbours, name))
+		return fmt.Sprintf("ResourceQuota %q allows %s of %s; the new members need %s%s, and others use %s%s: "+
+			"raise the quota, or remove other workloads",
+			q.Name, hard.String(), name, need.String(), initContainerNote(added.Pods, name), others.String(), largestUsers(q, remaining, name))
 	}
 	return ""
 }
 
-// remaining is what others use of a resource. The quota says so, but for a while it still counts what has just gone, which would refuse a restore that follows another
-// one: what Pods and claims use is counted anew.
-func remaining(q *corev1.ResourceQuota, name corev1.ResourceName, comers, leavers, neighbours Objects) resource.Quantity {
+// usedByOthers returns how much of a resource other workloads use. The quota's status briefly still counts deleted objects, which
+// would refuse a restore right after another one, so Pods and claims are recounted.
+func usedByOthers(q *corev1.ResourceQuota, name corev1.ResourceName, added, removed, remaining Objects) resource.Quantity {
 	others := q.Status.Used[name].DeepCopy()
-	others.Sub(usage(q, leavers)[name])
-	if counted := usage(q, neighbours)[name]; comers.Counts[name] == 0 && counted.Cmp(others) < 0 {
+	others.Sub(usage(q, removed)[name])
+	if counted := usage(q, remaining)[name]; added.Counts[name] == 0 && counted.Cmp(others) < 0 {
 		return counted
 	}
 	if others.Sign() < 0 {
@@ -76,24 +78,24 @@ func remaining(q *corev1.ResourceQuota, name corev1.ResourceName, comers, leaver
 	return others
 }
 
-// restoring explains a need that is larger than the EtcdCluster's resources: a Pod counts the larger of its init container and its container.
-func restoring(pods []corev1.Pod, name corev1.ResourceName) string {
+// initContainerNote explains a need above the EtcdCluster's resources. A Pod is charged the larger of its init container and its container.
+func initContainerNote(pods []corev1.Pod, name corev1.ResourceName) string {
 	for i := range pods {
-		all, etcd := charge(&pods[i])[name], *pods[i].DeepCopy()
+		all, etcd := chargePod(&pods[i])[name], *pods[i].DeepCopy()
 		etcd.Spec.InitContainers = nil
-		if without := charge(&etcd)[name]; all.Cmp(without) > 0 {
-			return fmt.Sprintf(" (%s of it for %s, by default of a LimitRange)", all.String(), title(&pods[i].Spec.InitContainers[0]))
+		if without := chargePod(&etcd)[name]; all.Cmp(without) > 0 {
+			return fmt.Sprintf(" (%s of it for %s, from a LimitRange default)", all.String(), describe(&pods[i].Spec.InitContainers[0]))
 		}
 	}
 	return ""
 }
 
-// usage is what objects count against a quota. One with scopes is about Pods alone.
+// usage returns what objects are charged against a quota. A quota with scopes applies to Pods only.
 func usage(q *corev1.ResourceQuota, o Objects) corev1.ResourceList {
 	sum := corev1.ResourceList{}
 	for i := range o.Pods {
 		if covers(q, &o.Pods[i]) {
-			add(sum, charge(&o.Pods[i]))
+			add(sum, chargePod(&o.Pods[i]))
 		}
 	}
 	if len(scopes(q)) > 0 {
@@ -108,16 +110,21 @@ func usage(q *corev1.ResourceQuota, o Objects) corev1.ResourceList {
 	return sum
 }
 
-func charge(pod *corev1.Pod) corev1.ResourceList {
+func chargePod(pod *corev1.Pod) corev1.ResourceList {
 	sum := corev1.ResourceList{"count/pods": count(1)}
 	if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {
 		add(sum, corev1.ResourceList{corev1.ResourcePods: count(1)})
-		add(sum, charges(resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{}), resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})))
+		add(sum, charges(podResources(pod)))
 	}
 	return sum
 }
 
-// charges are requests and limits by their names in a quota, where a request has two.
+func podResources(pod *corev1.Pod) (requests, limits corev1.ResourceList) {
+	var options resourcehelper.PodResourcesOptions
+	return resourcehelper.PodRequests(pod, options), resourcehelper.PodLimits(pod, options)
+}
+
+// charges returns requests and limits by their quota resource names. A request has two names.
 func charges(requests, limits corev1.ResourceList) corev1.ResourceList {
 	sum := corev1.ResourceList{}
 	for name, amount := range requests {
@@ -131,7 +138,9 @@ func charges(requests, limits corev1.ResourceList) corev1.ResourceList {
 
 func chargeClaim(claim *corev1.PersistentVolumeClaim) corev1.ResourceList {
 	size := claim.Spec.Resources.Requests[corev1.ResourceStorage]
-	sum := corev1.ResourceList{"count/persistentvolumeclaims": count(1), corev1.ResourcePersistentVolumeClaims: count(1), corev1.ResourceRequestsStorage: size}
+	sum := corev1.ResourceList{
+		"count/persistentvolumeclaims": count(1), corev1.ResourcePersistentVolumeClaims: count(1), corev1.ResourceRequestsStorage: size,
+	}
 	if class := ptr.Deref(claim.Spec.StorageClassName, ""); class != "" {
 		prefix := corev1.ResourceName(class + ".storageclass.storage.k8s.io/")
 		sum[prefix+corev1.ResourcePersistentVolumeClaims], sum[prefix+corev1.ResourceRequestsStorage] = count(1), size
@@ -150,7 +159,7 @@ func scopes(q *corev1.ResourceQuota) []corev1.ScopedResourceSelectorRequirement 
 	return all
 }
 
-// covers tells whether a Pod is in all scopes of a quota. One that is not known here is taken for one that it is not in.
+// covers reports whether a Pod is in all scopes of a quota. An unknown scope does not match.
 func covers(q *corev1.ResourceQuota, pod *corev1.Pod) bool {
 	return !slices.ContainsFunc(scopes(q), func(s corev1.ScopedResourceSelectorRequirement) bool {
 		switch s.ScopeName {
@@ -163,7 +172,7 @@ func covers(q *corev1.ResourceQuota, pod *corev1.Pod) bool {
 		case corev1.ResourceQuotaScopeNotBestEffort:
 			return bestEffort(pod)
 		case corev1.ResourceQuotaScopePriorityClass:
-			return !ofPriority(pod.Spec.PriorityClassName, s)
+			return !matchesPriority(pod.Spec.PriorityClassName, s)
 		}
 		return true
 	})
@@ -182,11 +191,43 @@ var operators = map[corev1.ScopeSelectorOperator]selection.Operator{
 	corev1.ScopeSelectorOpExists: selection.Exists, corev1.ScopeSelectorOpDoesNotExist: selection.DoesNotExist,
 }
 
-func ofPriority(class string, s corev1.ScopedResourceSelectorRequirement) bool {
+func matchesPriority(class string, s corev1.ScopedResourceSelectorRequirement) bool {
 	key, set := string(s.ScopeName), labels.Set{}
 	if class != "" {
 		set[key] = class
 	}
 	requirement, err := labels.NewRequirement(key, operators[s.Operator], s.Values)
 	return err == nil && requirement.Matches(set)
+}
+
+// maxNamed is the number of other workloads that a message names.
+const maxNamed = 3
+
+// largestUsers names the other workloads that use most of a resource.
+func largestUsers(q *corev1.ResourceQuota, remaining Objects, name corev1.ResourceName) string {
+	type user struct {
+		label  string
+		amount resource.Quantity
+	}
+	var users []user
+	note := func(label string, o Objects) {
+		if amount := usage(q, o)[name]; !amount.IsZero() {
+			users = append(users, user{label, amount})
+		}
+	}
+	for i := range remaining.Pods {
+		note("Pod "+remaining.Pods[i].Name, Objects{Pods: remaining.Pods[i : i+1]})
+	}
+	for i := range remaining.Claims {
+		note("PersistentVolumeClaim "+remaining.Claims[i].Name, Objects{Claims: remaining.Claims[i : i+1]})
+	}
+	if len(users) == 0 {
+		return ""
+	}
+	slices.SortStableFunc(users, func(a, b user) int { return b.amount.Cmp(a.amount) })
+	var named []string
+	for _, u := range users[:min(len(users), maxNamed)] {
+		named = append(named, fmt.Sprintf("%s %s", u.label, u.amount.String()))
+	}
+	return " (largest: " + strings.Join(named, ", ") + ")"
 }

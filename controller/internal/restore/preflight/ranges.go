@@ -4,10 +4,9 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	resourcehelper "k8s.io/component-helpers/resource"
 )
 
-// Defaulted is a Pod with what the LimitRanges fill in where its containers leave something open.
+// Defaulted returns a Pod with the defaults of the LimitRanges applied.
 func (l Limits) Defaulted(pod corev1.Pod) corev1.Pod {
 	pod = *pod.DeepCopy()
 	for _, c := range containers(&pod) {
@@ -17,7 +16,7 @@ func (l Limits) Defaulted(pod corev1.Pod) corev1.Pod {
 		if c.Resources.Limits == nil {
 			c.Resources.Limits = corev1.ResourceList{}
 		}
-		fill(c.Resources.Requests, c.Resources.Limits) // what is only limited is requested in full
+		fill(c.Resources.Requests, c.Resources.Limits) // the request defaults to the limit
 		for i := range l.Ranges {
 			for _, item := range l.Ranges[i].Spec.Limits {
 				if item.Type == corev1.LimitTypeContainer {
@@ -38,7 +37,7 @@ func fill(list, defaults corev1.ResourceList) {
 	}
 }
 
-// containers are all of a Pod's, those first that run first.
+// containers returns a Pod's init containers and containers, in that order.
 func containers(pod *corev1.Pod) []*corev1.Container {
 	var all []*corev1.Container
 	for i := range pod.Spec.InitContainers {
@@ -50,18 +49,19 @@ func containers(pod *corev1.Pod) []*corev1.Container {
 	return all
 }
 
-// outOfRange finds what a LimitRange forbids about a Pod, or has filled in so that the Pod is invalid.
+// outOfRange returns how a Pod violates a LimitRange, or how the defaults of one make it invalid.
 func (l Limits) outOfRange(pod *corev1.Pod) string {
 	for _, c := range containers(pod) {
 		for _, name := range sorted(c.Resources.Limits) {
 			if request, limit := c.Resources.Requests[name], c.Resources.Limits[name]; request.Cmp(limit) > 0 {
-				return fmt.Sprintf("%s requests %s of %s, and its limit is %s: raise that, which may be the default of a LimitRange", title(c), request.String(), name, limit.String())
+				return fmt.Sprintf("%s requests %s of %s, and its limit is %s: raise the limit, which may be a LimitRange default",
+					describe(c), request.String(), name, limit.String())
 			}
 		}
 	}
 	for i := range l.Ranges {
 		for _, item := range l.Ranges[i].Spec.Limits {
-			if problem := breaks(item, pod); problem != "" {
+			if problem := podViolation(item, pod); problem != "" {
 				return fmt.Sprintf("%s in LimitRange %q", problem, l.Ranges[i].Name)
 			}
 		}
@@ -69,18 +69,17 @@ func (l Limits) outOfRange(pod *corev1.Pod) string {
 	return ""
 }
 
-func breaks(item corev1.LimitRangeItem, pod *corev1.Pod) string {
+func podViolation(item corev1.LimitRangeItem, pod *corev1.Pod) string {
 	switch item.Type {
 	case corev1.LimitTypeContainer:
 		for _, c := range containers(pod) {
-			if problem := outside(item, title(c), c.Resources.Requests, c.Resources.Limits); problem != "" {
+			if problem := violation(item, describe(c), c.Resources.Requests, c.Resources.Limits); problem != "" {
 				return problem + ": " + remedy(c)
 			}
 		}
 	case corev1.LimitTypePod:
-		requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
-		limits := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})
-		if problem := outside(item, "a member's Pod", requests, limits); problem != "" {
+		requests, limits := podResources(pod)
+		if problem := violation(item, "a member's Pod", requests, limits); problem != "" {
 			return problem + ": change spec.resources of the EtcdCluster, or the item"
 		}
 	}
@@ -91,11 +90,12 @@ func (l Limits) claimOutOfRange(claim *corev1.PersistentVolumeClaim) string {
 	for i := range l.Ranges {
 		for _, item := range l.Ranges[i].Spec.Limits {
 			wanted := claim.Spec.Resources.Requests
-			if item.Type != corev1.LimitTypePersistentVolumeClaim || wanted.Storage().IsZero() { // of no size: the operator's default is not known here
+			// Without a size the operator's default applies, which is unknown here.
+			if item.Type != corev1.LimitTypePersistentVolumeClaim || wanted.Storage().IsZero() {
 				continue
 			}
-			// A claim has no limits, and a maximum is compared with what it requests.
-			if problem := outside(item, "a member's volume claim", wanted, wanted); problem != "" {
+			// A claim has no limits, so the maximum applies to its request.
+			if problem := violation(item, "a member's volume claim", wanted, wanted); problem != "" {
 				return fmt.Sprintf("%s: change spec.storage.size of the EtcdCluster, or the item in LimitRange %q", problem, l.Ranges[i].Name)
 			}
 		}
@@ -103,31 +103,32 @@ func (l Limits) claimOutOfRange(claim *corev1.PersistentVolumeClaim) string {
 	return ""
 }
 
-// outside compares requests and limits with a LimitRange's.
-func outside(item corev1.LimitRangeItem, who string, requests, limits corev1.ResourceList) string {
+// violation compares requests and limits with an item of a LimitRange.
+func violation(item corev1.LimitRangeItem, subject string, requests, limits corev1.ResourceList) string {
 	for _, name := range sorted(item.Min) {
-		least, request := item.Min[name], requests[name]
-		if limit, set := limits[name]; request.Cmp(least) < 0 || set && limit.Cmp(least) < 0 {
-			return fmt.Sprintf("%s requests %s of %s, and a %s must have at least %s", who, request.String(), name, item.Type, least.String())
+		minimum, request := item.Min[name], requests[name]
+		if limit, set := limits[name]; request.Cmp(minimum) < 0 || set && limit.Cmp(minimum) < 0 {
+			return fmt.Sprintf("%s requests %s of %s, and a %s must have at least %s", subject, request.String(), name, item.Type, minimum.String())
 		}
 	}
 	for _, name := range sorted(item.Max) {
-		most := item.Max[name]
+		maximum := item.Max[name]
 		switch limit, set := limits[name]; {
 		case !set:
-			return fmt.Sprintf("%s has no limit of %s, and a %s may have at most %s", who, name, item.Type, most.String())
-		case limit.Cmp(most) > 0:
-			return fmt.Sprintf("%s has %s of %s, and a %s may have at most %s", who, limit.String(), name, item.Type, most.String())
+			return fmt.Sprintf("%s has no limit of %s, and a %s may have at most %s", subject, name, item.Type, maximum.String())
+		case limit.Cmp(maximum) > 0:
+			return fmt.Sprintf("%s has %s of %s, and a %s may have at most %s", subject, limit.String(), name, item.Type, maximum.String())
 		}
 	}
 	for _, name := range sorted(item.MaxLimitRequestRatio) {
-		most, request, limit := item.MaxLimitRequestRatio[name], requests[name], limits[name]
+		maximum, request, limit := item.MaxLimitRequestRatio[name], requests[name], limits[name]
 		switch {
 		case request.IsZero() || limit.IsZero():
-			return fmt.Sprintf("%s has no request or no limit of %s, and in a %s the limit may be at most %s times the request", who, name, item.Type, most.String())
-		case float64(limit.MilliValue())/float64(request.MilliValue())*1000 > float64(most.MilliValue()):
+			return fmt.Sprintf("%s has no request or no limit of %s, and in a %s the limit may be at most %s times the request",
+				subject, name, item.Type, maximum.String())
+		case float64(limit.MilliValue())/float64(request.MilliValue())*1000 > float64(maximum.MilliValue()):
 			return fmt.Sprintf("%s requests %s of %s with a limit of %s, and in a %s the limit may be at most %s times the request",
-				who, request.String(), name, limit.String(), item.Type, most.String())
+				subject, request.String(), name, limit.String(), item.Type, maximum.String())
 		}
 	}
 	return ""

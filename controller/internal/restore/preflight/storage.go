@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -19,27 +18,27 @@ import (
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
 
-// CheckStorageClass looks for the class that new claims name. Without the class a volume that somebody made for it by hand will do. Keep tells that the volumes of
-// the running members are to outlive them.
-func (c *Checks) CheckStorageClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, keep bool) error {
+// CheckStorageClass checks that the class of new claims exists, or else a manually created volume of that class. retain is true if
+// the volumes of the running members will be retained.
+func (c *Checks) CheckStorageClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
 	storage := cluster.Spec.Storage
 	if storage.StorageClassName == nil || storage.Medium != "" {
 		return nil
 	}
-	return c.checkClass(ctx, cluster, *storage.StorageClassName, keep)
+	return c.checkClass(ctx, cluster, *storage.StorageClassName, retain)
 }
 
-func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, keep bool) error {
+func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, retain bool) error {
 	class := &storagev1.StorageClass{}
-	if name == "" { // which is not the default class, but none
-		return c.checkStaticVolumes(ctx, cluster, name, keep)
+	if name == "" { // no class, as opposed to the default class
+		return c.checkStaticVolumes(ctx, cluster, name, retain)
 	}
 	err := c.Reader.Get(ctx, types.NamespacedName{Name: name}, class)
 	switch {
-	case apierrors.IsForbidden(err): // the right is younger than the others: a role without it stops no restore
+	case apierrors.IsForbidden(err): // an older RBAC role must not block a restore
 		return nil
 	case err == nil && class.Provisioner == NoProvisioner:
-		return c.checkStaticVolumes(ctx, cluster, name, keep)
+		return c.checkStaticVolumes(ctx, cluster, name, retain)
 	case err == nil:
 		return nil
 	case !apierrors.IsNotFound(err):
@@ -49,15 +48,16 @@ func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 		return err
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonStorageClassNotFound,
-		"spec.storage.storageClassName is %q, and there is neither such a StorageClass nor a free volume of it: new members would wait for their volumes for ever; create the class again", name)
+		"spec.storage.storageClassName is %q, but neither that StorageClass nor an available volume of it exists: "+
+			"new members would wait for their volumes forever; recreate the class", name)
 }
 
-// NoProvisioner is what a StorageClass has whose volumes somebody makes by hand, or finds on the nodes' disks.
+// NoProvisioner is the provisioner of a StorageClass whose volumes are created manually or discovered on the nodes.
 const NoProvisioner = "kubernetes.io/no-provisioner"
 
-// checkStaticVolumes counts the volumes that new members can get where nobody makes any for them. Those of the running members come back once they are cleaned,
-// unless they are retained.
-func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, keep bool) error {
+// checkStaticVolumes counts the volumes available to new members without dynamic provisioning. Those of the running members become
+// available again after cleanup, unless they are retained.
+func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, retain bool) error {
 	claims, err := c.memberClaims(ctx, cluster)
 	if err != nil {
 		return err
@@ -66,27 +66,28 @@ func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.E
 	if err := c.Reader.List(ctx, volumes); err != nil {
 		return fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	wanted, there := etcdv1alpha2.DefaultReplicas, 0
+	wanted, available := etcdv1alpha2.DefaultReplicas, 0
 	switch {
-	case len(claims) == 0: // there is nothing to lose, and one member serves already
+	case len(claims) == 0: // no data can be lost, and one member is enough to serve
 		wanted = 1
 	case cluster.Spec.Replicas != nil:
 		wanted = int(*cluster.Spec.Replicas)
 	}
 	for i := range volumes.Items {
 		v := &volumes.Items[i]
-		returns := !keep && v.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain &&
+		reclaimed := !retain && v.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain &&
 			slices.ContainsFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return c.Spec.VolumeName == v.Name })
-		if v.Spec.StorageClassName == name && (v.Status.Phase == corev1.VolumeAvailable || returns) {
-			there++
+		if v.Spec.StorageClassName == name && (v.Status.Phase == corev1.VolumeAvailable || reclaimed) {
+			available++
 		}
 	}
-	if there >= wanted {
+	if available >= wanted {
 		return nil
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonVolumesMissing,
-		"nobody makes volumes of class %q, and %d would be free where %d are needed: those of the running members are retained; make others, "+
-			"or, where somebody cleans them, have them reclaimed and leave out spec.options.keepOldVolumes", name, there, wanted)
+		"volumes of class %q are not provisioned dynamically, and %d would be available where %d are needed: "+
+			"those of the running members are retained; create more, or, if released volumes are cleaned up, "+
+			"have them reclaimed and remove spec.options.keepOldVolumes", name, available, wanted)
 }
 
 func (c *Checks) freeVolume(ctx context.Context, class string) (bool, error) {
@@ -102,37 +103,38 @@ func (c *Checks) freeVolume(ctx context.Context, class string) (bool, error) {
 // defaultClassKeys are the annotations that make a StorageClass the default one.
 var defaultClassKeys = []string{"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}
 
-// CheckDefaultClass looks for the class of claims that name none. Those of the running members got theirs when they were made, and there may be no default any
-// more. Where they have none either, volumes come another way.
-func (c *Checks) CheckDefaultClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, keep bool) error {
+// CheckDefaultClass checks that claims without a class still get one. The default class of the running members' claims may no longer
+// be the default. If those claims have no class either, volumes are provided in another way.
+func (c *Checks) CheckDefaultClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
 	if cluster.Spec.Storage.StorageClassName != nil || cluster.Spec.Storage.Medium != "" {
 		return nil
 	}
-	former, err := c.givenClass(ctx, cluster)
-	if former == "" || err != nil {
+	claims, err := c.memberClaims(ctx, cluster)
+	previous := classOf(claims)
+	if previous == "" || err != nil {
 		return err
 	}
-	class, err := c.defaultClass(ctx, former)
+	class, err := c.defaultClass(ctx, previous)
 	if err != nil {
 		return err
 	}
 	if class != "" {
-		return c.checkClass(ctx, cluster, class, keep)
+		return c.checkClass(ctx, cluster, class, retain)
 	}
 	if free, err := c.freeVolume(ctx, ""); free || err != nil {
 		return err
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonStorageClassNotFound,
-		"spec.storage.storageClassName is not set, and no StorageClass is the default any more: new members would wait for their volumes for ever; "+
-			"mark one as the default, as %q was when the present volumes were made", former)
+		"spec.storage.storageClassName is not set, and no StorageClass is the default any more: new members would wait for their "+
+			"volumes forever; mark one as the default, as %q was when the current volumes were created", previous)
 }
 
-// defaultClass is what a claim gets that names none: the newest of the default ones. Former stands in where classes may not be read.
-func (c *Checks) defaultClass(ctx context.Context, former string) (string, error) {
+// defaultClass returns the newest default StorageClass, or previous if listing classes is forbidden.
+func (c *Checks) defaultClass(ctx context.Context, previous string) (string, error) {
 	classes := &metav1.PartialObjectMetadataList{}
 	classes.SetGroupVersionKind(storagev1.SchemeGroupVersion.WithKind("StorageClassList"))
 	if err := c.Reader.List(ctx, classes); apierrors.IsForbidden(err) {
-		return former, nil
+		return previous, nil
 	} else if err != nil {
 		return "", fmt.Errorf("list StorageClasses: %w", err)
 	}
@@ -150,12 +152,6 @@ func (c *Checks) defaultClass(ctx context.Context, former string) (string, error
 	return newest.Name, nil
 }
 
-// givenClass is what the claims of the running members have; empty where they have none, or where no member is there.
-func (c *Checks) givenClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
-	claims, err := c.memberClaims(ctx, cluster)
-	return classOf(claims), err
-}
-
 func classOf(claims []corev1.PersistentVolumeClaim) string {
 	for i := range claims {
 		if class := claims[i].Spec.StorageClassName; class != nil {
@@ -167,7 +163,7 @@ func classOf(claims []corev1.PersistentVolumeClaim) string {
 
 func (c *Checks) memberClaims(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]corev1.PersistentVolumeClaim, error) {
 	list := &corev1.PersistentVolumeClaimList{}
-	if err := c.Reader.List(ctx, list, client.InNamespace(cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}); err != nil {
+	if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
 		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
 	return slices.DeleteFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool {

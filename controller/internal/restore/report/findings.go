@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
@@ -10,26 +11,28 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
 	// maxPrefixes bounds each list of prefixes.
 	maxPrefixes = 100
-	// maxTenants bounds the list of first path segments that the record keeps.
-	maxTenants = 500
-	maxName    = 253
+	// maxRoots bounds the list of first path segments in the checkpoint.
+	maxRoots = 500
+	maxName  = 253
 )
 
-// Find boils the facts of a snapshot down to what a report needs of them.
+// NewFindings reduces the facts of a snapshot to what the report needs.
 func Find(f artifact.Facts, live Live) *checkpoint.Findings {
 	found := &checkpoint.Findings{
-		DatabaseBytes: f.Keys.Bytes, LiveMember: live.Member, LiveRevision: live.Revision, LiveKeys: live.Keys, LiveError: live.Error, MoreTenants: f.MoreRoots,
+		DatabaseBytes: f.Keys.Bytes, LiveMember: live.Member, LiveRevision: live.Revision, LiveKeys: live.Keys,
+		LiveError: live.Error, MoreTenants: f.MoreRoots,
 	}
 	if f.Difference != nil && live.Error == "" {
 		found.Vanish, found.Appear = top(f.Difference.Vanish), top(f.Difference.Appear)
 	}
 	for _, root := range slices.Sorted(maps.Keys(f.Roots)) {
-		if len(root) > maxName || len(found.Tenants) == maxTenants {
+		if len(root) > maxName || len(found.Tenants) == maxRoots {
 			found.MoreTenants = true
 			continue
 		}
@@ -41,7 +44,7 @@ func Find(f artifact.Facts, live Live) *checkpoint.Findings {
 	return found
 }
 
-// top keeps the prefixes with the most keys. What is beyond the limit, or has no prefix, counts as the rest.
+// top keeps the prefixes with the most keys. Keys beyond the limit or without a prefix count as unlisted.
 func top(c artifact.Change) *checkpoint.Change {
 	out := &checkpoint.Change{Keys: c.Keys}
 	for prefix, keys := range c.Prefixes {
@@ -51,12 +54,8 @@ func top(c artifact.Change) *checkpoint.Change {
 		}
 		out.Prefixes = append(out.Prefixes, checkpoint.PrefixCount{Prefix: printable(prefix), Keys: keys})
 	}
-	sort.Slice(out.Prefixes, func(i, j int) bool {
-		a, b := out.Prefixes[i], out.Prefixes[j]
-		if a.Keys != b.Keys {
-			return a.Keys > b.Keys
-		}
-		return a.Prefix < b.Prefix
+	slices.SortFunc(out.Prefixes, func(a, b checkpoint.PrefixCount) int {
+		return cmp.Or(cmp.Compare(b.Keys, a.Keys), cmp.Compare(a.Prefix, b.Prefix))
 	})
 	if len(out.Prefixes) > maxPrefixes {
 		for _, p := range out.Prefixes[maxPrefixes:] {
@@ -67,18 +66,15 @@ func top(c artifact.Change) *checkpoint.Change {
 	return out
 }
 
-// printable makes a part of a key, which may be any bytes, fit for a person and for JSON.
+// printable escapes and truncates a part of a key, which may hold any bytes.
 func printable(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }) {
 		s = strings.Trim(strconv.QuoteToASCII(s), `"`)
 	}
-	if runes := []rune(s); len(runes) > maxName {
-		return string(runes[:maxName]) + "…"
-	}
-	return s
+	return text.Truncate(s, maxName+len("…"))
 }
 
-// Measure sums up past restores.
+// SummarizeDowntime returns the statistics of past restores.
 func Measure(past []Past) Downtime {
 	if len(past) == 0 {
 		return Downtime{}

@@ -13,7 +13,9 @@ import (
 
 // A restore that spans an upgrade reads its report and findings, and writes them back. The samples were written by release f25a9c6.
 func TestReleasedReportsAreReadAndWrittenUnchanged(t *testing.T) {
-	for file, into := range map[string]any{"replace-report.json": &Report{}, "live-report.json": &Report{}, "findings.json": &checkpoint.Findings{}} {
+	for file, into := range map[string]any{
+		"replace-report.json": &Report{}, "live-report.json": &Report{}, "findings.json": &checkpoint.Findings{},
+	} {
 		stored, err := os.ReadFile(filepath.Join("testdata", "f25a9c6", file))
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(stored, into))

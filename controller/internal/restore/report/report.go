@@ -1,8 +1,11 @@
-// Package report is the report of a RestoreJob: what a restore changes, for machines and for people. It is bounded, since a ConfigMap is, and holds
-// prefixes of keys and names of Nodes, but no other keys and no values. The package also decides which control planes a restore may touch.
+// Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text. A report is
+// bounded to fit a ConfigMap. It holds key prefixes and Node names, but no other keys and no values. The package also decides which
+// control planes a restore may touch.
 package report
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"time"
@@ -38,11 +41,11 @@ type Report struct {
 	Live     Live     `json:"live"`
 	// RevisionDistance is how many revisions the live cluster is ahead; absent if no member answered, or if it is another cluster.
 	RevisionDistance *int64 `json:"revisionDistance,omitempty"`
-	// Vanish and Appear are the changes in the set of keys; absent where nothing was compared.
+	// Deleted and Created count the keys that the restore deletes and creates. They are absent if nothing was compared.
 	Vanish *checkpoint.Change `json:"vanish,omitempty"`
 	Appear *checkpoint.Change `json:"appear,omitempty"`
 
-	// Scope is what a restore of one control plane changes; absent where the whole cluster is restored.
+	// Scope is what a live restore changes. It is absent if the cluster is replaced.
 	Scope *Scope `json:"scope,omitempty"`
 
 	ControlPlanes ControlPlanes `json:"controlPlanes"`
@@ -50,14 +53,14 @@ type Report struct {
 	Warnings      []string      `json:"warnings,omitempty"`
 	Fit           Fit           `json:"fit"`
 	Downtime      Downtime      `json:"downtime"`
-	// Consumers is absent until their restart has begun.
+	// APIServerRestart is absent until the restart has begun.
 	Consumers *Consumers `json:"consumers,omitempty"`
 }
 
 // Snapshot is what would be restored.
 type Snapshot struct {
 	TakenAt     metav1.Time `json:"takenAt,omitzero"`
-	EtcdVersion string      `json:"etcdVersion,omitempty"` // X.Y.Z where the Backup says so, else X.Y
+	EtcdVersion string      `json:"etcdVersion,omitempty"` // X.Y.Z if the Backup has it, otherwise X.Y
 	Revision    int64       `json:"revision"`
 	Keys        int64       `json:"keys"`
 	Bytes       int64       `json:"bytes"`       // of live keys and their values
@@ -66,7 +69,7 @@ type Snapshot struct {
 
 // Live is the cluster as it was when the report was written.
 type Live struct {
-	Member   string `json:"member,omitempty"` // the one that answered
+	Member   string `json:"member,omitempty"` // the member that was queried
 	Revision int64  `json:"revision,omitempty"`
 	Keys     int64  `json:"keys,omitempty"`
 	Error    string `json:"error,omitempty"` // why nothing was compared
@@ -77,14 +80,14 @@ type Live struct {
 // ControlPlanes are the TenantControlPlanes that refer to a DataStore on this etcd.
 type ControlPlanes struct {
 	DataStores []string `json:"dataStores,omitempty"`
-	// Error tells why they are not known.
+	// Error explains why they could not be determined.
 	Error    string `json:"error,omitempty"`
 	Affected Names  `json:"affected"` // all of them
 	// Lost have no key in the snapshot: they are empty after the restore.
 	Lost Names `json:"lost"`
 	// Replaced use the prefix of another control plane, usually a predecessor of the same name, whose data are in the snapshot.
 	Replaced Names `json:"replaced"`
-	// Unknown could not be told, as the snapshot has more tenants than are listed.
+	// Unknown could not be classified, because the snapshot has more prefixes than the findings list.
 	Unknown Names `json:"unknown"`
 	// Deleted are the first path segments of Kubernetes clusters in the snapshot that belong to no TenantControlPlane now.
 	Deleted Names `json:"deleted"`
@@ -115,13 +118,13 @@ type Nodes struct {
 	Returning Names `json:"returning"`
 }
 
-// Names is a bounded list with the whole number.
+// Names is a truncated list with its full length.
 type Names struct {
 	Count int      `json:"count"`
 	Names []string `json:"names,omitempty"`
 }
 
-// Add counts a name, and lists it while there is room.
+// Add counts a name, and lists it unless the list is full.
 func (n *Names) Add(name string) {
 	n.Count++
 	if len(n.Names) < maxList {
@@ -138,7 +141,7 @@ func (n Names) Join(limit int) string {
 	return strings.Join(listed, ", ")
 }
 
-// Fit tells whether the snapshot can be restored into the captured cluster.
+// Compatibility describes whether the snapshot can be restored into the captured cluster.
 type Fit struct {
 	Fits    bool   `json:"fits"`
 	Reason  string `json:"reason,omitempty"`
@@ -153,16 +156,32 @@ type Fit struct {
 	ClusterAuth     bool   `json:"clusterAuth"`
 }
 
-// Downtime is how long the application's restores took before, from the moment the former cluster was gone until a member served the restored data.
+// Downtime describes the application's earlier restores, from the deletion of the previous cluster until a member served the restored data.
 type Downtime struct {
-	Restores      int   `json:"restores"` // that were measured; 0 means that nothing is known
+	Restores      int   `json:"restores"` // the number of measured restores
 	LastSeconds   int64 `json:"lastSeconds,omitempty"`
 	MedianSeconds int64 `json:"medianSeconds,omitempty"`
 	MaxSeconds    int64 `json:"maxSeconds,omitempty"`
 }
 
-// Past is one restore that succeeded.
+// PastRestore is one successful restore.
 type Past struct {
 	EndedAt  time.Time
 	Downtime time.Duration
+}
+
+// A ConfigMap in a tenant's namespace is never modified if its owner has another UID.
+// +kubebuilder:rbac:groups="",resources=configmaps,verbs=get;create;patch
+// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores;tenantcontrolplanes,verbs=list
+
+const reportSuffix = "-report"
+
+// ConfigMapName returns the name of a job's report. A name that is too long is truncated and gets a digest to keep it unique.
+func ReportName(job string) string {
+	if len(job)+len(reportSuffix) <= maxName {
+		return job + reportSuffix
+	}
+	sum := sha256.Sum256([]byte(job))
+	digest := "." + hex.EncodeToString(sum[:5])
+	return job[:maxName-len(reportSuffix)-len(digest)-1] + "x" + digest + reportSuffix
 }

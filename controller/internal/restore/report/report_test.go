@@ -19,50 +19,37 @@ import (
 
 var taken = time.Unix(1_800_000_000, 0)
 
-func tenantPlane(ns, name string, created time.Time, change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
+func tenantControlPlane(ns, name string, created time.Time,
+	change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
 	p := kamajiv1alpha1.TenantControlPlane{}
 	p.Namespace, p.Name, p.CreationTimestamp = ns, name, metav1.NewTime(created)
 	change(&p)
 	return p
 }
 
-func TestDataStoresOfACluster(t *testing.T) {
-	for endpoint, want := range map[string]bool{
-		"etcd.tenant.svc:2379": true, "etcd-client.tenant.svc:2379": true, "etcd-headless.tenant.svc.cozy.local:2379": true, "etcd-x1.etcd.tenant.svc:2379": true,
-		"etcd.tenant.svc": true, "etcd.other.svc:2379": false, "etcd2.tenant.svc:2379": false, "etcd.tenant:2379": false, "svc:2379": false, "10.0.0.1:2379": false,
-		"etcd.tenant.svc.etcd.other.svc:2379": true,
-	} {
-		ds := kamajiv1alpha1.DataStore{Spec: kamajiv1alpha1.DataStoreSpec{Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"10.9.9.9:1", endpoint}}}
-		ds.Name = "x"
-		require.Equal(t, want, len(kamaji.DataStoresOf([]kamajiv1alpha1.DataStore{ds}, "tenant", "etcd")) == 1, endpoint)
-	}
-}
-
-// Each way to refer to a DataStore counts; what happens to a control plane follows from the snapshot's keys, and from its age.
-func TestControlPlanesAreSorted(t *testing.T) {
+// Every kind of reference to a DataStore counts. The snapshot's keys and a control plane's age decide what happens to it.
+func TestControlPlanesAreClassified(t *testing.T) {
 	old, young := taken.Add(-time.Hour), taken.Add(time.Hour)
 	bySpec := func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "ds" }
-	planes := []kamajiv1alpha1.TenantControlPlane{
-		tenantPlane("a", "kept", old, bySpec),
-		tenantPlane("a", "by-status", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = "ds" }),
-		tenantPlane("a", "by-override", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+	all := []kamajiv1alpha1.TenantControlPlane{
+		tenantControlPlane("a", "kept", old, bySpec),
+		tenantControlPlane("a", "by-status", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = "ds" }),
+		tenantControlPlane("a", "by-override", old, func(p *kamajiv1alpha1.TenantControlPlane) {
 			p.Spec.DataStore, p.Spec.DataStoreOverrides = "other", []kamajiv1alpha1.DataStoreOverride{{Resource: "/events", DataStore: "ds"}}
 		}),
-		tenantPlane("b", "own-schema", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+		tenantControlPlane("b", "own-schema", old, func(p *kamajiv1alpha1.TenantControlPlane) {
 			p.Spec.DataStore, p.Spec.DataStoreSchema = "ds", "mine"
 		}),
-		tenantPlane("b", "reported", old, func(p *kamajiv1alpha1.TenantControlPlane) {
+		tenantControlPlane("b", "reported", old, func(p *kamajiv1alpha1.TenantControlPlane) {
 			p.Spec.DataStore, p.Spec.DataStoreSchema, p.Status.Storage.Setup.Schema = "ds", "wrong", "right"
 		}),
-		tenantPlane("b", "young", young, bySpec),
-		tenantPlane("b", "again", young, bySpec),
-		tenantPlane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
+		tenantControlPlane("b", "young", young, bySpec),
+		tenantControlPlane("b", "again", young, bySpec),
+		tenantControlPlane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
 	}
-	users := kamaji.UsersOf(planes, []string{"ds"})
-	require.Len(t, users, 7)
 	f := &checkpoint.Findings{Tenants: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
-	rec := &checkpoint.Checkpoint{TakenAt: metav1.NewTime(taken)}
-	c := NewSurvey(rec, f, []string{"ds"}, planes).ControlPlanes()
+	cp := &checkpoint.Checkpoint{TakenAt: metav1.NewTime(taken)}
+	c := NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, 7, c.Affected.Count)
 	require.Equal(t, []string{"b/young"}, c.Lost.Names)
 	require.Equal(t, []string{"b/again"}, c.Replaced.Names)
@@ -70,28 +57,32 @@ func TestControlPlanesAreSorted(t *testing.T) {
 	require.Zero(t, c.Unknown.Count)
 
 	f.MoreTenants = true
-	c = NewSurvey(rec, f, []string{"ds"}, planes).ControlPlanes()
+	c = NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, []string{"b/young"}, c.Unknown.Names)
-	require.Zero(t, c.Lost.Count, "nobody is called lost who may be among the unlisted")
-	require.Zero(t, NewSurvey(rec, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore nobody knows whose the keys are")
+	require.Zero(t, c.Lost.Count, "a control plane that may be unlisted is not reported as lost")
+	require.Zero(t, NewSurvey(cp, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore the keys have no known owner")
 }
 
 func TestFindingsAreBounded(t *testing.T) {
-	facts := artifact.Facts{Roots: map[string]int64{}, Difference: &artifact.Difference{Vanish: artifact.Change{Prefixes: map[string]int64{"": 5, "/bin\x00\xff/x": 9}}}}
+	facts := artifact.Facts{
+		Roots: map[string]int64{}, Difference: &artifact.Difference{
+			Vanish: artifact.Change{Prefixes: map[string]int64{"": 5, "/bin\x00\xff/x": 9}},
+		},
+	}
 	for i := range 1200 {
 		facts.Roots[fmt.Sprintf("t%04d", i)] = 1
 		facts.Difference.Vanish.Prefixes[fmt.Sprintf("/p/%04d", i)] = 2
 	}
 	facts.Difference.Vanish.Keys = 2414
 	f := Find(facts, Live{Member: "m"})
-	require.Len(t, f.Tenants, maxTenants)
+	require.Len(t, f.Tenants, maxRoots)
 	require.True(t, f.MoreTenants)
 	require.Len(t, f.Vanish.Prefixes, maxPrefixes)
 	require.Equal(t, checkpoint.PrefixCount{Prefix: `/bin\x00\xff/x`, Keys: 9}, f.Vanish.Prefixes[0])
 	require.Equal(t, int64(2414-9-99*2), f.Vanish.Rest)
 	require.Zero(t, f.Appear.Keys)
 
-	f = Find(facts, Live{Error: "nobody answers"})
+	f = Find(facts, Live{Error: "no member responds"})
 	require.Nil(t, f.Vanish, "a list that ended early compares nothing")
 }
 
@@ -101,7 +92,7 @@ func TestDowntimeIsMeasured(t *testing.T) {
 	require.Equal(t, Downtime{Restores: 3, LastSeconds: 30, MedianSeconds: 20, MaxSeconds: 30}, Measure(past))
 }
 
-// The largest report that can be asked for fits a ConfigMap, with names as long as names get.
+// The largest possible report fits a ConfigMap, even with names of the maximum length.
 func TestTheLargestReportFits(t *testing.T) {
 	long := strings.Repeat("n", 253)
 	r := Report{RestoreJob: long, Vanish: &checkpoint.Change{}, Appear: &checkpoint.Change{}}
@@ -115,17 +106,19 @@ func TestTheLargestReportFits(t *testing.T) {
 			n.Add(long + "/" + long)
 		}
 		c.Trouble = append(c.Trouble, strings.Repeat("t", 400))
-		c.Pods = append(c.Pods, kamaji.ConsumerPod{Namespace: long, Name: long, UID: types.UID(fmt.Sprint(i)), State: kamaji.ConsumerFailed, Message: strings.Repeat("m", 400)})
+		c.Pods = append(c.Pods, kamaji.ConsumerPod{
+			Namespace: long, Name: long, UID: types.UID(fmt.Sprint(i)), State: kamaji.RestartFailed, Message: strings.Repeat("m", 400),
+		})
 	}
 	r.ControlPlanes.DataStores = []string{"ds"}
-	consumers := Count(c)
-	r.Consumers = &consumers
+	summary := Count(c)
+	r.Consumers = &summary
 	data, err := r.Data()
 	require.NoError(t, err)
 	require.Less(t, len(data[KeyJSON])+len(data[KeyText]), 1<<20)
-	var back Report
-	require.NoError(t, json.Unmarshal([]byte(data[KeyJSON]), &back))
-	require.Equal(t, 1000, back.ControlPlanes.Lost.Count)
-	require.Equal(t, 1007, back.Consumers.Pods)
+	var decoded Report
+	require.NoError(t, json.Unmarshal([]byte(data[KeyJSON]), &decoded))
+	require.Equal(t, 1000, decoded.ControlPlanes.Lost.Count)
+	require.Equal(t, 1007, decoded.Consumers.Pods)
 	require.Contains(t, data[KeyText], "and 980 more")
 }

@@ -19,59 +19,59 @@ const messageNames = 5
 const removedNodesRemedy = "A kubelet registers only at startup, so restart the kubelet of each after the restore. " +
 	"Pause Cluster API until then, because it deletes the machines of missing Nodes. A restore with method Live keeps Nodes"
 
-// objection is a reason not to restore a control plane.
-type objection struct {
+// blocker is a reason not to restore a control plane.
+type blocker struct {
 	reason  string
-	applies func(Survey, plane) bool
-	// problem has a verb for the names of the control planes.
+	applies func(Survey, controlPlane) bool
+	// problem is a format string for the names of the control planes.
 	problem, remedy string
 }
 
 var (
-	moving = objection{
+	moving = blocker{
 		reason:  backupsv1alpha1.ReasonControlPlaneMoved,
-		applies: func(_ Survey, p plane) bool { return p.migrating() },
+		applies: func(_ Survey, p controlPlane) bool { return p.migrating() },
 		problem: "Kamaji is migrating %s to another DataStore",
 		remedy:  "Wait until the migration has finished, or set spec.dataStore back",
 	}
-	movedAway = objection{
+	movedAway = blocker{
 		reason:  backupsv1alpha1.ReasonControlPlaneMoved,
-		applies: func(_ Survey, p plane) bool { return p.state == moved },
+		applies: func(_ Survey, p controlPlane) bool { return p.state == moved },
 		problem: "%s moved to another DataStore, so no API server would read the restored keys",
 		remedy:  "Restore a Backup of that etcd, or migrate back first",
 	}
-	halfWritten = objection{
+	halfRestored = blocker{
 		reason:  backupsv1alpha1.ReasonBackupHalfRestored,
-		applies: func(_ Survey, p plane) bool { return p.halfRestored() },
+		applies: func(_ Survey, p controlPlane) bool { return p.halfRestored() },
 		problem: "the Backup holds a half-restored state of %s, on which controllers could delete volumes",
 		remedy:  "Choose a Backup from before or after the unfinished restore",
 	}
-	notSame = objection{
+	recreatedSince = blocker{
 		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
-		applies: func(s Survey, p plane) bool { return p.state == recreated && !s.includes(p) },
+		applies: func(s Survey, p controlPlane) bool { return p.state == recreated && !s.includes(p) },
 		problem: "the Backup holds the data and Secrets of a predecessor of %s (recreated since the backup)",
 		remedy:  "To restore them anyway, list each name in spec.options.includeControlPlanes",
 	}
-	gone = objection{
+	deletedSince = blocker{
 		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
-		applies: func(s Survey, p plane) bool { return p.state == deleted && !s.includes(p) },
+		applies: func(s Survey, p controlPlane) bool { return p.state == deleted && !s.includes(p) },
 		problem: "no TenantControlPlane uses the keys of %s",
 		remedy:  "To restore the keys anyway, list each name in spec.options.includeControlPlanes, or use method Replace",
 	}
-	// liveObjections keep a live restore from writing a control plane's keys.
-	liveObjections = []objection{moving, movedAway, halfWritten, notSame, gone}
+	// liveBlockers keep a live restore from writing a control plane's keys.
+	liveBlockers = []blocker{moving, movedAway, halfRestored, recreatedSince, deletedSince}
 )
 
 // includes reports whether the options name a control plane.
-func (s Survey) includes(p plane) bool {
-	return s.named() || slices.ContainsFunc(s.rec.IncludeControlPlanes, func(name string) bool {
+func (s Survey) includes(p controlPlane) bool {
+	return s.named() || slices.ContainsFunc(s.cp.IncludeControlPlanes, func(name string) bool {
 		return name == p.name() || name == path.Base(p.name()) || name == p.root
 	})
 }
 
 // names lists the control planes that match.
-func (s Survey) names(match func(Survey, plane) bool) (n Names) {
-	for _, p := range s.planes {
+func (s Survey) names(match func(Survey, controlPlane) bool) (n Names) {
+	for _, p := range s.controlPlanes {
 		if match(s, p) {
 			n.Add(p.name())
 		}
@@ -79,8 +79,8 @@ func (s Survey) names(match func(Survey, plane) bool) (n Names) {
 	return n
 }
 
-// raise returns the refusal for the control planes that an objection applies to, or nil.
-func (s Survey) raise(o objection) *checkpoint.Refusal {
+// refusalFor returns the refusal for the control planes that a blocker applies to, or nil.
+func (s Survey) refusalFor(o blocker) *checkpoint.Refusal {
 	n := s.names(o.applies)
 	if n.Count == 0 {
 		return nil
@@ -93,8 +93,8 @@ func (s Survey) Skipped() []string { return s.skipped }
 
 func (s Survey) findSkipped() []string {
 	var prefixes []string
-	for _, p := range s.planes {
-		if s.rec.Whole() && p.state != absent && slices.ContainsFunc(liveObjections, func(o objection) bool { return o.applies(s, p) }) {
+	for _, p := range s.controlPlanes {
+		if s.cp.Whole() && p.state != absent && slices.ContainsFunc(liveBlockers, func(o blocker) bool { return o.applies(s, p) }) {
 			prefixes = append(prefixes, prefixOf(p.root))
 		}
 	}
@@ -107,22 +107,22 @@ func (s Survey) Writes(root string) bool {
 	return s.covers(root) && !slices.Contains(s.skipped, prefixOf(root))
 }
 
-func (s Survey) restores(p plane) bool { return p.state != absent && s.Writes(p.root) }
+func (s Survey) restores(p controlPlane) bool { return p.state != absent && s.Writes(p.root) }
 
 // Refusal returns why the restore must not touch its control planes, or nil.
 func (s Survey) Refusal() *checkpoint.Refusal {
-	if !s.rec.Live() {
+	if !s.cp.Live() {
 		// Replace cannot leave a prefix out. In a disaster recovery all control planes are new, and are meant to get the old data.
-		if s.rec.Origin.SameLineage && !s.rec.Unwritten {
-			return s.raise(notSame)
+		if s.cp.Origin.SameLineage && !s.cp.Unwritten {
+			return s.refusalFor(recreatedSince)
 		}
 		return nil
 	}
-	if s.rec.Whole() && (s.found.MoreTenants || slices.ContainsFunc(s.found.Tenants, s.Writes)) {
+	if s.cp.Whole() && (s.findings.MoreTenants || slices.ContainsFunc(s.findings.Tenants, s.Writes)) {
 		return nil
 	}
-	for _, o := range liveObjections {
-		if refusal := s.raise(o); refusal != nil {
+	for _, o := range liveBlockers {
+		if refusal := s.refusalFor(o); refusal != nil {
 			return refusal
 		}
 	}
@@ -139,24 +139,25 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 	}
 	if r.Refusal == nil {
 		r.Warnings = s.skipWarnings()
-		warn(s.names(func(s Survey, p plane) bool { return p.state == recreated && s.restores(p) }),
+		warn(s.names(func(s Survey, p controlPlane) bool { return p.state == recreated && s.restores(p) }),
 			"the data and Secrets of a predecessor are restored into %s (recreated since the backup)")
 	}
 	warn(s.versionChanges(), "the Kubernetes minor version differs for %s. The restore does not change the version. "+
 		"Check that it still serves the API versions of the stored objects, and expect add-ons to be those of the Backup")
-	if s.rec.Live() {
+	if s.cp.Live() {
 		return r
 	}
-	if s.rec.Origin.SameLineage && !s.rec.Unwritten {
-		warn(s.names(gone.applies), gone.problem+". They are restored, and a control plane that is created with that prefix gets them")
+	if s.cp.Origin.SameLineage && !s.cp.Unwritten {
+		warn(s.names(deletedSince.applies), deletedSince.problem+
+			". They are restored, and a control plane that is created with that prefix gets them")
 	}
 	warn(s.names(moving.applies), moving.problem+", and would copy a mix of old and new keys. "+moving.remedy)
-	warn(s.names(halfWritten.applies), halfWritten.problem+". No API server is left running on it. "+
+	warn(s.names(halfRestored.applies), halfRestored.problem+". No API server is left running on it. "+
 		"Restore another Backup with spec.options.controlPlane before you start one")
-	if d := facts.Difference; d != nil && s.found.LiveError == "" {
+	if d := facts.Difference; d != nil && s.findings.LiveError == "" {
 		removed, returning := s.nodes(d.Vanish.Nodes), s.nodes(d.Appear.Nodes)
 		warn(removed, "the restore removes "+text.Count(removed.Count, "Node")+" that joined after the backup: %s. "+removedNodesRemedy)
-		warn(returning, "the restore brings back "+text.Count(returning.Count, "deleted Node")+": %s. Delete each whose machine is gone")
+		warn(returning, "the restore recreates "+text.Count(returning.Count, "deleted Node")+": %s. Delete each whose machine is gone")
 		r.RemovedNodes, r.ReturningNodes = checkpoint.Names(removed), checkpoint.Names(returning)
 	}
 	return r
@@ -164,17 +165,17 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 
 // NamedUID returns the UID of the control plane that the options name, or "".
 func (s Survey) NamedUID() string {
-	if i := slices.IndexFunc(s.planes, plane.uses); s.named() && i >= 0 {
-		return string(s.planes[i].now.UID)
+	if i := slices.IndexFunc(s.controlPlanes, controlPlane.uses); s.named() && i >= 0 {
+		return string(s.controlPlanes[i].current.UID)
 	}
 	return ""
 }
 
 func (s Survey) skipWarnings() (warnings []string) {
-	for _, o := range liveObjections {
+	for _, o := range liveBlockers {
 		skipped := o
-		skipped.applies = func(s Survey, p plane) bool { return !s.Writes(p.root) && o.applies(s, p) }
-		if refusal := s.raise(skipped); refusal != nil {
+		skipped.applies = func(s Survey, p controlPlane) bool { return !s.Writes(p.root) && o.applies(s, p) }
+		if refusal := s.refusalFor(skipped); refusal != nil {
 			warnings = append(warnings, "not restored, because "+refusal.Message)
 		}
 	}
@@ -183,8 +184,8 @@ func (s Survey) skipWarnings() (warnings []string) {
 
 // versionChanges lists the restored control planes whose Kubernetes minor version has changed.
 func (s Survey) versionChanges() (n Names) {
-	for _, p := range s.planes {
-		if p.uses() && s.restores(p) && p.then.Version != "" && database.MinorOf(p.then.Version) != database.MinorOf(p.version()) {
+	for _, p := range s.controlPlanes {
+		if p.uses() && s.restores(p) && p.atBackup.Version != "" && database.MinorOf(p.atBackup.Version) != database.MinorOf(p.version()) {
 			n.Add(p.versions())
 		}
 	}
@@ -195,7 +196,7 @@ func (s Survey) versionChanges() (n Names) {
 func (s Survey) nodes(keys []string) (n Names) {
 	for _, key := range keys {
 		root, node, _ := strings.Cut(key, "/")
-		if !slices.ContainsFunc(s.planes, func(p plane) bool { return p.root == root && !p.uses() }) {
+		if !slices.ContainsFunc(s.controlPlanes, func(p controlPlane) bool { return p.root == root && !p.uses() }) {
 			n.Add(node + " (" + s.NameOf(root) + ")")
 		}
 	}

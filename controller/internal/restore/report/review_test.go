@@ -14,21 +14,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// scene is a Backup of control plane a/kube and of the prefix /app, and what has become of a/kube.
-type scene struct {
-	rec   checkpoint.Checkpoint
+// fixture is a Backup of control plane a/kube and of the prefix /app, and the current state of a/kube.
+type fixture struct {
+	cp    checkpoint.Checkpoint
 	facts artifact.Facts
 	now   []kamajiv1alpha1.TenantControlPlane
 }
 
-func newScene(prefix string, changes ...func(*scene)) *scene {
-	s := &scene{facts: artifact.Facts{Roots: map[string]int64{"a_kube": 9, "app": 1}, Kubernetes: []string{"a_kube"}}}
-	s.rec.Prefix, s.rec.TakenAt = prefix, metav1.NewTime(taken)
-	s.rec.Origin = checkpoint.Origin{
+func newFixture(prefix string, changes ...func(*fixture)) *fixture {
+	s := &fixture{facts: artifact.Facts{Roots: map[string]int64{"a_kube": 9, "app": 1}, Kubernetes: []string{"a_kube"}}}
+	s.cp.Prefix, s.cp.TakenAt = prefix, metav1.NewTime(taken)
+	s.cp.Origin = checkpoint.Origin{
 		SameLineage:   true,
 		ControlPlanes: []checkpoint.OriginControlPlane{{Name: "a/kube", UID: "1", Schema: "a_kube", DataStore: "ds", Version: "v1.33.1"}},
 	}
-	s.now = append(s.now, tenantPlane("a", "kube", taken.Add(-time.Hour), func(p *kamajiv1alpha1.TenantControlPlane) {
+	s.now = append(s.now, tenantControlPlane("a", "kube", taken.Add(-time.Hour), func(p *kamajiv1alpha1.TenantControlPlane) {
 		p.UID, p.Spec.DataStore, p.Status.Storage.DataStoreName, p.Spec.Kubernetes.Version = "1", "ds", "ds", "v1.33.1"
 	}))
 	for _, change := range changes {
@@ -37,8 +37,8 @@ func newScene(prefix string, changes ...func(*scene)) *scene {
 	return s
 }
 
-func (s *scene) survey() Survey {
-	return NewSurvey(&s.rec, Find(s.facts, Live{}), []string{"ds"}, s.now)
+func (s *fixture) survey() Survey {
+	return NewSurvey(&s.cp, Find(s.facts, Live{}), []string{"ds"}, s.now)
 }
 
 func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
@@ -46,23 +46,23 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 		replace, all, named = "", checkpoint.WholePrefix, "/a_kube/"
 		notNamed, moved     = backupsv1alpha1.ReasonControlPlaneNotNamed, backupsv1alpha1.ReasonControlPlaneMoved
 	)
-	type changes = []func(*scene)
-	otherUID := func(s *scene) { s.now[0].UID = "2" }
-	younger := func(s *scene) { s.now[0].CreationTimestamp = metav1.NewTime(taken.Add(time.Second)) }
-	unrecorded := func(s *scene) { s.rec.Origin.ControlPlanes = nil }
-	withoutUID := func(s *scene) { s.rec.Origin.ControlPlanes[0].UID = "" }
-	notListed := func(s *scene) { s.rec.Origin.ControlPlanes = []checkpoint.OriginControlPlane{} }
-	deleted := func(s *scene) { s.now = nil }
-	included := func(s *scene) { s.rec.IncludeControlPlanes = []string{"kube"} }
-	alone := func(s *scene) { delete(s.facts.Roots, "app") }
-	leaving := func(s *scene) { s.now[0].Spec.DataStore = "other" }
-	left := func(s *scene) { s.now[0].Spec.DataStore, s.now[0].Status.Storage.DataStoreName = "other", "other" }
-	arriving := func(s *scene) { s.now[0].Status.Storage.DataStoreName = "other" }
-	copying := func(s *scene) { s.now[0].Status.Kubernetes.Version.Status = kamajiv1alpha1.VersionMigrating }
-	override := func(s *scene) {
+	type changes = []func(*fixture)
+	otherUID := func(s *fixture) { s.now[0].UID = "2" }
+	younger := func(s *fixture) { s.now[0].CreationTimestamp = metav1.NewTime(taken.Add(time.Second)) }
+	withoutOrigin := func(s *fixture) { s.cp.Origin.ControlPlanes = nil }
+	withoutUID := func(s *fixture) { s.cp.Origin.ControlPlanes[0].UID = "" }
+	notListed := func(s *fixture) { s.cp.Origin.ControlPlanes = []checkpoint.OriginControlPlane{} }
+	deleted := func(s *fixture) { s.now = nil }
+	included := func(s *fixture) { s.cp.IncludeControlPlanes = []string{"kube"} }
+	alone := func(s *fixture) { delete(s.facts.Roots, "app") }
+	leaving := func(s *fixture) { s.now[0].Spec.DataStore = "other" }
+	left := func(s *fixture) { s.now[0].Spec.DataStore, s.now[0].Status.Storage.DataStoreName = "other", "other" }
+	arriving := func(s *fixture) { s.now[0].Status.Storage.DataStoreName = "other" }
+	copying := func(s *fixture) { s.now[0].Status.Kubernetes.Version.Status = kamajiv1alpha1.VersionMigrating }
+	override := func(s *fixture) {
 		s.now[0].Spec.DataStoreOverrides = []kamajiv1alpha1.DataStoreOverride{{DataStore: "ds"}}
 	}
-	half := func(s *scene) { s.rec.Origin.ControlPlanes[0].HalfRestored = true }
+	half := func(s *fixture) { s.cp.Origin.ControlPlanes[0].HalfRestored = true }
 	for _, c := range []struct {
 		name, prefix    string
 		changes         changes
@@ -80,14 +80,15 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 		{name: "recreated, Replace", prefix: replace, changes: changes{otherUID}, reason: notNamed},
 		{name: "recreated and included, Replace", prefix: replace, changes: changes{otherUID, included}, warning: "restored into a/kube"},
 		{name: "disaster recovery", prefix: replace, warning: "restored into a/kube",
-			changes: changes{otherUID, func(s *scene) { s.rec.Origin.SameLineage = false }}},
-		{name: "older Backup, older control plane", prefix: all, changes: changes{unrecorded}},
-		{name: "older Backup, younger control plane", prefix: all, changes: changes{unrecorded, younger}, skipped: true, warning: "predecessor"},
+			changes: changes{otherUID, func(s *fixture) { s.cp.Origin.SameLineage = false }}},
+		{name: "older Backup, older control plane", prefix: all, changes: changes{withoutOrigin}},
+		{name: "older Backup, younger control plane", prefix: all, changes: changes{withoutOrigin, younger}, skipped: true,
+			warning: "predecessor"},
 		{name: "imported older Backup", prefix: all, changes: changes{withoutUID, younger}, skipped: true, warning: "predecessor"},
 		{name: "not on this etcd at the backup", prefix: all, changes: changes{notListed}, skipped: true, warning: "predecessor"},
 		{name: "deleted", prefix: all, changes: changes{deleted}, skipped: true, warning: "uses the keys of a/kube"},
 		{name: "deleted, Replace", prefix: replace, changes: changes{deleted}, warning: "uses the keys of a/kube"},
-		{name: "deleted, older Backup", prefix: all, changes: changes{deleted, unrecorded}, skipped: true, warning: "of /a_kube/"},
+		{name: "deleted, older Backup", prefix: all, changes: changes{deleted, withoutOrigin}, skipped: true, warning: "of /a_kube/"},
 		{name: "deleted and named", prefix: named, changes: changes{deleted}},
 		{name: "deleted and included", prefix: all, changes: changes{deleted, included}},
 		{name: "moving away", prefix: named, changes: changes{leaving}, reason: moved},
@@ -95,14 +96,14 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 		{name: "still being copied", prefix: named, changes: changes{copying}, reason: moved},
 		{name: "moving, Replace", prefix: replace, changes: changes{leaving}, warning: "migrating a/kube"},
 		{name: "moved", prefix: all, changes: changes{left, included}, skipped: true, warning: "a/kube moved"},
-		{name: "moved, named by its prefix", prefix: named, changes: changes{left, unrecorded}, reason: moved},
+		{name: "moved, named by its prefix", prefix: named, changes: changes{left, withoutOrigin}, reason: moved},
 		{name: "moved but for an override", prefix: named, changes: changes{left, override}, reason: moved},
 		{name: "half restored", prefix: all, changes: changes{half, included}, skipped: true, warning: "half-restored state of a/kube"},
 		{name: "half restored and named", prefix: named, changes: changes{half}, reason: backupsv1alpha1.ReasonBackupHalfRestored},
 		{name: "half restored, Replace", prefix: replace, changes: changes{half}, warning: "half-restored state of a/kube"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newScene(c.prefix, c.changes...)
+			s := newFixture(c.prefix, c.changes...)
 			r := s.survey().Review(s.facts)
 			if c.skipped {
 				require.Equal(t, []string{named}, r.Skipped)
@@ -123,17 +124,17 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 
 func TestAnUpgradeSinceTheBackupIsReported(t *testing.T) {
 	for now, warns := range map[string]bool{"v1.34.0": true, "v1.32.9": true, "v1.33.5": false} {
-		s := newScene("/a_kube/", func(s *scene) { s.now[0].Spec.Kubernetes.Version = now })
+		s := newFixture("/a_kube/", func(s *fixture) { s.now[0].Spec.Kubernetes.Version = now })
 		text := Report{ControlPlanes: s.survey().ControlPlanes()}.Text()
 		require.Contains(t, text, "Kubernetes version changed: 1: a/kube (v1.33.1 in the Backup, "+now+" now)")
 		require.Equal(t, warns, len(s.survey().Review(s.facts).Warnings) == 1, now)
 	}
-	older := newScene("", func(s *scene) { s.rec.Origin.ControlPlanes = nil })
+	older := newFixture("", func(s *fixture) { s.cp.Origin.ControlPlanes = nil })
 	require.Equal(t, []string{"a/kube"}, older.survey().ControlPlanes().VersionUnknown.Names)
 }
 
 func TestOtherPrefixesAreNotDeletedControlPlanes(t *testing.T) {
-	s := newScene("", func(s *scene) {
+	s := newFixture("", func(s *fixture) {
 		s.facts.Roots["registry"], s.facts.Roots["b_gone"] = 1, 1
 		s.facts.Kubernetes = []string{"a_kube", "b_gone", "registry"}
 	})
@@ -146,5 +147,5 @@ func TestCountsOfOneAreSingular(t *testing.T) {
 	r.Scope = &Scope{Scope: checkpoint.Scope{Vanish: 1, Appear: 1, Change: 1, Rest: 1}}
 	text += r.Text()
 	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
-	require.Contains(t, text, "1 object vanishes, 1 appears, 1 changes")
+	require.Contains(t, text, "1 object to delete, 1 to create, 1 to update")
 }

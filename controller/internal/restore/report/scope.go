@@ -5,45 +5,45 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// Scope is a restore into the running etcd.
+// Scope is what a live restore changes.
 type Scope struct {
-	ControlPlane string `json:"controlPlane"` // empty where it is not of one alone
+	ControlPlane string `json:"controlPlane"` // empty unless a single control plane is restored
 	Prefix       string `json:"prefix"`       // of the keys
 	checkpoint.Scope
-	// WriteSeconds is about how long the writes take. Meanwhile, and while its API servers stop and start, the control plane is away.
+	// WriteSeconds estimates the duration of the writes. The downtime also includes the shutdown and startup of the API servers.
 	WriteSeconds int64 `json:"writeSeconds"`
-	// SleptSeconds is how long it was away, and KeptMilliseconds the part of that in which its API servers neither stopped nor started; 0 until they are back.
+	// DowntimeSeconds is the measured downtime, and StoppedMilliseconds the part of it between shutdown and startup. Both are 0 until
+	// the API servers are ready again.
 	SleptSeconds     int64 `json:"sleptSeconds,omitempty"`
 	KeptMilliseconds int64 `json:"keptMilliseconds,omitempty"`
 }
 
-// What a write-back manages in a second, on a machine that is not fast.
+// The throughput of a live restore on a slow machine.
 const (
 	objectsPerSecond = 2000
 	bytesPerSecond   = 10 << 20
 )
 
-// ScopeOf reads it off the record; nil where nothing was compared.
-func ScopeOf(rec *checkpoint.Checkpoint) *Scope {
-	if rec.Findings == nil || rec.Findings.Scope == nil {
+// ScopeOf returns the scope in a checkpoint, or nil if nothing was compared.
+func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
+	if cp.Findings == nil || cp.Findings.Scope == nil {
 		return nil
 	}
-	s := *rec.Findings.Scope
+	s := *cp.Findings.Scope
 	return &Scope{
-		ControlPlane: rec.ControlPlane, Prefix: rec.Prefix, Scope: s,
+		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Scope: s,
 		WriteSeconds: 1 + (s.Vanish+s.Appear+s.Change)/objectsPerSecond + s.Bytes/bytesPerSecond,
 	}
 }
 
-func (r Report) scope(line printer) {
+func (r Report) writeScope(line printer) {
 	s := r.Scope
 	if s == nil {
 		return
 	}
 	o := checkpoint.Options{ControlPlane: s.ControlPlane, Prefix: s.Prefix}
-	line("Scope:     %s, below %s: %s %s, %d %s, %d %s", o.Subject(), s.Prefix,
-		text.Count(s.Vanish, "object"), text.Form(s.Vanish, "vanishes", "vanish"),
-		s.Appear, text.Form(s.Appear, "appears", "appear"), s.Change, text.Form(s.Change, "changes", "change"))
+	line("Scope:     %s, below %s: %s to delete, %d to create, %d to update",
+		o.Subject(), s.Prefix, text.Count(s.Vanish, "object"), s.Appear, s.Change)
 	rest := s.Rest
 	for i, g := range s.Groups {
 		if i >= textPrefixes {
@@ -54,15 +54,15 @@ func (r Report) scope(line printer) {
 		if g.Namespace != "" {
 			in = " in " + g.Namespace
 		}
-		line("  %6d vanish %6d appear %6d change  %s%s%s", g.Vanish, g.Appear, g.Change, g.Prefix, g.Resource, in)
+		line("  %6d delete %6d create %6d update  %s%s%s", g.Vanish, g.Appear, g.Change, g.Prefix, g.Resource, in)
 	}
 	if rest > 0 {
 		line("  %s", text.Count(rest, "other"))
 	}
 	switch {
 	case s.SleptSeconds > 0:
-		line("Away:      %ds, of which all but %dms was the stop and the start of its API servers", s.SleptSeconds, s.KeptMilliseconds)
+		line("Downtime:  %s, of which all but %dms was API server shutdown and startup", seconds(s.SleptSeconds), s.KeptMilliseconds)
 	case o.Pauses():
-		line("Away:      about %d s, and for as long as its API servers take to stop and start", s.WriteSeconds)
+		line("Downtime:  about %s, plus API server shutdown and startup", seconds(s.WriteSeconds))
 	}
 }

@@ -1,24 +1,30 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxDocument is what each of the two documents may take at most: a ConfigMap holds 1 MiB.
+const timeLayout = "2006-01-02 15:04:05 UTC"
+
+// maxDocument bounds each of the two documents, because a ConfigMap is limited to 1 MiB.
 const maxDocument = 480 << 10
 
-// textPrefixes and textNames are what a person wants to see of a list.
+// textPrefixes and textNames bound the lists in the text form.
 const (
 	textPrefixes = 20
 	textNames    = 20
 )
 
-// Data gives the two documents. The lists are bounded, so the size is; a report that is too large nonetheless loses its lists.
+// Data returns the ConfigMap's data. If the report is too large despite its bounded lists, they are shortened further.
 func (r Report) Data() (map[string]string, error) {
 	document, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -45,7 +51,7 @@ func (r *Report) shrink() {
 	}
 }
 
-// Text is the report for a person.
+// Text returns the human-readable report.
 func (r Report) Text() string {
 	b := &strings.Builder{}
 	line := func(format string, args ...any) { _, _ = fmt.Fprintf(b, format+"\n", args...) }
@@ -53,20 +59,22 @@ func (r Report) Text() string {
 	if r.DryRun {
 		what = "Dry run of a restore"
 	}
-	line("%s of %s/%s from Backup %s (RestoreJob %s), written %s", what, r.Namespace, r.Application, r.Backup, r.RestoreJob, r.WrittenAt.UTC().Format("2006-01-02 15:04:05 UTC"))
+	line("%s of %s/%s from Backup %s (RestoreJob %s), written %s",
+		what, r.Namespace, r.Application, r.Backup, r.RestoreJob, r.WrittenAt.UTC().Format(timeLayout))
 	for _, warning := range r.Warnings {
 		line("Warning:   %s.", warning)
 	}
 	taken := "at an unknown time"
 	if !r.Snapshot.TakenAt.IsZero() {
-		taken = r.Snapshot.TakenAt.UTC().Format("2006-01-02 15:04:05 UTC")
+		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
 	}
 	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %d bytes of data, %d bytes in S3", taken,
-		or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision, text.Count(r.Snapshot.Keys, "key"), r.Snapshot.Bytes, r.Snapshot.ObjectBytes)
+		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,
+		text.Count(r.Snapshot.Keys, "key"), r.Snapshot.Bytes, r.Snapshot.ObjectBytes)
 	switch {
 	case r.Live.Error != "":
 		line("Live:      not compared: %s", r.Live.Error)
-	case r.Scope != nil: // the keys of others were not counted
+	case r.Scope != nil: // keys outside the scope were not counted
 		line("Live:      member %s is at revision %d", r.Live.Member, r.Live.Revision)
 	default:
 		line("Live:      member %s is at revision %d with %s", r.Live.Member, r.Live.Revision, text.Count(r.Live.Keys, "key"))
@@ -76,24 +84,25 @@ func (r Report) Text() string {
 	} else if r.Live.OtherCluster {
 		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
 	}
-	change(line, "Vanish:   ", r.Vanish)
-	change(line, "Appear:   ", r.Appear)
-	r.scope(line)
-	r.planes(line)
-	r.fit(line)
+	writeKeyCounts(line, "Deletes:  ", r.Vanish)
+	writeKeyCounts(line, "Creates:  ", r.Appear)
+	r.writeScope(line)
+	r.writeControlPlanes(line)
+	r.writeCompatibility(line)
 	if r.Scope != nil {
 		return b.String()
 	}
 	if r.Downtime.Restores == 0 {
-		line("Downtime:  unknown, as no restore of this application has been measured")
+		line("Downtime:  unknown, because no restore of this application has been measured")
 	} else {
-		line("Downtime:  %d s the last time, %d s as a median of %d, %d s at most", r.Downtime.LastSeconds, r.Downtime.MedianSeconds, r.Downtime.Restores, r.Downtime.MaxSeconds)
+		line("Downtime:  last %s, median %s, maximum %s (%s measured)", seconds(r.Downtime.LastSeconds),
+			seconds(r.Downtime.MedianSeconds), seconds(r.Downtime.MaxSeconds), text.Count(r.Downtime.Restores, "restore"))
 	}
 	if c := r.Consumers; c != nil {
-		line("API servers of control planes: %s", c.Mark())
-		names(line, "  failed", c.Failed)
+		line("Tenant API servers: %s", c.Mark())
+		writeNames(line, "  failed", c.Failed)
 		for _, t := range c.Trouble[:min(len(c.Trouble), textNames)] {
-			line("  trouble: %s", t)
+			line("  error: %s", t)
 		}
 		if c.LeftOut > 0 {
 			line("  not restarted, beyond the limit: %d", c.LeftOut)
@@ -104,7 +113,7 @@ func (r Report) Text() string {
 
 type printer func(format string, args ...any)
 
-func change(line printer, title string, c *checkpoint.Change) {
+func writeKeyCounts(line printer, title string, c *checkpoint.Change) {
 	if c == nil {
 		return
 	}
@@ -118,11 +127,11 @@ func change(line printer, title string, c *checkpoint.Change) {
 		}
 	}
 	if rest > 0 {
-		line("  %10d elsewhere", rest)
+		line("  %10d under other prefixes", rest)
 	}
 }
 
-func (r Report) planes(line printer) {
+func (r Report) writeControlPlanes(line printer) {
 	c := r.ControlPlanes
 	switch {
 	case c.Error != "":
@@ -130,48 +139,43 @@ func (r Report) planes(line printer) {
 	case len(c.DataStores) > 0:
 		line("Control planes on DataStore %s:", strings.Join(c.DataStores, ", "))
 	case r.Scope == nil:
-		line("Control planes: none, as no DataStore points here")
+		line("Control planes: none, because no DataStore points at this etcd")
 	}
-	names(line, "  affected", c.Affected)
-	names(line, "  left unchanged", c.Skipped)
-	names(line, "  lost, as the snapshot holds nothing of them", c.Lost)
-	names(line, "  recreated since the backup", c.Replaced)
-	names(line, "  unknown", c.Unknown)
-	names(line, "  in the snapshot, but without a TenantControlPlane", c.Deleted)
-	names(line, "  moving or moved between DataStores", c.Moved)
-	names(line, "  half restored in the Backup", c.HalfRestored)
-	names(line, "  Kubernetes version changed", c.VersionChanged)
-	names(line, "  Kubernetes version not recorded in the Backup", c.VersionUnknown)
-	names(line, "Nodes that are removed", r.Nodes.Removed)
-	names(line, "Nodes that come back", r.Nodes.Returning)
+	writeNames(line, "  affected", c.Affected)
+	writeNames(line, "  left unchanged", c.Skipped)
+	writeNames(line, "  lost, because the snapshot has none of their keys", c.Lost)
+	writeNames(line, "  recreated since the backup", c.Replaced)
+	writeNames(line, "  unknown", c.Unknown)
+	writeNames(line, "  in the snapshot, but without a TenantControlPlane", c.Deleted)
+	writeNames(line, "  moving or moved between DataStores", c.Moved)
+	writeNames(line, "  half restored in the Backup", c.HalfRestored)
+	writeNames(line, "  Kubernetes version changed", c.VersionChanged)
+	writeNames(line, "  Kubernetes version not recorded in the Backup", c.VersionUnknown)
+	writeNames(line, "Nodes that the restore removes", r.Nodes.Removed)
+	writeNames(line, "Deleted Nodes that the restore recreates", r.Nodes.Returning)
 	if r.Scope == nil && r.Live.Error != "" && c.Affected.Count > 0 {
 		line("Nodes:     not compared. Any Node that joined after the backup is removed. %s.", removedNodesRemedy)
 	}
 }
 
-func names(line printer, title string, n Names) {
+func writeNames(line printer, title string, n Names) {
 	if n.Count > 0 {
 		line("%s: %d: %s", title, n.Count, n.Join(textNames))
 	}
 }
 
-func (r Report) fit(line printer) {
+func (r Report) writeCompatibility(line printer) {
 	f := r.Fit
 	if !f.Fits {
-		line("Fit:       NO: %s: %s", f.Reason, f.Message)
+		line("Checks:    FAILED: %s: %s", f.Reason, f.Message)
 		return
 	}
 	quota := "etcd's default quota"
 	if f.QuotaBytes > 0 {
-		quota = fmt.Sprintf("a quota of %d", f.QuotaBytes)
+		quota = fmt.Sprintf("a quota of %d bytes", f.QuotaBytes)
 	}
-	line("Fit:       yes: %d bytes in use, %s, a volume of %d; etcd %s onto %s; auth %v and %v", f.InUseBytes, quota, f.VolumeBytes,
-		or(f.SnapshotVersion, "unknown"), f.ClusterVersion, f.SnapshotAuth, f.ClusterAuth)
+	line("Checks:    passed: %d bytes in use, %s, a volume of %d bytes; etcd %s onto %s; auth %v in the snapshot, %v in the cluster",
+		f.InUseBytes, quota, f.VolumeBytes, cmp.Or(f.SnapshotVersion, "unknown"), f.ClusterVersion, f.SnapshotAuth, f.ClusterAuth)
 }
 
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
-}
+func seconds(n int64) string { return duration.HumanDuration(time.Duration(n) * time.Second) }

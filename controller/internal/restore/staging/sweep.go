@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -21,126 +22,121 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 )
 
-// RemovalLimit is how long the removal of a copy is tried. Credentials that did not help for so long are not kept any longer; record and metric stay.
+// RetryPeriod is how long a failed deletion is retried. After that the saved credentials are deleted, while the checkpoint and the
+// metric remain.
 const RemovalLimit = 7 * 24 * time.Hour
 
-// removalInterval is how late a left-over copy is removed at most.
-const removalInterval = 5 * time.Minute
+const sweepInterval = 5 * time.Minute
 
 // Start implements manager.Runnable.
 func (c *Copies) Start(ctx context.Context) error {
-	tick := time.NewTicker(removalInterval)
-	defer tick.Stop()
-	for {
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := c.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "remove prepared copies of restores that have ended")
+			log.FromContext(ctx).Error(err, "delete the staged snapshots of finished restores")
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
+	}, sweepInterval)
+	return nil
 }
 
-// Sweep looks once at all records. One that cannot be dealt with does not keep the others.
+// Sweep processes all checkpoints once. An error in one does not stop the others.
 func (c *Copies) Sweep(ctx context.Context) error {
-	records, err := c.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	checkpoints, err := c.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	if err != nil {
 		return err
 	}
 	left, failures := 0, []error(nil)
-	for _, rec := range records {
-		working, err := c.working(ctx, rec)
+	for _, cp := range checkpoints {
+		inProgress, err := c.inProgress(ctx, cp)
 		switch {
 		case err != nil:
-		case working:
-			err = c.renew(ctx, rec)
+		case inProgress:
+			err = c.refreshCredentials(ctx, cp)
 		default:
-			err = c.sweep(ctx, rec)
-			left += len(rec.Copies())
+			err = c.cleanUp(ctx, cp)
+			left += len(cp.Copies())
 		}
 		if err != nil {
-			failures = append(failures, fmt.Errorf("record %s: %w", checkpoint.Name(rec.Job.UID), err))
+			failures = append(failures, fmt.Errorf("checkpoint %s: %w", checkpoint.Name(cp.Job.UID), err))
 		}
 	}
 	metrics.PreparedCopies.Set(float64(left))
 	return errors.Join(failures...)
 }
 
-// working tells that the RestoreJob is there and has not let go of what it did: its copies are its own.
-func (c *Copies) working(ctx context.Context, rec *checkpoint.Checkpoint) (bool, error) {
+// inProgress reports whether the RestoreJob exists and is still responsible for its staged snapshots.
+func (c *Copies) inProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: rec.Job.Namespace, Name: rec.Job.Name}, job)
+	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Job.Name}, job)
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
-	return job.UID == rec.Job.UID && !c.Over(job), err
+	return job.UID == cp.Job.UID && !c.Over(job), err
 }
 
-// renew follows a rotation of the tenant's credentials for as long as there are copies.
-func (c *Copies) renew(ctx context.Context, rec *checkpoint.Checkpoint) error {
-	if len(rec.Copies()) == 0 {
+// refreshCredentials follows a rotation of the tenant's credentials while staged snapshots exist.
+func (c *Copies) refreshCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	if len(cp.Copies()) == 0 {
 		return nil
 	}
-	return c.Keep(ctx, rec)
+	return c.Keep(ctx, cp)
 }
 
-// sweep removes the copies of a restore that has ended, but for one that a cluster may still start from. The record goes after them if they were all that it was kept for.
-func (c *Copies) sweep(ctx context.Context, rec *checkpoint.Checkpoint) error {
-	c.Background.Stop(rec.Job.UID) // of a job that was removed by force: it could still store one
-	reads, err := c.startsFrom(ctx, rec)
+// cleanUp deletes the staged snapshots of a finished restore, except one that a cluster may still start from. It then deletes the
+// checkpoint if nothing else needs it.
+func (c *Copies) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	c.Background.Stop(cp.Job.UID) // a force-deleted job could still be uploading
+	inUse, err := c.keyInUse(ctx, cp)
 	if err != nil {
 		return err
 	}
 	changed, needed := false, false
-	for _, p := range rec.Copies() {
+	for _, p := range cp.Copies() {
 		switch {
-		case p.Key == reads:
+		case p.Key == inUse:
 			needed = true
 		case p.FailedAt == nil || c.Now().Before(p.FailedAt.Add(RemovalLimit)):
-			needed = !c.retry(ctx, rec, p) || needed
+			needed = !c.tryDelete(ctx, cp, p) || needed
 			changed = true
 		default:
-			log.FromContext(ctx).Info("a prepared copy is left in the bucket: delete it by hand, then its record", "bucket", rec.Source.Bucket, "key", p.Key,
-				"record", c.Records.Namespace+"/"+checkpoint.Name(rec.Job.UID))
+			log.FromContext(ctx).Info("a staged snapshot remains in the bucket: delete it manually, then its checkpoint",
+				"bucket", cp.Source.Bucket, "key", p.Key, "record", c.Records.Namespace+"/"+checkpoint.Name(cp.Job.UID))
 		}
 	}
 	if changed {
-		if err := c.Records.Save(ctx, rec); err != nil {
+		if err := c.Records.Save(ctx, cp); err != nil {
 			return err
 		}
 	}
 	switch {
 	case needed:
-		return c.Keep(ctx, rec)
-	case rec.CopiesOnly && len(rec.Copies()) == 0:
-		return c.Records.Delete(ctx, checkpoint.Name(rec.Job.UID))
+		return c.Keep(ctx, cp)
+	case cp.CopiesOnly && len(cp.Copies()) == 0:
+		return c.Records.Delete(ctx, checkpoint.Name(cp.Job.UID))
 	}
-	return c.Records.DropCredentials(ctx, rec)
+	return c.Records.DropCredentials(ctx, cp)
 }
 
-// retry tells whether the copy is gone. The event is on the record, as the tenant's namespace may be gone.
-func (c *Copies) retry(ctx context.Context, rec *checkpoint.Checkpoint, p *verifier.Prepared) bool {
-	err := c.Remove(ctx, rec, p.Key)
+// tryDelete reports whether the staged snapshot is gone. The event is on the checkpoint, as the tenant's namespace may be deleted.
+func (c *Copies) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *verifier.Prepared) bool {
+	err := c.Remove(ctx, cp, p.Key)
 	if err == nil {
 		p.Discarded = true
 		return true
 	}
-	log.FromContext(ctx).Error(err, "a prepared copy could not be removed", "bucket", rec.Source.Bucket, "key", p.Key)
+	log.FromContext(ctx).Error(err, "a staged snapshot could not be deleted", "bucket", cp.Source.Bucket, "key", p.Key)
 	if p.FailedAt == nil {
 		p.FailedAt = new(metav1.NewTime(c.Now()))
-		on := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Records.Namespace, Name: checkpoint.Name(rec.Job.UID)}}
-		c.Events.Eventf(on, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore", "%s", LeftNote(rec, p, err))
+		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Records.Namespace, Name: checkpoint.Name(cp.Job.UID)}}
+		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore", "%s", LeftNote(cp, p, err))
 	}
 	return false
 }
 
-// startsFrom is the key that the application's cluster may still have to read: it names one, and has no cluster ID yet.
-func (c *Copies) startsFrom(ctx context.Context, rec *checkpoint.Checkpoint) (string, error) {
+// keyInUse returns the S3 key that the application's cluster may still read, or "".
+func (c *Copies) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
 	u := &unstructured.Unstructured{}
 	u.SetGroupVersionKind(clusterspec.Kind)
-	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: rec.Job.Namespace, Name: rec.Application}, u)
+	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Application}, u)
 	if apierrors.IsNotFound(err) {
 		return "", nil
 	}

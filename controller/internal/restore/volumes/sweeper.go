@@ -6,6 +6,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -13,10 +14,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// sweepInterval is how late a volume may be given back at most, which is kept for hours or days.
+// sweepInterval is short compared with the retention, which lasts hours or days.
 const sweepInterval = 5 * time.Minute
 
-// Sweeper gives volumes back whose time has passed. All that it needs stands on the volume, so it outlives job and record.
+// Sweeper releases volumes whose retention has expired. It reads only the volume's metadata, so it needs neither job nor checkpoint.
 type Sweeper struct {
 	Client client.Client
 	Reader client.Reader // uncached
@@ -25,32 +26,26 @@ type Sweeper struct {
 
 // Start implements manager.Runnable.
 func (s *Sweeper) Start(ctx context.Context) error {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := s.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "give back volumes that were kept for a while")
+			log.FromContext(ctx).Error(err, "release retained volumes")
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
+	}, sweepInterval)
+	return nil
 }
 
-// Sweep looks once. One volume that cannot be changed does not keep the others.
+// Sweep processes all retained volumes once. An error in one does not stop the others.
 func (s *Sweeper) Sweep(ctx context.Context) error {
-	kept := &corev1.PersistentVolumeList{}
-	if err := s.Reader.List(ctx, kept, client.HasLabels{backupsv1alpha1.LabelKeptBy}); err != nil {
-		return fmt.Errorf("list kept PersistentVolumes: %w", err)
+	retained := &corev1.PersistentVolumeList{}
+	if err := s.Reader.List(ctx, retained, client.HasLabels{backupsv1alpha1.LabelKeptBy}); err != nil {
+		return fmt.Errorf("list retained PersistentVolumes: %w", err)
 	}
 	var failed error
-	for i := range kept.Items {
-		pv := &kept.Items[i]
+	for i := range retained.Items {
+		pv := &retained.Items[i]
 		until, err := time.Parse(time.RFC3339, pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
 		if err != nil {
-			log.FromContext(ctx).Info("a kept volume does not say until when: remove its label, or set its annotation", "volume", pv.Name,
+			log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation", "volume", pv.Name,
 				"label", backupsv1alpha1.LabelKeptBy, "annotation", backupsv1alpha1.AnnotationKeptUntil)
 			continue
 		}

@@ -1,4 +1,4 @@
-// Package volumes keeps the volumes of a cluster beyond it for a while.
+// Package volumes retains the PersistentVolumes of a replaced cluster for a limited time.
 package volumes
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// PriorPolicy is the reclaim policy that a volume had before any restore kept it. An earlier one that came to no deletion may have left its marks and its
-// expiry on a volume of the live cluster.
+// OriginalReclaimPolicy returns a volume's reclaim policy from before any restore retained it. An earlier restore that ended before
+// the deletion may have left its metadata on a volume of the live cluster.
 func PriorPolicy(pv *corev1.PersistentVolume) string {
 	if policy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]; policy != "" && pv.Labels[backupsv1alpha1.LabelKeptBy] != "" {
 		return policy
@@ -22,8 +22,8 @@ func PriorPolicy(pv *corev1.PersistentVolume) string {
 	return string(pv.Spec.PersistentVolumeReclaimPolicy)
 }
 
-// GiveBack removes our marks. The reclaim policy goes back to what it was as long as the volume is still the former claim's: one that somebody has bound
-// anew has a policy that is theirs to choose.
+// Release removes our label and annotations, and restores the reclaim policy if the volume still belongs to the previous claim. A
+// volume that was bound to another claim keeps its policy.
 func GiveBack(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
 	if claim := pv.Spec.ClaimRef; claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim] {
@@ -32,14 +32,15 @@ func GiveBack(ctx context.Context, c client.Client, pv *corev1.PersistentVolume)
 		}
 	}
 	delete(pv.Labels, backupsv1alpha1.LabelKeptBy)
-	for _, key := range []string{backupsv1alpha1.AnnotationKeptUntil, backupsv1alpha1.AnnotationPriorPolicy, backupsv1alpha1.AnnotationKeptClaim} {
-		delete(pv.Annotations, key)
-	}
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
+	delete(pv.Annotations, backupsv1alpha1.AnnotationPriorPolicy)
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptClaim)
 	return PatchVolume(ctx, c, pv, before)
 }
 
-// PatchVolume changes exactly the volume that was read.
+// Patch patches a volume with an optimistic lock.
 func PatchVolume(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	return statemachine.ClassifyAPIError(c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore)), backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))
+	err := c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore))
+	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
-// A fake client is enough here: ConfigMaps have no schema, and of the API server's behaviour only the resource version counts.
+// A fake client is enough: ConfigMaps have no schema, and only the resource version matters.
 func newStore() *Store {
 	c := fake.NewClientBuilder().WithScheme(clientgoscheme.Scheme).Build()
 	return &Store{Client: c, Reader: c, Namespace: "cozy-etcd"}
@@ -26,28 +26,29 @@ func newStore() *Store {
 
 func sample(t *testing.T, uid types.UID) *Checkpoint {
 	t.Helper()
-	r := &Checkpoint{
+	cp := &Checkpoint{
 		Job: Job{Namespace: "tenant", Name: "again", UID: uid}, Application: "etcd", CreatedAt: metav1.NewTime(time.Unix(1000, 0)),
-		Source: location.Source{Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds"}, Options: Options{TimeoutSeconds: 60}, SpecFrom: FromLive,
+		Source:  location.Source{Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds"},
+		Options: Options{TimeoutSeconds: 60}, SpecFrom: FromLive,
 		Release: &Release{Name: "etcd", UID: "h", Suspend: new(false)},
 	}
-	require.NoError(t, r.SetCluster(map[string]any{"spec": map[string]any{"replicas": int64(3), "future": []any{"x", 1.5, nil}}}))
-	r.Intend(StepSuspend, time.Unix(1001, 0))
-	return r
+	require.NoError(t, cp.SetCluster(map[string]any{"spec": map[string]any{"replicas": int64(3), "future": []any{"x", 1.5, nil}}}))
+	cp.Intend(StepSuspend, time.Unix(1001, 0))
+	return cp
 }
 
-func TestC25RecordKeepsTheCapturedObjectAsItWas(t *testing.T) {
+func TestCapturedClusterSurvivesARoundTrip(t *testing.T) {
 	ctx, s := context.Background(), newStore()
 	none, err := s.Get(ctx, "u1")
 	require.NoError(t, err)
 	require.Nil(t, none)
 
-	r := sample(t, "u1")
-	require.NoError(t, s.Save(ctx, r))
+	cp := sample(t, "u1")
+	require.NoError(t, s.Save(ctx, cp))
 	got, err := s.Get(ctx, "u1")
 	require.NoError(t, err)
-	require.Equal(t, r.Cluster, got.Cluster)
-	require.Equal(t, r.SHA256, got.SHA256)
+	require.Equal(t, cp.Cluster, got.Cluster)
+	require.Equal(t, cp.SHA256, got.SHA256)
 	require.True(t, got.Intended(StepSuspend))
 	require.False(t, got.Intended(StepDelete))
 	require.False(t, got.Release.WasSuspended())
@@ -57,7 +58,7 @@ func TestC25RecordKeepsTheCapturedObjectAsItWas(t *testing.T) {
 	require.NoError(t, s.Delete(ctx, Name("u1")), "removing it twice is no error")
 }
 
-func TestC61SavesOnlyOverTheVersionThatWasRead(t *testing.T) {
+func TestSaveUsesAnOptimisticLock(t *testing.T) {
 	ctx, s := context.Background(), newStore()
 	require.NoError(t, s.Save(ctx, sample(t, "u1")))
 	err := s.Save(ctx, sample(t, "u1"))
@@ -71,10 +72,10 @@ func TestC61SavesOnlyOverTheVersionThatWasRead(t *testing.T) {
 	a.Intend(StepDelete, time.Unix(2000, 0))
 	require.NoError(t, s.Save(ctx, a))
 	require.ErrorIs(t, s.Save(ctx, b), ErrChanged)
-	require.NoError(t, s.Save(ctx, a), "the version moves along")
+	require.NoError(t, s.Save(ctx, a), "Save updates the resource version")
 }
 
-func TestRecordThatWasTamperedWithIsRefused(t *testing.T) {
+func TestModifiedCheckpointIsRefused(t *testing.T) {
 	ctx, s := context.Background(), newStore()
 	require.NoError(t, s.Save(ctx, sample(t, "u1")))
 	edit := func(change func(*corev1.ConfigMap)) error {
@@ -90,7 +91,7 @@ func TestRecordThatWasTamperedWithIsRefused(t *testing.T) {
 	}
 	require.ErrorContains(t, edit(func(cm *corev1.ConfigMap) {
 		cm.Data[documentKey] = strings.Replace(cm.Data[documentKey], `"sha256": "`, `"sha256": "0`, 1)
-	}), "was changed by somebody")
+	}), "the ConfigMap was modified")
 	require.ErrorContains(t, edit(func(cm *corev1.ConfigMap) {
 		cm.Data[documentKey] = strings.Replace(cm.Data[documentKey], `"formatVersion": 1`, `"formatVersion": 2`, 1)
 	}), "format version 2")
@@ -98,22 +99,22 @@ func TestRecordThatWasTamperedWithIsRefused(t *testing.T) {
 	require.Error(t, edit(func(cm *corev1.ConfigMap) { delete(cm.Data, documentKey) }))
 }
 
-func TestOlderIsTheNewestKeptRecordOfTheSameApplication(t *testing.T) {
+func TestNewestKeptCheckpointOfTheApplicationIsFound(t *testing.T) {
 	ctx, s := context.Background(), newStore()
 	save := func(uid types.UID, at int64, change func(*Checkpoint)) {
-		r := sample(t, uid)
-		r.CreatedAt = metav1.NewTime(time.Unix(at, 0))
-		r.Outcome = &Outcome{Reason: "BootstrapFailed", Keep: true, At: metav1.NewTime(time.Unix(at, 0))}
-		change(r)
-		require.NoError(t, s.Save(ctx, r))
+		cp := sample(t, uid)
+		cp.CreatedAt = metav1.NewTime(time.Unix(at, 0))
+		cp.Outcome = &Outcome{Reason: "BootstrapFailed", Keep: true, At: metav1.NewTime(time.Unix(at, 0))}
+		change(cp)
+		require.NoError(t, s.Save(ctx, cp))
 	}
 	save("old", 1, func(*Checkpoint) {})
 	save("new", 2, func(*Checkpoint) {})
 	save("own", 9, func(*Checkpoint) {})
-	save("running", 8, func(r *Checkpoint) { r.Outcome = nil })
-	save("not-kept", 7, func(r *Checkpoint) { r.Outcome.Keep = false })
-	save("elsewhere", 6, func(r *Checkpoint) { r.Job.Namespace = "other" })
-	save("another", 5, func(r *Checkpoint) { r.Application = "etcd-b" })
+	save("running", 8, func(cp *Checkpoint) { cp.Outcome = nil })
+	save("not-kept", 7, func(cp *Checkpoint) { cp.Outcome.Keep = false })
+	save("elsewhere", 6, func(cp *Checkpoint) { cp.Job.Namespace = "other" })
+	save("another", 5, func(cp *Checkpoint) { cp.Application = "etcd-b" })
 	got, err := s.Older(ctx, "tenant", "etcd", "own")
 	require.NoError(t, err)
 	require.Equal(t, types.UID("new"), got.Job.UID)
@@ -127,15 +128,15 @@ func TestOlderIsTheNewestKeptRecordOfTheSameApplication(t *testing.T) {
 		own.Outcome.At = metav1.NewTime(time.Unix(0, 0))
 		later, err := s.Outlived(ctx, own)
 		require.NoError(t, err)
-		require.Nil(t, later, "a record that was kept since is not out of date")
+		require.Nil(t, later, "a checkpoint that was kept later is not superseded")
 		require.NoError(t, s.Delete(ctx, Name(uid)))
 	}
-	got, err = s.Older(ctx, "nobody", "etcd", "own")
+	got, err = s.Older(ctx, "empty", "etcd", "own")
 	require.NoError(t, err)
 	require.Nil(t, got)
 }
 
-func TestARecordWhoseJobWasForcedAwayIsOlderToo(t *testing.T) {
+func TestCheckpointOfAForceDeletedJobIsFound(t *testing.T) {
 	ctx, s := context.Background(), newStore()
 	forced, own := sample(t, "forced"), sample(t, "own")
 	forced.Outcome = nil
@@ -153,7 +154,7 @@ func TestARecordWhoseJobWasForcedAwayIsOlderToo(t *testing.T) {
 	own.Outcome = &Outcome{Succeeded: true, At: metav1.Now()}
 	left, err := s.Outlived(ctx, own)
 	require.NoError(t, err)
-	require.Nil(t, left, "it may be at work again, under a lock that was given back")
+	require.Nil(t, left, "its job may be running again after the lock was released")
 	own.Supersedes = Name("forced")
 	left, err = s.Outlived(ctx, own)
 	require.NoError(t, err)

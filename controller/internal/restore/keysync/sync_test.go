@@ -46,8 +46,8 @@ func openBelow(t *testing.T, s *etcdserver.Server, prefix string) *keyspace.Snap
 	return snapshot
 }
 
-// all keys of a server with their values and the revisions that wrote them.
-func all(t *testing.T, s *etcdserver.Server) (values map[string]string, revisions map[string]int64) {
+// dump returns the value and the modification revision of every key.
+func dump(t *testing.T, s *etcdserver.Server) (values map[string]string, revisions map[string]int64) {
 	t.Helper()
 	r, err := s.Get(t.Context(), "\x00", clientv3.WithFromKey())
 	require.NoError(t, err)
@@ -58,45 +58,48 @@ func all(t *testing.T, s *etcdserver.Server) (values map[string]string, revision
 	return values, revisions
 }
 
-var kinds = []string{"pods", "deployments", "persistentvolumes", "persistentvolumeclaims", "configmaps", "cilium.io/ciliumnodes", "zzz", "leases", "masterleases"}
+var kinds = []string{
+	"pods", "deployments", "persistentvolumes", "persistentvolumeclaims", "configmaps", "cilium.io/ciliumnodes", "zzz", "leases",
+	"masterleases",
+}
 
-// scramble makes a random change of a random key of all prefixes.
-func scramble(ctx context.Context, s *etcdserver.Server, dice *rand.Rand, below string) (key string, err error) {
-	key = fmt.Sprintf("%s%s/ns/%d", below, kinds[dice.IntN(len(kinds))], dice.IntN(60))
-	if dice.IntN(3) == 0 {
+// scramble puts or deletes a random key below a prefix.
+func scramble(ctx context.Context, s *etcdserver.Server, rng *rand.Rand, below string) (key string, err error) {
+	key = fmt.Sprintf("%s%s/ns/%d", below, kinds[rng.IntN(len(kinds))], rng.IntN(60))
+	if rng.IntN(3) == 0 {
 		_, err = s.Delete(ctx, key)
 		return key, err
 	}
-	_, err = s.Put(ctx, key, strings.Repeat(strconv.Itoa(dice.IntN(4)), dice.IntN(4000)))
+	_, err = s.Put(ctx, key, strings.Repeat(strconv.Itoa(rng.IntN(4)), rng.IntN(4000)))
 	return key, err
 }
 
-// For random states A, in a snapshot, and B, which is live, and with writers in between, what nobody else wrote ends as in A, and nothing outside of the prefix is
-// touched. A second run finds nothing to do.
-func TestTheEndIsTheSnapshot(t *testing.T) {
+// With a random snapshot, random live keys and a concurrent writer, every key that the writer did not touch ends up as in the
+// snapshot, and nothing outside the prefix changes. A second run writes nothing.
+func TestRandomStatesConvergeToTheSnapshot(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	space := dial(t, s)
 	for seed := range uint64(12) {
-		dice := rand.New(rand.NewPCG(seed, 1))
+		rng := rand.New(rand.NewPCG(seed, 1))
 		change := func(n int) {
 			for range n {
-				_, err := scramble(ctx, s, dice, []string{prefix, "/ab/", "/", "/a"}[dice.IntN(4)])
+				_, err := scramble(ctx, s, rng, []string{prefix, "/ab/", "/", "/a"}[rng.IntN(4)])
 				require.NoError(t, err)
 			}
 		}
 		change(400)
-		then, _ := all(t, s)
+		then, _ := dump(t, s)
 		snapshot := open(t, s)
-		change(dice.IntN(600))
+		change(rng.IntN(600))
 
-		w := New(space, snapshot, prefix)
-		found, err := w.Compare(ctx)
+		syncer := New(space, snapshot, prefix)
+		found, err := syncer.Compare(ctx)
 		require.NoError(t, err)
-		change(dice.IntN(20)) // between the comparison and the writes
-		before, revisions := all(t, s)
+		change(rng.IntN(20)) // between the comparison and the writes
+		before, revisions := dump(t, s)
 
-		// One writer goes on below the prefix while it is set back, and half of the rounds have none.
+		// In half of the rounds, another client writes below the prefix during the restore.
 		written := map[string]bool{}
 		var writer sync.WaitGroup
 		stop := make(chan struct{})
@@ -117,16 +120,16 @@ func TestTheEndIsTheSnapshot(t *testing.T) {
 				}
 			})
 		}
-		done, err := w.Write(ctx, seed%3 == 0)
+		done, err := syncer.Write(ctx, seed%3 == 0)
 		close(stop)
 		writer.Wait()
 		require.NoError(t, err)
-		after, now := all(t, s)
+		after, now := dump(t, s)
 
 		want := maps.Clone(before)
-		maps.DeleteFunc(want, func(key, _ string) bool { return strings.HasPrefix(key, prefix) && !ofServers(key) })
+		maps.DeleteFunc(want, func(key, _ string) bool { return strings.HasPrefix(key, prefix) && !isServerKey(key) })
 		for key, value := range then {
-			if strings.HasPrefix(key, prefix) && !ofServers(key) {
+			if strings.HasPrefix(key, prefix) && !isServerKey(key) {
 				want[key] = value
 			}
 		}
@@ -136,7 +139,7 @@ func TestTheEndIsTheSnapshot(t *testing.T) {
 		require.Equal(t, want, after, "seed %d", seed)
 		for key, revision := range now {
 			if !strings.HasPrefix(key, prefix) || (before[key] == want[key] && !written[key]) {
-				require.Equal(t, revisions[key], revision, "seed %d: %s was written without need", seed, key)
+				require.Equal(t, revisions[key], revision, "seed %d: %s was written needlessly", seed, key)
 			}
 		}
 		t.Logf("seed %d: found %+v, wrote %+v, %d keys by others", seed, found.Counts, done, len(written))
@@ -153,9 +156,9 @@ func TestTheEndIsTheSnapshot(t *testing.T) {
 	}
 }
 
-func ofServers(key string) bool { return keyspace.OfServers([]byte(strings.TrimPrefix(key, prefix))) }
+func isServerKey(key string) bool { return keyspace.OfServers([]byte(strings.TrimPrefix(key, prefix))) }
 
-// Large values go through one after the other, and many small ones in few transactions.
+// Large values are written one at a time, and small ones are batched.
 func TestTransactionsAreBounded(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
@@ -180,7 +183,7 @@ func TestTransactionsAreBounded(t *testing.T) {
 	require.Equal(t, int64(8+4), after.Header.Revision-before.Header.Revision)
 }
 
-// All prefixes go back that the snapshot has. Who came later keeps what is there, and so do running servers.
+// All prefixes in the snapshot are restored. Newer prefixes and the keys of running servers are left unchanged.
 func TestAllPrefixes(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
@@ -197,16 +200,18 @@ func TestAllPrefixes(t *testing.T) {
 	require.NoError(t, err)
 	put("k8s:enc:aescbc:v1:two:x", "/a/secrets/ns/1")
 	put("k8s:enc:aescbc:v1:one:x", "/b/secrets/ns/1")
-	put("now", "/b/pods/ns/1", "/b/pods/ns/2", "/b/leases/ns/leader", "/b/masterleases/10.0.0.1", "/c/pods/ns/1", "/c/masterleases/10.0.0.1", "/flat", "/flat2", "other")
+	put("now", "/b/pods/ns/1", "/b/pods/ns/2", "/b/leases/ns/leader", "/b/masterleases/10.0.0.1", "/c/pods/ns/1",
+		"/c/masterleases/10.0.0.1", "/flat", "/flat2", "other")
 
-	w := New(dial(t, s), snapshot, checkpoint.WholePrefix)
-	found, err := w.Compare(ctx)
+	syncer := New(dial(t, s), snapshot, checkpoint.WholePrefix)
+	found, err := syncer.Compare(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []string{"/b/"}, found.Running)
-	require.Equal(t, keyspace.Group{Prefix: "/a/", Place: keyspace.Place{Resource: "pods", Namespace: "ns"}, Counts: keyspace.Counts{Appear: 1}}, found.Groups()[2])
-	_, err = w.Write(ctx, false)
+	require.Equal(t, keyspace.Group{Prefix: "/a/", Place: keyspace.Place{Resource: "pods", Namespace: "ns"},
+		Counts: keyspace.Counts{Appear: 1}}, found.Groups()[2])
+	_, err = syncer.Write(ctx, false)
 	require.NoError(t, err)
-	values, _ := all(t, s)
+	values, _ := dump(t, s)
 	require.Equal(t, map[string]string{
 		"/a/pods/ns/1": "then", "/a/pods/ns/2": "then", "/a/secrets/ns/1": "k8s:enc:aescbc:v1:one:x", "/b/pods/ns/1": "then", "/flat": "then",
 		"/b/leases/ns/leader": "now", "/b/masterleases/10.0.0.1": "now", "/c/pods/ns/1": "now", "/c/masterleases/10.0.0.1": "now", "other": "now",

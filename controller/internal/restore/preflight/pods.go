@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -59,11 +60,10 @@ func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 // It returns nil if no member is scheduled.
 func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (*corev1.Pod, error) {
 	list := &corev1.PodList{}
-	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}
-	if err := c.Reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
+	if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
 		return nil, fmt.Errorf("list member Pods: %w", err)
 	}
-	i := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return ofMember(&p, cluster.Name) && p.Spec.NodeName != "" })
+	i := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return ownedByMember(&p, cluster.Name) && p.Spec.NodeName != "" })
 	if i < 0 {
 		return nil, nil
 	}
@@ -71,4 +71,29 @@ func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster
 	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = cluster.Spec.Affinity, cluster.Spec.TopologySpreadConstraints
 	pod.Spec.Containers = []corev1.Container{{Resources: cluster.Spec.Resources}}
 	return pod, nil
+}
+
+// CheckPodsCanTerminate looks for member Pods that would outlive the deletion, as those on a dead node do until a user intervenes.
+// The recreation would have to wait for them, while the other members could have kept serving.
+func (c *Checks) CheckEnds(ctx context.Context, namespace, cluster string, now time.Time) error {
+	list := &corev1.PodList{}
+	if err := c.Reader.List(ctx, list, inCluster(namespace, cluster)...); err != nil {
+		return fmt.Errorf("list member Pods: %w", err)
+	}
+	for i := range list.Items {
+		pod := &list.Items[i]
+		if !ownedByMember(pod, cluster) {
+			continue
+		}
+		why, err := pods.StuckTerminating(ctx, c.Reader, pod, now)
+		if err != nil {
+			return err
+		}
+		if why != "" {
+			return fault.Transientf(backupsv1alpha1.ReasonMemberPodStuck,
+				"Pod %s would block the recreation of the cluster, because %s. Bring the node back, or make sure that it is off and run "+
+					"\"kubectl -n %s delete pod %s --force\"", pod.Name, why, namespace, pod.Name)
+		}
+	}
+	return nil
 }

@@ -2,6 +2,48 @@ package checkpoint
 
 import "slices"
 
+// Findings are the changes that a restore would make. They are collected during verification, while the snapshot is on disk.
+type Findings struct {
+	DatabaseBytes int64 `json:"databaseBytes"` // keys and values of live keys
+
+	// LiveMember is the member that was queried. If none responded it is empty, and LiveError has the cause.
+	LiveMember   string `json:"liveMember,omitempty"`
+	LiveRevision int64  `json:"liveRevision,omitempty"`
+	LiveKeys     int64  `json:"liveKeys,omitempty"`
+	LiveError    string `json:"liveError,omitempty"`
+
+	// Deleted and Created are nil if nothing was compared.
+	Vanish *Change `json:"vanish,omitempty"`
+	Appear *Change `json:"appear,omitempty"`
+
+	// Scope is set for a live restore only.
+	Scope *Scope `json:"scope,omitempty"`
+
+	// Roots are the first path segments of the snapshot's keys. MoreRoots is true if the list is truncated.
+	Tenants     []string `json:"tenants,omitempty"`
+	MoreTenants bool     `json:"moreTenants,omitempty"`
+	// OtherRoots are the Roots that do not hold a Kubernetes cluster.
+	OtherRoots []string `json:"otherRoots,omitempty"`
+
+	Review
+
+	// Lost names the control planes that lose their data, in case no report can be written.
+	Lost string `json:"lost,omitempty"`
+}
+
+// KeyCounts counts keys by prefix, largest first. Unlisted counts the keys of all other prefixes.
+type Change struct {
+	Keys     int64         `json:"keys"`
+	Prefixes []PrefixCount `json:"prefixes,omitempty"`
+	Rest     int64         `json:"rest,omitempty"`
+}
+
+// PrefixCount is a number of keys below a prefix.
+type PrefixCount struct {
+	Prefix string `json:"prefix"`
+	Keys   int64  `json:"keys"`
+}
+
 // Overrides are the options that accept what the review of a snapshot would refuse.
 type Overrides struct {
 	// AllowUnknownEncryptionKeys accepts values that the API servers may be unable to decrypt.
@@ -30,7 +72,7 @@ type OriginControlPlane struct {
 	HalfRestored bool   `json:"halfRestored,omitempty"`
 }
 
-// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in records of earlier releases.
+// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in checkpoints of earlier releases.
 type Review struct {
 	// Refusal is set if the snapshot must not be restored.
 	Refusal *Refusal `json:"refusal,omitempty"`

@@ -19,17 +19,20 @@ func amounts(pairs ...string) corev1.ResourceList {
 	return list
 }
 
-// chart is what the tenant's chart renders by default.
-func chart() etcdv1alpha2.EtcdClusterSpec {
+// chartDefaults returns the spec that the tenant's chart renders by default.
+func chartDefaults() etcdv1alpha2.EtcdClusterSpec {
 	return etcdv1alpha2.EtcdClusterSpec{
-		Storage:   etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")},
-		Resources: corev1.ResourceRequirements{Limits: amounts("cpu", "1", "memory", "512Mi"), Requests: amounts("cpu", "100m", "memory", "512Mi")},
+		Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")},
+		Resources: corev1.ResourceRequirements{
+			Limits: amounts("cpu", "1", "memory", "512Mi"), Requests: amounts("cpu", "100m", "memory", "512Mi"),
+		},
 	}
 }
 
 func quota(hard, used corev1.ResourceList, scopes ...corev1.ResourceQuotaScope) []corev1.ResourceQuota {
 	return []corev1.ResourceQuota{{
-		ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{Scopes: scopes}, Status: corev1.ResourceQuotaStatus{Hard: hard, Used: used},
+		ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{Scopes: scopes},
+		Status: corev1.ResourceQuotaStatus{Hard: hard, Used: used},
 	}}
 }
 
@@ -48,9 +51,11 @@ func limitRange(item corev1.LimitRangeItem) []corev1.LimitRange {
 	return []corev1.LimitRange{{ObjectMeta: metav1.ObjectMeta{Name: "r"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}}}}
 }
 
-// The cluster that runs has three members with the chart's defaults, made before any of these limits.
-func TestRefusal(t *testing.T) {
-	small := corev1.LimitRangeItem{Default: amounts("cpu", "250m", "memory", "128Mi"), DefaultRequest: amounts("cpu", "25m", "memory", "128Mi")}
+// The running cluster has three members with the chart's defaults, created before any of these limits.
+func TestQuotasAndLimitRangesRefuseNewMembers(t *testing.T) {
+	small := corev1.LimitRangeItem{
+		Default: amounts("cpu", "250m", "memory", "128Mi"), DefaultRequest: amounts("cpu", "25m", "memory", "128Mi"),
+	}
 	large := corev1.LimitRangeItem{Default: amounts("cpu", "250m", "memory", "1Gi"), DefaultRequest: amounts("cpu", "250m", "memory", "1Gi")}
 	gold := "gold.storageclass.storage.k8s.io/"
 	for _, c := range []struct {
@@ -58,19 +63,24 @@ func TestRefusal(t *testing.T) {
 		quotas  []corev1.ResourceQuota
 		ranges  []corev1.LimitRange
 		change  func(*etcdv1alpha2.EtcdClusterSpec)
-		refusal string // part of it; empty where the members are let in
+		refusal string // a substring, or empty if the members are admitted
 	}{
 		{"a quota on limits, and no default for them", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi")), nil, nil,
-			`ResourceQuota "q" is on limits.memory, so every container must state it, and the etcd-operator's init container "restore" does not: give the namespace a LimitRange for containers with default.memory`},
+			`ResourceQuota "q" covers limits.memory, so every container must specify it, but the etcd-operator's init container ` +
+				`"restore" does not: add a LimitRange for containers with default.memory`},
 		{"the same on CPUs", quota(amounts("limits.cpu", "8"), amounts("limits.cpu", "3")), nil, nil, `with default.cpu`},
 		{"with a default", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi")), limitRange(small), nil, ""},
-		{"requests are stated", quota(amounts("requests.memory", "1536Mi", "cpu", "300m"), amounts("requests.memory", "1536Mi", "cpu", "300m")), nil, nil, ""},
+		{"requests are specified", quota(amounts("requests.memory", "1536Mi", "cpu", "300m"),
+			amounts("requests.memory", "1536Mi", "cpu", "300m")), nil, nil, ""},
 		{"a quota that is used up", quota(amounts("limits.memory", "1536Mi"), amounts("limits.memory", "1536Mi")), limitRange(small), nil, ""},
-		{"the same, and the default is larger than a member", quota(amounts("limits.memory", "1536Mi"), amounts("limits.memory", "1536Mi")), limitRange(large), nil,
-			`ResourceQuota "q" allows 1536Mi of limits.memory; the new members need 2Gi (1Gi of it for the etcd-operator's init container "restore", by default of a LimitRange), and others use 0`},
-		{"somebody else uses much", quota(amounts("requests.memory", "2Gi"), amounts("requests.memory", "3Gi")), nil, nil, `others use 1280Mi (most: Pod web 1Gi, Pod job 256Mi)`},
-		{"the quota still counts a cluster that has just gone", quota(amounts("memory", "3Gi"), amounts("memory", "4352Mi")), nil, nil, ""},
-		{"the cluster was made smaller to keep to a lower quota", quota(amounts("memory", "768Mi"), amounts("memory", "1536Mi")), nil,
+		{"the same, and the default is larger than a member",
+			quota(amounts("limits.memory", "1536Mi"), amounts("limits.memory", "1536Mi")), limitRange(large), nil,
+			`ResourceQuota "q" allows 1536Mi of limits.memory; the new members need 2Gi (1Gi of it for the etcd-operator's ` +
+				`init container "restore", from a LimitRange default), and others use 0`},
+		{"other workloads use too much", quota(amounts("requests.memory", "2Gi"), amounts("requests.memory", "3Gi")), nil, nil,
+			`others use 1280Mi (largest: Pod web 1Gi, Pod job 256Mi)`},
+		{"the quota still counts a cluster that was just deleted", quota(amounts("memory", "3Gi"), amounts("memory", "4352Mi")), nil, nil, ""},
+		{"the cluster was made smaller to fit a lower quota", quota(amounts("memory", "768Mi"), amounts("memory", "1536Mi")), nil,
 			func(s *etcdv1alpha2.EtcdClusterSpec) { s.Resources.Requests = amounts("memory", "256Mi") }, ""},
 		{"it was made larger", quota(amounts("memory", "2Gi"), amounts("memory", "1536Mi")), nil,
 			func(s *etcdv1alpha2.EtcdClusterSpec) {
@@ -78,50 +88,63 @@ func TestRefusal(t *testing.T) {
 			}, "need 3Gi, and others use 0"},
 		{"too few Pods", quota(amounts("pods", "2"), amounts("pods", "3")), nil, nil, `allows 2 of pods; the new members need 3`},
 		{"other objects", quota(amounts("secrets", "2"), amounts("secrets", "3")), nil, nil, ""},
-		{"one cluster", quota(amounts("count/etcdclusters.etcd-operator.cozystack.io", "1"), amounts("count/etcdclusters.etcd-operator.cozystack.io", "1")), nil, nil, ""},
+		{"one cluster", quota(amounts("count/etcdclusters.etcd-operator.cozystack.io", "1"),
+			amounts("count/etcdclusters.etcd-operator.cozystack.io", "1")), nil, nil, ""},
 		{"services", quota(amounts("count/services", "2"), amounts("count/services", "3")), nil, nil, "allows 2 of count/services"},
 
 		{"storage", quota(amounts("requests.storage", "12Gi"), amounts("requests.storage", "12Gi")), nil, nil, ""},
-		{"storage of a class", quota(amounts(gold+"requests.storage", "4Gi"), amounts(gold+"requests.storage", "12Gi")), nil, nil, "allows 4Gi of " + gold + "requests.storage"},
-		{"claims of a class", quota(amounts(gold+"persistentvolumeclaims", "2"), amounts(gold+"persistentvolumeclaims", "3")), nil, nil, "allows 2 of " + gold},
-		{"another class", quota(amounts("tin.storageclass.storage.k8s.io/requests.storage", "0"), amounts("tin.storageclass.storage.k8s.io/requests.storage", "0")), nil, nil, ""},
+		{"storage of a class", quota(amounts(gold+"requests.storage", "4Gi"), amounts(gold+"requests.storage", "12Gi")), nil, nil,
+			"allows 4Gi of " + gold + "requests.storage"},
+		{"claims of a class", quota(amounts(gold+"persistentvolumeclaims", "2"), amounts(gold+"persistentvolumeclaims", "3")), nil, nil,
+			"allows 2 of " + gold},
+		{"another class", quota(amounts("tin.storageclass.storage.k8s.io/requests.storage", "0"),
+			amounts("tin.storageclass.storage.k8s.io/requests.storage", "0")), nil, nil, ""},
 		{"storage of members in memory", quota(amounts("requests.storage", "2Gi"), amounts("requests.storage", "12Gi")), nil,
 			func(s *etcdv1alpha2.EtcdClusterSpec) { s.Storage.Medium = etcdv1alpha2.StorageMediumMemory }, ""},
 		{"ephemeral storage", quota(amounts("requests.ephemeral-storage", "2Gi"), amounts("requests.ephemeral-storage", "0")),
 			limitRange(corev1.LimitRangeItem{DefaultRequest: amounts("ephemeral-storage", "1Gi")}), nil, "need 3Gi"},
 
 		{"best effort", quota(amounts("pods", "2"), amounts("pods", "0"), corev1.ResourceQuotaScopeBestEffort), nil, nil, ""},
-		{"not best effort", quota(amounts("pods", "2"), amounts("pods", "3"), corev1.ResourceQuotaScopeNotBestEffort), nil, nil, "allows 2 of pods"},
+		{"not best effort", quota(amounts("pods", "2"), amounts("pods", "3"), corev1.ResourceQuotaScopeNotBestEffort), nil, nil,
+			"allows 2 of pods"},
 		{"terminating", quota(amounts("limits.memory", "0"), amounts("limits.memory", "0"), corev1.ResourceQuotaScopeTerminating), nil, nil, ""},
-		{"not terminating", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi"), corev1.ResourceQuotaScopeNotTerminating), nil, nil, "every container must state it"},
+		{"not terminating", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi"),
+			corev1.ResourceQuotaScopeNotTerminating), nil, nil, "every container must specify it"},
 		{"their priority", priority(corev1.ScopeSelectorOpIn, "tenant"), nil, nil, "allows 2 of pods"},
 		{"any priority", priority(corev1.ScopeSelectorOpExists), nil, nil, "allows 2 of pods"},
 		{"another priority", priority(corev1.ScopeSelectorOpNotIn, "tenant"), nil, nil, ""},
 
 		{"a ratio that the chart's CPUs exceed", nil, limitRange(corev1.LimitRangeItem{
 			MaxLimitRequestRatio: amounts("cpu", "4"), Default: amounts("cpu", "100m"), DefaultRequest: amounts("cpu", "100m"),
-		}), nil, `container "etcd" requests 100m of cpu with a limit of 1, and in a Container the limit may be at most 4 times the request: change spec.resources of the EtcdCluster, or the item in LimitRange "r"`},
-		{"the same without a default", nil, limitRange(corev1.LimitRangeItem{MaxLimitRequestRatio: amounts("cpu", "10")}), nil, `init container "restore" has no request or no limit of cpu`},
+		}), nil, `container "etcd" requests 100m of cpu with a limit of 1, and in a Container the limit may be at most 4 times the request: ` +
+			`change spec.resources of the EtcdCluster, or the item in LimitRange "r"`},
+		{"the same without a default", nil, limitRange(corev1.LimitRangeItem{MaxLimitRequestRatio: amounts("cpu", "10")}), nil,
+			`init container "restore" has no request or no limit of cpu`},
 		{"more CPU than the init container requests", nil, limitRange(corev1.LimitRangeItem{Min: amounts("cpu", "100m")}), nil,
 			`init container "restore" requests 50m of cpu, and a Container must have at least 100m: its requests are fixed`},
-		{"a default below what it requests", nil, limitRange(corev1.LimitRangeItem{Default: amounts("memory", "32Mi")}), nil, `init container "restore" requests 64Mi of memory, and its limit is 32Mi`},
-		{"a maximum without a default", nil, limitRange(corev1.LimitRangeItem{Max: amounts("memory", "1Gi")}), nil, `init container "restore" has no limit of memory`},
-		{"a maximum", nil, limitRange(corev1.LimitRangeItem{Max: amounts("memory", "256Mi"), Default: amounts("memory", "256Mi")}), nil, `container "etcd" has 512Mi of memory, and a Container may have at most 256Mi`},
-		{"of a Pod", nil, limitRange(corev1.LimitRangeItem{Type: corev1.LimitTypePod, Max: amounts("cpu", "500m")}), nil, "a member's Pod has 1 of cpu, and a Pod may have at most 500m"},
+		{"a default below what it requests", nil, limitRange(corev1.LimitRangeItem{Default: amounts("memory", "32Mi")}), nil,
+			`init container "restore" requests 64Mi of memory, and its limit is 32Mi`},
+		{"a maximum without a default", nil, limitRange(corev1.LimitRangeItem{Max: amounts("memory", "1Gi")}), nil,
+			`init container "restore" has no limit of memory`},
+		{"a maximum", nil, limitRange(corev1.LimitRangeItem{Max: amounts("memory", "256Mi"), Default: amounts("memory", "256Mi")}), nil,
+			`container "etcd" has 512Mi of memory, and a Container may have at most 256Mi`},
+		{"of a Pod", nil, limitRange(corev1.LimitRangeItem{Type: corev1.LimitTypePod, Max: amounts("cpu", "500m")}), nil,
+			"a member's Pod has 1 of cpu, and a Pod may have at most 500m"},
 		{"of a claim", nil, limitRange(corev1.LimitRangeItem{Type: corev1.LimitTypePersistentVolumeClaim, Max: amounts("storage", "2Gi")}), nil,
 			"a member's volume claim has 4Gi of storage, and a PersistentVolumeClaim may have at most 2Gi"},
-		{"a claim of no size, which gets the operator's default", nil, limitRange(corev1.LimitRangeItem{Type: corev1.LimitTypePersistentVolumeClaim, Min: amounts("storage", "1Gi")}),
+		{"a claim of no size, which gets the operator's default", nil,
+			limitRange(corev1.LimitRangeItem{Type: corev1.LimitTypePersistentVolumeClaim, Min: amounts("storage", "1Gi")}),
 			func(s *etcdv1alpha2.EtcdClusterSpec) { s.Storage.Size = resource.Quantity{} }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			running := Members(chart(), "gold", "tenant")
+			running := Members(chartDefaults(), "gold", "tenant")
 			running.Pods[0].Spec.InitContainers = nil
-			spec := chart()
+			spec := chartDefaults()
 			if c.change != nil {
 				c.change(&spec)
 			}
-			neighbours := Objects{Pods: []corev1.Pod{neighbour("job", "256Mi"), neighbour("web", "1Gi"), neighbour("idle", "0")}}
-			got := Limits{Quotas: c.quotas, Ranges: c.ranges}.Refusal(Members(spec, "gold", "tenant"), running, neighbours)
+			others := Objects{Pods: []corev1.Pod{otherPod("job", "256Mi"), otherPod("web", "1Gi"), otherPod("idle", "0")}}
+			got := Limits{Quotas: c.quotas, Ranges: c.ranges}.Refusal(Members(spec, "gold", "tenant"), running, others)
 			if c.refusal == "" {
 				require.Empty(t, got)
 				return
@@ -131,29 +154,30 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
-func neighbour(name, memory string) corev1.Pod {
+func otherPod(name, memory string) corev1.Pod {
 	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{Containers: []corev1.Container{
 		{Resources: corev1.ResourceRequirements{Requests: amounts("memory", memory)}},
 	}}}
 }
 
-// A Pod that has ended uses nothing but its place among all Pods.
-func TestAPodThatHasEndedFreesNothing(t *testing.T) {
-	running := Members(chart(), "", "")
+// A terminated Pod counts against count/pods only.
+func TestTerminatedPodFreesNoQuota(t *testing.T) {
+	running := Members(chartDefaults(), "", "")
 	for i := range running.Pods {
 		running.Pods[i].Status.Phase = corev1.PodFailed
 	}
 	l := Limits{Quotas: quota(amounts("pods", "3"), amounts("pods", "1"))}
-	require.Contains(t, l.Refusal(Members(chart(), "", ""), running, Objects{Pods: []corev1.Pod{neighbour("web", "0")}}), "others use 1")
+	require.Contains(t, l.Refusal(Members(chartDefaults(), "", ""), running, Objects{Pods: []corev1.Pod{otherPod("web", "0")}}),
+		"others use 1")
 	l = Limits{Quotas: quota(amounts("count/pods", "3"), amounts("count/pods", "3"))}
-	require.Empty(t, l.Refusal(Members(chart(), "", ""), running, Objects{}))
+	require.Empty(t, l.Refusal(Members(chartDefaults(), "", ""), running, Objects{}))
 }
 
 // Cozystack gives a tenant with quotas a default limit of 128Mi.
-func TestCramped(t *testing.T) {
+func TestDefaultMemoryLimitMustFitTheSnapshot(t *testing.T) {
 	l := Limits{Ranges: limitRange(corev1.LimitRangeItem{Default: amounts("memory", "128Mi")})}
-	require.Empty(t, l.Cramped(2<<30))
-	require.Contains(t, l.Cramped(6<<30), "raise default.memory there")
-	require.Contains(t, l.Cramped(6<<30), "takes about 160Mi")
-	require.Empty(t, Limits{}.Cramped(6<<30))
+	require.Empty(t, l.MemoryProblem(2<<30))
+	require.Contains(t, l.MemoryProblem(6<<30), "raise default.memory there")
+	require.Contains(t, l.MemoryProblem(6<<30), "takes about 160Mi")
+	require.Empty(t, Limits{}.MemoryProblem(6<<30))
 }

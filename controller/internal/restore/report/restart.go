@@ -6,26 +6,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// Consumers is how far the restart of the tenants' API servers is.
+// RestartSummary is the progress of restarting the tenant API servers.
 type Consumers struct {
 	Pods      int   `json:"pods"`
 	Restarted int   `json:"restarted"`
-	Failed    Names `json:"failed"` // Pod and why
+	Failed    Names `json:"failed"` // each with its cause
 	Pending   Names `json:"pending"`
-	// LeftOut counts Pods beyond the limit, which are not restarted.
+	// Omitted counts the Pods beyond the limit, which are not restarted.
 	LeftOut int      `json:"leftOut,omitempty"`
 	Trouble []string `json:"trouble,omitempty"`
 }
 
-// Count sums the record's list up.
+// SummarizeRestart summarizes the state in a checkpoint.
 func Count(c *kamaji.Consumers) Consumers {
 	out := Consumers{Pods: len(c.Pods) + c.LeftOut, LeftOut: c.LeftOut, Trouble: c.Trouble}
 	for _, p := range c.Pods {
 		pod := p.Namespace + "/" + p.Name
 		switch p.State {
-		case kamaji.ConsumerRestarted:
+		case kamaji.RestartDone:
 			out.Restarted++
-		case kamaji.ConsumerFailed:
+		case kamaji.RestartFailed:
 			out.Failed.Add(pod + ": " + p.Message)
 		default:
 			if p.Message != "" {
@@ -37,18 +37,19 @@ func Count(c *kamaji.Consumers) Consumers {
 	return out
 }
 
-// Mark is short and changes whenever the restart has moved on.
+// Progress returns a short text that changes whenever the restart progresses. It is a stored format: the controller compares it with
+// an annotation on the report.
 func (c Consumers) Mark() string {
 	return fmt.Sprintf("%d of %d restarted, %d failed, %d to come", c.Restarted, c.Pods, c.Failed.Count, c.Pending.Count)
 }
 
-// Empty tells that nobody uses the etcd, as far as is known.
+// Empty reports whether no API server is known to use the etcd.
 func (c Consumers) Empty() bool { return c.Pods == 0 && len(c.Trouble) == 0 }
 
-// Done tells that nothing more happens.
+// Done reports whether no Pod is pending.
 func (c Consumers) Done() bool { return c.Pending.Count == 0 }
 
-// Clean tells that all were restarted.
+// Succeeded reports whether all Pods were restarted.
 func (c Consumers) Clean() bool {
 	return c.Done() && c.Failed.Count == 0 && c.LeftOut == 0 && len(c.Trouble) == 0
 }

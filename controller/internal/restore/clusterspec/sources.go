@@ -16,22 +16,22 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// maxRelease bounds an unpacked Helm record.
-const maxRelease = 32 << 20
+// maxReleaseBytes bounds a decompressed Helm release.
+const maxReleaseBytes = 32 << 20
 
-// ManifestIn unpacks a Helm record: JSON, compressed, in base64.
+// HelmManifest returns the manifest in a Helm release Secret, which holds gzipped JSON in base64.
 func ManifestIn(data []byte) (string, error) {
-	packed, err := base64.StdEncoding.DecodeString(string(data))
+	decoded, err := base64.StdEncoding.DecodeString(string(data))
 	if err != nil {
-		return "", errors.New("it is not in base64")
+		return "", errors.New("it is not valid base64")
 	}
-	raw := packed
-	if bytes.HasPrefix(packed, []byte{0x1f, 0x8b, 0x08}) {
-		z, err := gzip.NewReader(bytes.NewReader(packed))
+	raw := decoded
+	if bytes.HasPrefix(decoded, []byte{0x1f, 0x8b, 0x08}) {
+		z, err := gzip.NewReader(bytes.NewReader(decoded))
 		if err != nil {
 			return "", err
 		}
-		if raw, err = io.ReadAll(io.LimitReader(z, maxRelease)); err != nil {
+		if raw, err = io.ReadAll(io.LimitReader(z, maxReleaseBytes)); err != nil {
 			return "", err
 		}
 	}
@@ -39,12 +39,12 @@ func ManifestIn(data []byte) (string, error) {
 		Manifest string `json:"manifest"`
 	}
 	if err := json.Unmarshal(raw, &release); err != nil {
-		return "", errors.New("it is no JSON")
+		return "", errors.New("it is not valid JSON")
 	}
 	return release.Manifest, nil
 }
 
-// ClusterIn finds the EtcdCluster of that name in a Helm manifest; nil where there is none.
+// FromManifest returns the named EtcdCluster in a Helm manifest, or nil.
 func ClusterIn(manifest, name string) (map[string]any, error) {
 	documents := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader([]byte(manifest)), 4096)
 	for {
@@ -63,7 +63,7 @@ func ClusterIn(manifest, name string) (map[string]any, error) {
 	}
 }
 
-// SpecOf reads the spec that a Backup of ours carries; nil where it carries none that can be read.
+// SpecFromBackup returns the cluster spec that is stored in a Backup, or nil if it is missing or invalid.
 func SpecOf(backup *backupsv1alpha1.Backup) map[string]any {
 	var spec map[string]any
 	if err := utiljson.Unmarshal([]byte(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec]), &spec); err != nil {
@@ -73,7 +73,7 @@ func SpecOf(backup *backupsv1alpha1.Backup) map[string]any {
 	return spec
 }
 
-// jsonTypes gives an object the Go types that unstructured objects hold.
+// jsonTypes converts an object to the Go types of unstructured objects.
 func jsonTypes(object map[string]any) (map[string]any, error) {
 	raw, err := json.Marshal(object)
 	if err != nil {

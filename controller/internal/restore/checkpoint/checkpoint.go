@@ -1,0 +1,195 @@
+// Package checkpoint persists the state of a restore: facts that are lost when its cluster is deleted, and the intent to take steps
+// that must not run twice.
+//
+// A checkpoint is one ConfigMap per RestoreJob UID in the controller's namespace. It has no owner and tenants cannot access it, so
+// neither a foreground deletion nor an edit of their objects affects it. An EtcdCluster only refers to Secrets, so a ConfigMap is
+// enough; S3 credentials go into a separate Secret. The captured cluster is compressed, because managed fields are large and
+// repetitive and a ConfigMap is limited to 1 MiB.
+package checkpoint
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// FormatVersion is the version of the stored format. A checkpoint of any other version is refused.
+const FormatVersion = 1
+
+// Step is an intent, saved before the change that it announces.
+type Step string
+
+// Steps of a restore, in order.
+const (
+	StepSuspend  Step = "Suspend"     // the HelmRelease is about to be suspended
+	StepKeep     Step = "KeepVolumes" // the cluster's volumes are about to be retained
+	StepDelete   Step = "Delete"      // the cluster is about to be deleted; deleting the RestoreJob no longer cancels it
+	StepRollback Step = "Rollback"    // the restored cluster failed and is about to be replaced from the safety snapshot
+)
+
+// Sources of a captured spec.
+const (
+	FromLive    = "LiveCluster"
+	FromRecord  = "OlderRecord"
+	FromBackup  = "Backup"
+	FromRelease = "HelmRelease"
+)
+
+// Checkpoint is the persisted state of a restore.
+type Checkpoint struct {
+	FormatVersion int         `json:"formatVersion"`
+	Job           Job         `json:"job"`
+	Application   string      `json:"application"` // name of the application and of its EtcdCluster, in the job's namespace
+	CreatedAt     metav1.Time `json:"createdAt"`
+
+	Options
+	LiveState
+
+	// BackupUID identifies the restored Backup. It is empty in checkpoints of earlier releases.
+	BackupUID types.UID `json:"backupUID,omitempty"`
+	// Lineage is that of the restored Backup, and PreviousLineage that of the replaced cluster, which a rollback continues.
+	// Both are empty in checkpoints of earlier releases.
+	Lineage         string `json:"lineage,omitempty"`
+	PreviousLineage string `json:"previousLineage,omitempty"`
+	// Source is the object in S3 that is restored.
+	Source location.Source `json:"source"`
+	// Revision is a lower bound of the snapshot's revision, or 0 if unknown.
+	Revision int64 `json:"revision,omitempty"`
+	// EtcdVersion is the version that took the snapshot, if the Backup has it.
+	EtcdVersion string `json:"etcdVersion,omitempty"`
+	// TakenAt is the Backup's spec.takenAt.
+	TakenAt metav1.Time `json:"takenAt,omitzero"`
+	// Origin describes the control planes at the time of the backup. It is empty in checkpoints of earlier releases.
+	Origin Origin `json:"origin,omitzero"`
+	// HighWater is the highest revision that the previous restore knew of, or 0.
+	HighWater int64 `json:"highWater,omitempty"`
+	// Verified is the result of verifying Source. It is nil until verification has passed.
+	Proof *verifier.Verified `json:"proof,omitempty"`
+	// Staged is the staged snapshot that the cluster starts from. It is nil until it is planned.
+	Prepared *verifier.Prepared `json:"prepared,omitempty"`
+	// Findings are the inputs of the report. They are nil until verification has passed.
+	Findings *Findings `json:"findings,omitempty"`
+	// ReportError explains why there is no report.
+	Unreported string `json:"unreported,omitempty"`
+	// APIServerRestart is the progress of restarting the tenant API servers. It is nil until their Pods are listed.
+	Consumers *kamaji.Consumers `json:"consumers,omitempty"`
+	// Strategy and Parameters are copied from the source Backup to the Backup of the safety snapshot.
+	Strategy   string            `json:"strategy,omitempty"`
+	Parameters map[string]string `json:"parameters,omitempty"`
+	// Safety is the safety snapshot of the live cluster. It is nil until the restore has decided whether to take one.
+	Safety *Safety `json:"safety,omitempty"`
+	// MemberConfig is what the previous members ran with, for a rollback. It is nil if there were none.
+	Ran *Ran `json:"ran,omitempty"`
+	// Rollback is set once the restore rolls back to the safety snapshot.
+	Rollback *Rollback `json:"rollback,omitempty"`
+	// Volumes are retained until RetainedUntil. Both are set together with StepRetainVolumes.
+	Volumes   []Volume     `json:"volumes,omitempty"`
+	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
+	// WaitedSeconds is the time spent waiting for other jobs to unpack their snapshots. It does not count against the timeout.
+	WaitedSeconds int64 `json:"waitedSeconds,omitempty"`
+	// GraceUntil extends the deadline if a controller took over after it had passed. It is set once, and once more for a rollback.
+	GraceUntil *metav1.Time `json:"graceUntil,omitempty"`
+
+	// Written is set after the last write of a live restore.
+	Written *Written `json:"written,omitempty"`
+	// DowntimeSeconds is how long the control plane had no API server. It is 0 until one is ready again.
+	SleptSeconds int64 `json:"sleptSeconds,omitempty"`
+	// StoppedAt is when all API servers had stopped. StoppedMilliseconds is how long the restore then kept them stopped, or 0 until
+	// it scales them up. The rest of the downtime is their own shutdown and startup.
+	AsleepAt         metav1.MicroTime `json:"asleepAt,omitzero"`
+	KeptMilliseconds int64            `json:"keptMilliseconds,omitempty"`
+
+	// SpecFrom is the source of Cluster.
+	SpecFrom string `json:"specFrom"`
+	// SHA256 of Cluster as stored, in hex.
+	SHA256 string `json:"sha256"`
+	// PreviousUID and PreviousClusterID identify the replaced cluster, if there was one.
+	OldUID       types.UID `json:"oldUID,omitempty"`
+	OldClusterID string    `json:"oldClusterID,omitempty"`
+	// Supersedes is the name of the older checkpoint that Cluster came from.
+	Supersedes string `json:"supersedes,omitempty"`
+
+	// Release is the HelmRelease before the restore, if there was one.
+	Release *Release `json:"release,omitempty"`
+	// Steps holds the saved intents with their times.
+	Steps map[Step]metav1.Time `json:"steps,omitempty"`
+	// Defragmented names the members whose databases this restore has defragmented.
+	Defragmented []string `json:"defragmented,omitempty"`
+	// Outcome is set once the result of the restore is decided.
+	Outcome *Outcome `json:"outcome,omitempty"`
+
+	// UninstallLeftovers describes the objects that remained when the wait for an uninstall timed out.
+	Left string `json:"left,omitempty"`
+	// CleanupOnly means that the checkpoint is only needed to delete its staged snapshots, and is deleted after them.
+	CopiesOnly bool `json:"copiesOnly,omitempty"`
+
+	// Cluster is the captured EtcdCluster without the fields that the API server sets.
+	Cluster map[string]any `json:"-"`
+
+	resourceVersion string
+	uid             types.UID // of the ConfigMap
+}
+
+// Job identifies the RestoreJob.
+type Job struct {
+	Namespace string    `json:"namespace"`
+	Name      string    `json:"name"`
+	UID       types.UID `json:"uid"`
+}
+
+// Release is the state of a HelmRelease before a restore.
+type Release struct {
+	Name string    `json:"name"`
+	UID  types.UID `json:"uid"`
+	// Suspend is the prior spec.suspend; nil means absent.
+	Suspend *bool `json:"suspend,omitempty"`
+}
+
+// WasSuspended reports whether the release was already suspended before the restore.
+func (cp *Release) WasSuspended() bool { return cp != nil && cp.Suspend != nil && *cp.Suspend }
+
+// Outcome is the result of a restore.
+type Outcome struct {
+	Succeeded bool   `json:"succeeded"`
+	Reason    string `json:"reason"`
+	Message   string `json:"message"`
+	// Resume is true if the HelmRelease is to be resumed.
+	Resume bool `json:"resume"`
+	// KeepCheckpoint is true if the checkpoint holds the only copy of the cluster's spec, which a later restore needs.
+	Keep bool        `json:"keep,omitempty"`
+	At   metav1.Time `json:"at"`
+}
+
+// HoldsSpecSince returns since when the checkpoint may hold the only copy of the cluster's spec, or the zero time.
+func (cp *Checkpoint) LeftAt() time.Time {
+	switch {
+	case cp.CopiesOnly:
+	case cp.Outcome == nil:
+		return cp.Steps[StepDelete].Time
+	case cp.Outcome.Keep:
+		return cp.Outcome.At.Time
+	}
+	return time.Time{}
+}
+
+// HasIntent reports whether the intent to take a step was saved.
+func (cp *Checkpoint) Intended(s Step) bool {
+	_, ok := cp.Steps[s]
+	return ok
+}
+
+// SetIntent notes the intent to take a step. The caller saves the checkpoint.
+func (cp *Checkpoint) Intend(s Step, at time.Time) {
+	if cp.Steps == nil {
+		cp.Steps = map[Step]metav1.Time{}
+	}
+	cp.Steps[s] = metav1.NewTime(at)
+}
+
+// Name returns the name of a RestoreJob's checkpoint.
+func Name(job types.UID) string { return "restore-" + string(job) }

@@ -1,0 +1,180 @@
+// Package clusterspec captures an EtcdCluster before a restore and builds its replacement, with the same spec, metadata and field
+// ownership.
+package clusterspec
+
+import (
+	"encoding/json"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// defaultDeadlineSeconds is the operator's default of spec.progressDeadlineSeconds.
+const defaultDeadlineSeconds = 600
+
+// Kind is the GroupVersionKind of EtcdCluster.
+var Kind = etcdv1alpha2.GroupVersion.WithKind("EtcdCluster")
+
+// Capture returns an EtcdCluster's spec, labels, annotations, owners and managed fields. It omits what the API server or an earlier
+// restore added.
+func Capture(live *unstructured.Unstructured) map[string]any {
+	u := live.DeepCopy()
+	metadata := map[string]any{"name": u.GetName(), "namespace": u.GetNamespace()}
+	annotations := u.GetAnnotations()
+	delete(annotations, backupsv1alpha1.AnnotationRestoredBy)
+	delete(annotations, backupsv1alpha1.AnnotationRestoredLineage)
+	u.SetAnnotations(annotations)
+	for _, field := range []string{"labels", "annotations", "ownerReferences", "managedFields"} {
+		if value, found, err := unstructured.NestedFieldNoCopy(u.Object, "metadata", field); found && err == nil && value != nil {
+			metadata[field] = value
+		}
+	}
+	return map[string]any{"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), "metadata": metadata, "spec": u.Object["spec"]}
+}
+
+// MatchesCapture reports whether a live cluster is unchanged since its capture. It ignores managed fields, which change with each
+// status update.
+func SameCapture(live *unstructured.Unstructured, captured map[string]any) bool {
+	current, previous := Capture(live), runtime.DeepCopyJSON(captured)
+	unstructured.RemoveNestedField(current, "metadata", "managedFields")
+	unstructured.RemoveNestedField(previous, "metadata", "managedFields")
+	return reflect.DeepEqual(Normal(current), Normal(previous))
+}
+
+// Normalize converts all numbers to float64, so that objects can be compared.
+func Normal(object map[string]any) map[string]any {
+	raw, err := json.Marshal(object)
+	if err != nil {
+		return object
+	}
+	var out map[string]any
+	if err := json.Unmarshal(raw, &out); err != nil {
+		return object
+	}
+	return out
+}
+
+// WithChanges returns the captured cluster with the TLS and storage changes of the options. A rollback applies none.
+func Changed(cp *checkpoint.Checkpoint) map[string]any {
+	cluster := runtime.DeepCopyJSON(cp.Cluster)
+	if cp.Rollback != nil {
+		return cluster
+	}
+	var tls map[string]any
+	if cp.TLS != "" && utiljson.Unmarshal([]byte(cp.TLS), &tls) == nil {
+		setSpecField(cluster, tls, "tls")
+	}
+	if cp.StorageClassName != "" {
+		setSpecField(cluster, cp.StorageClassName, "storage", "storageClassName")
+	}
+	if cp.StorageSize != "" {
+		setSpecField(cluster, cp.StorageSize, "storage", "size")
+	}
+	return cluster
+}
+
+// setSpecField sets a field of the spec. That cannot fail for a cluster that the API server has accepted.
+func setSpecField(cluster map[string]any, value any, path ...string) {
+	_ = unstructured.SetNestedField(cluster, value, append([]string{"spec"}, path...)...)
+}
+
+// Recreated returns the EtcdCluster that replaces the captured one. It adds the bootstrap source, our annotations and, if needed, a
+// longer progress deadline.
+func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: Changed(cp)}
+	u.SetGroupVersionKind(Kind)
+	u.SetNamespace(cp.Job.Namespace)
+	u.SetName(cp.Application)
+	u.SetManagedFields(nil)
+	annotations := labels.Merge(u.GetAnnotations(), labels.Set{backupsv1alpha1.AnnotationRestoredBy: string(cp.Job.UID)})
+	if cp.TLS != "" {
+		delete(annotations, backupsv1alpha1.AnnotationAllowTLSDowngrade) // it approves one change only
+	}
+	u.SetAnnotations(annotations)
+	spec, ok := u.Object["spec"].(map[string]any)
+	if !ok {
+		spec = map[string]any{}
+		u.Object["spec"] = spec
+	}
+	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3Location(cp.Start())}}}
+	if cp.Rollback != nil {
+		lineage.Stamp(u, cp.PreviousLineage)
+	} else {
+		lineage.Stamp(u, cp.Lineage)
+	}
+	if deadline, raised := raisedDeadline(cp); raised {
+		spec["progressDeadlineSeconds"] = deadline
+	}
+	if cp.Rollback != nil && cp.Ran != nil {
+		AsItRan(spec, cp.Ran)
+	}
+	return u
+}
+
+func s3Location(s location.Source) map[string]any {
+	location := map[string]any{
+		"endpoint": s.Endpoint, "bucket": s.Bucket, "key": s.Key, "credentialsSecretRef": map[string]any{"name": s.CredentialsSecretName},
+	}
+	if s.Region != "" {
+		location["region"] = s.Region
+	}
+	if s.ForcePathStyle {
+		location["forcePathStyle"] = true
+	}
+	return location
+}
+
+// CapturedDeadline returns the captured spec.progressDeadlineSeconds.
+func CapturedDeadline(cp *checkpoint.Checkpoint) (seconds int64, set bool) {
+	return Number(cp.Cluster, "spec", "progressDeadlineSeconds")
+}
+
+// raisedDeadline returns the progress deadline for the duration of the restore. The operator permanently gives up on a seed member
+// that it has not discovered in time.
+func raisedDeadline(cp *checkpoint.Checkpoint) (seconds int64, raised bool) {
+	captured, set := CapturedDeadline(cp)
+	if !set {
+		captured = defaultDeadlineSeconds
+	}
+	return cp.TimeoutSeconds, cp.TimeoutSeconds > captured
+}
+
+// DeadlineRaised reports whether a cluster still has the deadline that this restore set.
+func DeadlineRaised(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
+	want, raised := raisedDeadline(cp)
+	got, set := Number(live.Object, "spec", "progressDeadlineSeconds")
+	return raised && set && got == want
+}
+
+// NestedInt returns an integer field, whether it was decoded as int64 or as float64.
+func Number(object map[string]any, path ...string) (int64, bool) {
+	value, found, err := unstructured.NestedFieldNoCopy(object, path...)
+	if !found || err != nil {
+		return 0, false
+	}
+	switch n := value.(type) {
+	case int64:
+		return n, true
+	case float64:
+		return int64(n), true
+	}
+	return 0, false
+}
+
+// PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read, or "" once it has a cluster ID.
+func StartsFrom(cluster *unstructured.Unstructured) string {
+	if id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID"); id != "" {
+		return ""
+	}
+	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
+	return key
+}

@@ -1,0 +1,242 @@
+package keysync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// Opener verifies a snapshot and opens its keys.
+type Opener interface {
+	Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.Opened, error)
+}
+
+// Runner runs the live restores of this process. It keeps each snapshot open until its keys are written.
+type Desk struct {
+	Openings  Opener
+	DialSpace func(etcd.Target) (etcd.Space, error)
+	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails. Default: 30s.
+	Patience time.Duration
+
+	mu    sync.Mutex
+	tasks map[types.UID]*task
+}
+
+type task struct {
+	Progress
+	begin chan struct{}
+}
+
+// Progress is the state of one job's work in this process.
+type Progress struct {
+	// Loaded is true once writing can begin, and Writing once it has begun.
+	Loaded, Writing bool
+	// LastError is the last error that was, or is being, retried.
+	Trouble string
+}
+
+// Request describes what to restore, and where.
+type Order struct {
+	Job     types.UID
+	Members *members.Asker
+	Cluster *unstructured.Unstructured
+	Source  location.Source
+	Prefix  string
+	// QuotaBytes is the cluster's backend quota.
+	QuotaBytes int64
+	// KeepRunning is true if the API servers run while the keys are written.
+	Watched bool
+	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
+	Paused []string
+	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged. It may be nil.
+	Skip func(context.Context, artifact.Facts) ([]string, error)
+	// Resumed is true if an earlier attempt may have written keys, so the work must not give up.
+	Resumed bool
+}
+
+// Preview is what a verified snapshot would change.
+type Preview struct {
+	Proof verifier.Verified
+	Facts artifact.Facts
+	Scope checkpoint.Scope
+	// Member is the member that was queried, and Revision its revision.
+	Member   string
+	Revision int64
+}
+
+// ErrNothingWritten wraps an error that ended the write before it changed any key.
+var ErrNothingWritten = errors.New("no key was written")
+
+// Preview verifies the source and compares it with the live keys. It changes nothing.
+func (r *Desk) Examine(ctx context.Context, req Order) (preview *Preview, err error) {
+	c := &connection{runner: r, request: req, report: func(error) {}}
+	err = c.open(ctx, func(opened *verifier.Opened, s *Syncer) error {
+		return c.retry(ctx, always, func(space etcd.Space) (err error) {
+			preview, err = c.compare(ctx, space, opened, s)
+			return err
+		})
+	})
+	return preview, err
+}
+
+// Run verifies and compares, waits for StartWriting, and writes. The snapshot stays open while failures of etcd are retried. It calls
+// changed whenever the job's Progress has changed.
+func (r *Desk) Work(ctx context.Context, req Order, changed func()) (*checkpoint.Written, error) {
+	t := &task{begin: make(chan struct{})}
+	r.setTask(req.Job, t)
+	defer r.setTask(req.Job, nil)
+	update := func(change func()) {
+		r.mu.Lock()
+		change()
+		r.mu.Unlock()
+		changed()
+	}
+	c := &connection{runner: r, request: req, report: func(err error) { update(func() { t.Trouble = status.Brief(err.Error()) }) }}
+	var written *checkpoint.Written
+	err := c.open(ctx, func(opened *verifier.Opened, s *Syncer) error {
+		err := c.retry(ctx, c.firstAttempt, func(space etcd.Space) error {
+			found, err := c.compare(ctx, space, opened, s)
+			if err == nil && found.Scope.Reason != "" {
+				return fault.Terminalf(found.Scope.Reason, "%s", found.Scope.Message)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		update(func() { t.Loaded, t.Trouble = true, "" })
+		select {
+		case <-t.begin:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		written, err = c.write(ctx, s)
+		return err
+	})
+	return written, err
+}
+
+func (r *Desk) setTask(job types.UID, t *task) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tasks == nil {
+		r.tasks = map[types.UID]*task{}
+	}
+	if r.tasks[job] = t; t == nil {
+		delete(r.tasks, job)
+	}
+}
+
+// Progress returns the state of a job's work.
+func (r *Desk) Stage(job types.UID) Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.tasks[job]; t != nil {
+		return t.Progress
+	}
+	return Progress{}
+}
+
+// StartWriting lets a job's Run proceed to the writes.
+func (r *Desk) Begin(job types.UID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.tasks[job]; t != nil && t.Loaded && !t.Writing {
+		t.Writing = true
+		close(t.begin)
+	}
+}
+
+func always() bool { return true }
+
+func (c *connection) firstAttempt() bool { return !c.request.Resumed }
+
+// open checks that etcd has a quorum, and only then downloads the snapshot.
+func (c *connection) open(ctx context.Context, do func(*verifier.Opened, *Syncer) error) (err error) {
+	defer c.close()
+	req := c.request
+	err = c.retry(ctx, c.firstAttempt, func(space etcd.Space) error {
+		for _, err := range space.Range(ctx, []byte(req.Prefix), []byte(req.Prefix+"\x00")) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c.close() // the download may take long, and the comparison needs current sizes and alarms
+	c.host = ""
+	opened, err := c.runner.Openings.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.Prefix)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, opened.Close()) }()
+	s := New(nil, opened.Keys, req.Prefix)
+	if req.Skip != nil {
+		if s.skipped, err = req.Skip(ctx, opened.Facts); err != nil {
+			return err
+		}
+	}
+	return do(opened, s)
+}
+
+func (c *connection) compare(ctx context.Context, space etcd.Space, opened *verifier.Opened, s *Syncer) (*Preview, error) {
+	s.space = space
+	found, err := s.Compare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	quota, err := c.quota(ctx)
+	if err != nil {
+		return nil, err
+	}
+	req := c.request
+	scope := scopeOf(found, limits{
+		prefix: req.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
+		keepRunning: req.Watched, scaledDown: req.Paused,
+	})
+	if reason, message := c.health.alarm(); reason != "" {
+		scope.Reason, scope.Message = reason, message
+	}
+	return &Preview{Proof: opened.Proof, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope}, nil
+}
+
+// write repeats the whole write after each failure: keys that are already restored no longer differ.
+func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.Written, error) {
+	written, began := &checkpoint.Written{}, time.Now()
+	untouched := func() bool { return c.firstAttempt() && !s.touched }
+	err := c.retry(ctx, untouched, func(space etcd.Space) error {
+		s.space = space
+		done, err := s.Write(ctx, c.request.Watched)
+		written.Keys += done.Sum()
+		return err
+	})
+	switch {
+	case err != nil && ctx.Err() == nil && untouched():
+		return nil, fmt.Errorf("%w: %w", ErrNothingWritten, err)
+	case err != nil:
+		return nil, err
+	}
+	written.At, written.Milliseconds = metav1.Now(), time.Since(began).Milliseconds()
+	if c.request.Watched {
+		if later, err := s.Compare(ctx); err == nil { // only a count for the message: the restore is complete either way
+			written.ChangedSince = later.Sum()
+		}
+	}
+	return written, nil
+}
