@@ -59,7 +59,8 @@ func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, e
 				return
 			}
 			for _, kv := range page.Kvs {
-				if !yield(KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision, At: page.Header.Revision}, nil) {
+				item := KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision, At: page.Header.Revision}
+				if !yield(item, nil) {
 					return
 				}
 			}

@@ -35,7 +35,8 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	require.ErrorContains(t, r.ProbeWrite(ctx), "database space exceeded")
 	s, err := r.Status(ctx)
 	require.NoError(t, err)
-	require.Equal(t, []observed.Alarm{{Type: observed.AlarmNoSpace, MemberID: s.MemberID}}, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
+	want := []observed.Alarm{{Type: observed.AlarmNoSpace, MemberID: s.MemberID}}
+	require.Equal(t, want, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
 	_, err = c.Compact(ctx, s.Revision) // like an automatic compaction, it does not commit when it has finished
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
