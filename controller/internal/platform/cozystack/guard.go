@@ -81,7 +81,9 @@ type renewal struct {
 
 // SetupWithManager starts the watch. The manager's cache must select the Lease by name (see the manager's options).
 func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
-	named := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetName() == LeaseName && o.GetNamespace() == g.Namespace })
+	named := predicate.NewPredicateFuncs(func(o client.Object) bool {
+		return o.GetName() == LeaseName && o.GetNamespace() == g.Namespace
+	})
 	if err := mgr.Add(&initialSync{g}); err != nil {
 		return err
 	}

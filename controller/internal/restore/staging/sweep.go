@@ -127,7 +127,8 @@ func (c *Copies) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *ve
 	if p.FailedAt == nil {
 		p.FailedAt = new(metav1.NewTime(c.Now()))
 		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Records.Namespace, Name: checkpoint.Name(cp.Job.UID)}}
-		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore", "%s", LeftNote(cp, p, err))
+		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore",
+			"%s", LeftNote(cp, p, err))
 	}
 	return false
 }
