@@ -10,9 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
-// A mark may be older than the upgrade, so removal does not rely on retention having applied today's rules.
-func TestARulesMarkIsRemovedWhereTheNewerBackupIsNoSubstitute(t *testing.T) {
-	s := newStage(t)
+// A mark may come from an earlier release, so deletion does not rely on retention having applied the current rules.
+func TestDeletionIsCancelledIfTheSuccessorIsNoSubstitute(t *testing.T) {
+	s := newFixture(t)
 	ofEarlierCluster := func(old, _ *backupsv1alpha1.Backup) {
 		old.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] = "earlier"
 	}
@@ -22,7 +22,7 @@ func TestARulesMarkIsRemovedWhereTheNewerBackupIsNoSubstitute(t *testing.T) {
 		require.NoError(t, s.Update(t.Context(), old))
 		require.NoError(t, s.Update(t.Context(), newer))
 		s.mark(old, deletionmark.By("nightly", newer.Name))
-		_, err := s.pass(old)
+		_, err := s.reconcile(old)
 		require.NoError(t, err)
 		now := &backupsv1alpha1.Backup{}
 		err = s.Get(t.Context(), client.ObjectKeyFromObject(old), now)

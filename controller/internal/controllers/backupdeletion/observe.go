@@ -25,16 +25,16 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
-// reconcileContext is one look at a marked Backup.
+// reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
 	backup  *backupsv1alpha1.Backup
 	cluster *unstructured.Unstructured // nil if the application has none
-	place   location.Source
+	source  location.Source
 	hidden  *store.HiddenError
 }
 
-// observe reads from the API server: what it finds is the last look before a deletion.
+// observe reads from the API server, because it is the last check before a deletion.
 func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	p := &reconcileContext{Reconciler: r, backup: b}
 	s := Observed{Marked: backupsv1alpha1.ToRemove(b) && b.DeletionTimestamp.IsZero() && backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef)}
@@ -45,28 +45,28 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Ob
 	if err := r.Reader.Get(ctx, types.NamespacedName{Name: b.Namespace}, namespace); err != nil {
 		return s, p, fmt.Errorf("read Namespace %q: %w", b.Namespace, err)
 	}
-	s.Marked = namespace.DeletionTimestamp.IsZero() // what goes with its namespace leaves its object
-	place, err := r.Sources.Removable(ctx, b)
+	s.Marked = namespace.DeletionTimestamp.IsZero() // deleting a namespace keeps the objects in S3
+	source, err := r.Sources.Removable(ctx, b)
 	if fault.ClassOf(err) == fault.Terminal {
-		s.Place, s.Reason = err.Error(), fault.ReasonOf(err, backupsv1alpha1.ReasonDestinationMismatch)
+		s.LocationError, s.Reason = err.Error(), fault.ReasonOf(err, backupsv1alpha1.ReasonDestinationMismatch)
 	} else if err != nil {
 		return s, p, err
 	}
-	p.place = place
+	p.source = source
 	if p.cluster, err = lineage.RunningCluster(ctx, r.Reader, b.Namespace, b.Spec.ApplicationRef.Name); err != nil {
 		return s, p, err
 	}
 	if s.NeededBy, err = p.neededBy(ctx); err != nil {
 		return s, p, err
 	}
-	if s.Lost, err = p.successor(ctx); err != nil || s.Place != "" {
+	if s.CancelCause, err = p.checkSuccessor(ctx); err != nil || s.LocationError != "" {
 		return s, p, err
 	}
-	s.Shared, err = p.shared(ctx)
+	s.SharedWith, err = p.sharedWith(ctx)
 	return s, p, err
 }
 
-// neededBy finds a restore that may still read the object, or a cluster that starts from it.
+// neededBy returns a restore that may still read the object, or a cluster that bootstraps from it.
 func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
 	var jobs backupsv1alpha1.RestoreJobList
 	if err := p.Reader.List(ctx, &jobs, client.InNamespace(p.backup.Namespace)); err != nil {
@@ -77,14 +77,14 @@ func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
 			return fmt.Sprintf("RestoreJob %q", j.Name), nil
 		}
 	}
-	if p.cluster != nil && p.place.Key != "" && clusterspec.StartsFrom(p.cluster) == p.place.Key {
+	if p.cluster != nil && p.source.Key != "" && clusterspec.StartsFrom(p.cluster) == p.source.Key {
 		return fmt.Sprintf("EtcdCluster %q", p.cluster.GetName()), nil
 	}
 	return "", nil
 }
 
-// successor looks again at the newer Backup for whose sake this one may go. It may have been found broken since, or have gone itself.
-func (p *reconcileContext) successor(ctx context.Context) (string, error) {
+// checkSuccessor returns why retention's mark is no longer valid. The newer Backup may since have been deleted or found broken.
+func (p *reconcileContext) checkSuccessor(ctx context.Context) (string, error) {
 	name := p.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
 	if p.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] == "" {
 		return "", nil
@@ -96,16 +96,16 @@ func (p *reconcileContext) successor(ctx context.Context) (string, error) {
 	err := p.Reader.Get(ctx, types.NamespacedName{Namespace: p.backup.Namespace, Name: name}, newer)
 	switch {
 	case apierrors.IsNotFound(err):
-		return fmt.Sprintf("Backup %q is gone, for whose sake it was to go", name), nil
+		return fmt.Sprintf("the newer Backup %q no longer exists", name), nil
 	case err != nil:
 		return "", fmt.Errorf("read Backup %q: %w", name, err)
 	case !deletionmark.Displaces(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
-		return fmt.Sprintf("Backup %q is no good, for whose sake it was to go", name), nil
+		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
 	return p.exempt(ctx, newer)
 }
 
-// exempt returns why a rule's mark must not be carried out. The mark may be outdated, or come from a release that knew no lineages.
+// exempt returns why the Backup is exempt from retention. Its mark may be outdated, or come from a release without lineages.
 func (p *reconcileContext) exempt(ctx context.Context, newer *backupsv1alpha1.Backup) (string, error) {
 	if backupsv1alpha1.IsImported(p.backup) {
 		return "it was imported and has not been adopted", nil
@@ -121,15 +121,15 @@ func (p *reconcileContext) exempt(ctx context.Context, newer *backupsv1alpha1.Ba
 	if lineage.Released(plans.Items, p.backup.Spec.ApplicationRef.Name, own) {
 		return "", nil
 	}
-	return fmt.Sprintf("the newer Backup %q is of another lineage, and lineage %s has not been released", newer.Name, own), nil
+	return fmt.Sprintf("the newer Backup %q belongs to another lineage, and lineage %s has not been released", newer.Name, own), nil
 }
 
-// shared finds another Backup that stays and means the same object, as one that somebody wrote anew does. A Backup that bears the name of its job has an object of its own,
-// as that has the job's UID in its key: only the others are read.
-func (p *reconcileContext) shared(ctx context.Context) (string, error) {
+// sharedWith returns another unmarked Backup of the same object, such as one created manually. Two Backups that are named after their jobs
+// never share an object, because the key contains the job's UID, so those are not read.
+func (p *reconcileContext) sharedWith(ctx context.Context) (string, error) {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-	if err := p.Metadata.List(ctx, list, client.InNamespace(p.backup.Namespace), client.UnsafeDisableDeepCopy); err != nil { // they are only read
+	if err := p.Metadata.List(ctx, list, client.InNamespace(p.backup.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return "", fmt.Errorf("list Backups: %w", err)
 	}
 	ownObject := func(o metav1.Object) bool { return o.GetLabels()[backupsv1alpha1.LabelBackupJobName] == o.GetName() }
@@ -143,38 +143,10 @@ func (p *reconcileContext) shared(ctx context.Context) (string, error) {
 		if client.IgnoreNotFound(err) != nil {
 			return "", fmt.Errorf("read Backup %q: %w", o.Name, err)
 		}
-		if object, unread := backupstrategy.RestoreSource(other); err == nil && unread == nil && object.Bucket == p.place.Bucket && object.Key == p.place.Key {
+		if object, invalid := backupstrategy.RestoreSource(other); err == nil && invalid == nil &&
+			object.Bucket == p.source.Bucket && object.Key == p.source.Key {
 			return other.Name, nil
 		}
 	}
 	return "", nil
-}
-
-func (p *reconcileContext) takeBack(ctx context.Context) error {
-	return deletionmark.Write(ctx, p.Client, client.ObjectKeyFromObject(p.backup), p.backup.ResourceVersion, deletionmark.None())
-}
-
-// forget deletes the BackupJob that has made the Backup, which takes its EtcdSnapshot along, and then the Backup.
-func (p *reconcileContext) forget(ctx context.Context) error {
-	job := &backupsv1alpha1.BackupJob{}
-	err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.backup), job)
-	if client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read BackupJob %q: %w", p.backup.Name, err)
-	}
-	made := err == nil && job.Status.Phase.Terminal() && backupstrategy.SnapshotName(job) == p.backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
-	if made {
-		if err := p.delete(ctx, job); err != nil {
-			return err
-		}
-	}
-	return p.delete(ctx, p.backup)
-}
-
-func (p *reconcileContext) delete(ctx context.Context, o client.Object) error {
-	uid := o.GetUID()
-	err := p.Delete(ctx, o, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-		return fmt.Errorf("delete %T %q: %w", o, o.GetName(), err)
-	}
-	return nil
 }

@@ -1,9 +1,8 @@
-// Package backupdeletion removes Backups that are marked for it, with their objects in S3. STATES.md lists the states.
+// Package backupdeletion deletes the Backups that are marked for deletion, and their objects in S3. See STATES.md.
 package backupdeletion
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -14,11 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -26,69 +23,72 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Sources tells which object of nobody else a Backup means. A terminal fault says why none can be told for sure.
+// Sources locates a Backup's object and checks that it cannot be another tenant's. It returns a terminal error if that is uncertain.
 type Sources interface {
 	Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 }
 
-// Objects removes an object in S3 and what belongs to it. Where only versions stay that no reader finds, the error is a store.HiddenError.
+// Objects deletes an object in S3 and its companion files. It returns a store.HiddenError if only noncurrent versions remain.
 type Objects interface {
 	Remove(ctx context.Context, namespace string, source location.Source) error
 }
 
-// Reconciler removes marked Backups.
+// Reconciler deletes marked Backups.
 type Reconciler struct {
-	client.Client // reads from a cache, but for Backups
+	client.Client // reads from a cache, except for Backups
 	// Reader reads from the API server.
 	Reader client.Reader
-	// Metadata knows by their metadata which Backups there are.
+	// Metadata is a cache of Backup metadata.
 	Metadata client.Reader
 	Sources  Sources
 	Objects  Objects
 	Events   events.EventRecorder
 	Now      func() time.Time
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	once      sync.Once
 	operation statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
 }
 
-// Reconcile makes one pass over one Backup.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.init)
 	return r.operation.Reconcile(ctx, req)
 }
 
-// assemble makes the operation. A Backup's status says what is known of its object, so that of its removal goes nowhere: events tell it.
-func (r *Reconciler) assemble() {
+// init builds the state machine. A Backup's status describes its object, so the deletion is reported only in events.
+func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
 		Status: func(*backupsv1alpha1.Backup) statemachine.Status {
 			return statemachine.Status{Conditions: new([]metav1.Condition)}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{OnActionError: leave, AfterStatusPatch: r.tell},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{OnActionError: onActionError,
+			AfterStatusPatch: r.report},
 	}
 }
 
-// leave gives up for a while what only a person can make possible: nothing waits for it.
-func leave(_ Observed, p *reconcileContext, d Decision, err error) (Decision, bool) {
+// onActionError postpones a deletion that needs a user's intervention.
+func onActionError(_ Observed, p *reconcileContext, d Decision, err error) (Decision, bool) {
 	if fault.ClassOf(err) != fault.Terminal {
 		return d, false
 	}
-	return Decision{Rule: d.Rule, Verb: statemachine.Wait, Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonObjectLeft), RequeueAfter: recheckLeft,
-		Message: p.place.Bucket + "/" + p.place.Key + " is left, and is tried again every 6 hours: " + err.Error()}, true
+	retry := decide.Wait(recheckBlocked, fault.ReasonOf(err, backupsv1alpha1.ReasonObjectLeft),
+		"%s/%s was not deleted; retrying every 6 hours: %s", p.source.Bucket, p.source.Key, err)
+	retry.Rule = d.Rule
+	return retry, true
 }
 
-// tell makes an event of each pass that came to something.
-func (r *Reconciler) tell(before, _ *backupsv1alpha1.Backup, p *reconcileContext, d Decision, _ bool) {
+// report emits an event for each decision, unless its action failed.
+func (r *Reconciler) report(before, _ *backupsv1alpha1.Backup, p *reconcileContext, d Decision, _ bool) {
 	kind, reason, message := corev1.EventTypeWarning, d.Reason, d.Message
 	switch {
 	case d.Err != nil:
 		return
 	case p.hidden != nil:
-		reason, message = backupsv1alpha1.ReasonObjectLeft, "the Backup is removed, and nobody finds its object any more, but: "+p.hidden.Error()
+		reason, message = backupsv1alpha1.ReasonObjectLeft, "deleted the Backup, and its object is no longer listed, but: "+p.hidden.Error()
 	case d.Verb == statemachine.Do || d.Reason == backupsv1alpha1.ReasonStillNeeded:
 		kind = corev1.EventTypeNormal
 	}
@@ -101,31 +101,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return backupsv1alpha1.ToRemove(o) && o.GetDeletionTimestamp().IsZero()
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("removal").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, marked)
-	var outer reconcile.Reconciler = r
+	var wrapped reconcile.Reconciler = r
 	if r.Wrap != nil {
-		outer = r.Wrap(r)
+		wrapped = r.Wrap(r)
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, outer)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, wrapped)
 }
 
-// concurrency is small: a store that hangs must not take much, and nobody waits.
+// concurrency is low, because deletions are not urgent and an unresponsive store must not use many resources.
 const concurrency = 2
-
-// patience bounds one try at the store.
-const patience = time.Minute
-
-// remove deletes the object, then the job that has stored it, and the Backup last, as it alone says what there is to remove. Each finds nothing to do where an earlier try
-// has done it.
-func (p *reconcileContext) remove(ctx context.Context) error {
-	toStore, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	err := p.Objects.Remove(toStore, p.backup.Namespace, p.place)
-	var hidden *store.HiddenError
-	if errors.As(err, &hidden) {
-		p.hidden = hidden
-	} else if err != nil {
-		return err
-	}
-	log.FromContext(ctx).Info("removed the object of a Backup", "bucket", p.place.Bucket, "key", p.place.Key)
-	return p.forget(ctx)
-}

@@ -17,8 +17,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// blind is a cache that does not know of snapshots or Backups yet.
-func blind(c client.WithWatch) client.WithWatch {
+// withoutChildren is a cache that has no snapshots or Backups yet.
+func withoutChildren(c client.WithWatch) client.WithWatch {
 	return interceptor.NewClient(c, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			switch o.(type) {
@@ -30,65 +30,65 @@ func blind(c client.WithWatch) client.WithWatch {
 	})
 }
 
-// C61: the cache does not show the snapshot that a former pass made: it is met on the API server, and is ours.
-func TestC61SnapshotThatTheCacheDoesNotShow(t *testing.T) {
-	s := newStage(t)
+// A snapshot from an earlier reconcile that the cache misses is found on the API server and adopted.
+func TestSnapshotThatTheCacheDoesNotShow(t *testing.T) {
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.pass(j)
-	s.pass(j)
+	s.reconcile(j)
+	s.reconcile(j)
 	uid := s.snapshot(j).UID
 	require.NotEmpty(t, uid)
-	s.r = s.reconciler(blind(platform(t).Client))
-	s.rest(j)
+	s.r = s.reconciler(withoutChildren(platform(t).Client))
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "")
 	require.Equal(t, uid, s.snapshot(j).UID)
 
-	j.Status.Conditions = nil // the status of the pass that made it was lost
+	j.Status.Conditions = nil // the status write after the creation was lost
 	require.NoError(t, s.Status().Update(t.Context(), j))
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "")
 	require.Equal(t, uid, s.snapshot(j).UID)
 	s.complete(s.snapshot(j))
-	s.pass(j)
+	s.reconcile(j)
 	s.r = s.reconciler(platform(t).Client)
-	s.rest(j)
+	s.converge(j)
 	s.requireSucceeded(j)
 }
 
-// C61: the same, and it is somebody else's.
-func TestC61ForeignObjectsThatTheCacheDoesNotShow(t *testing.T) {
-	s := newStage(t)
+func TestForeignObjectsThatTheCacheDoesNotShow(t *testing.T) {
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.pass(j)
-	foreign, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{Job: j, Cluster: "other", Destination: backupstrategy.Destination{
-		Endpoint: "https://evil.example", Bucket: "other", CredentialsSecretName: "x"}})
+	s.reconcile(j)
+	foreign, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{Job: j, Cluster: "other",
+		Destination: backupstrategy.Destination{
+			Endpoint: "https://evil.example", Bucket: "other", CredentialsSecretName: "x"}})
 	require.NoError(t, err)
 	foreign.OwnerReferences = nil
 	s.create(foreign)
-	s.r = s.reconciler(blind(platform(t).Client))
-	s.rest(j)
+	s.r = s.reconciler(withoutChildren(platform(t).Client))
+	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotForeign, foreign.Name)
 
 	other := s.job("other")
-	s.rest(other)
+	s.converge(other)
 	taken := &backupsv1alpha1.Backup{}
 	taken.Namespace, taken.Name = s.namespace, "other"
 	taken.Spec.ApplicationRef, taken.Spec.StrategyRef = other.Spec.ApplicationRef, backupstrategy.StrategyRef("x")
 	taken.Spec.TakenAt = other.CreationTimestamp
 	s.create(taken)
 	s.complete(s.snapshot(other))
-	s.rest(other)
+	s.converge(other)
 	s.requireFailed(other, backupsv1alpha1.ReasonBackupExists, `"other"`)
 	require.Empty(t, s.backup("other").Status.Phase)
 }
 
-// C17f: an error while the snapshot of a failed run is removed does not bring the run back to life.
-func TestC17fErrorWhileCleaningUp(t *testing.T) {
-	s := newStage(t)
+// An error while deleting the snapshot of a failed job does not change the job's status.
+func TestErrorWhileCleaningUp(t *testing.T) {
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.now = j.Status.StartedAt.Add(DefaultDeadline)
-	s.pass(j)
+	s.reconcile(j)
 	failed := j.DeepCopy()
 	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Delete: func(context.Context, client.WithWatch, client.Object, ...client.DeleteOption) error { return errKilled },

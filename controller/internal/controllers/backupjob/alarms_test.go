@@ -18,36 +18,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// alarmed is an etcd with an alarm on.
-type alarmed struct {
-	answering
+// alarmedEtcd has an active alarm.
+type alarmedEtcd struct {
+	healthyEtcd
 	alarm string
 }
 
-func (a alarmed) Dial(etcd.Target) (etcd.Reader, error) { return a, nil }
-func (a alarmed) Status(context.Context) (etcd.Status, error) {
-	return etcd.Status{ClusterID: 1, Version: "3.6.11", Revision: 42, Errors: []string{"memberID:9372538179322589801 alarm:" + a.alarm + " "}}, nil
+func (a alarmedEtcd) Dial(etcd.Target) (etcd.Reader, error) { return a, nil }
+func (a alarmedEtcd) Status(context.Context) (etcd.Status, error) {
+	return etcd.Status{ClusterID: 1, Version: "3.6.11", Revision: 42,
+		Errors: []string{"memberID:9372538179322589801 alarm:" + a.alarm + " "}}, nil
 }
 
-// A Backup that a restore refuses must not count as one, least of all as the latest.
+// A restore would reject such a Backup, so it must not become the latest one.
 func TestNoBackupUnderTheCorruptAlarm(t *testing.T) {
-	s := newStage(t)
-	s.r.Etcd = alarmed{alarm: "CORRUPT"}
+	s := newFixture(t)
+	s.r.Etcd = alarmedEtcd{alarm: "CORRUPT"}
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonCorruptAlarm, "etcdctl alarm disarm")
 	require.Empty(t, s.snapshots())
 
-	s.r.Etcd = answering{}
+	s.r.Etcd = healthyEtcd{}
 	next := s.job("after")
-	s.rest(next)
+	s.converge(next)
 	s.requireWaiting(next, backupsv1alpha1.ReasonSnapshotRunning, "")
 }
 
-// unready is an etcd that no Service leads to.
-type unready struct{ alarmed }
+// unreadyEtcd has no Service endpoints.
+type unreadyEtcd struct{ alarmedEtcd }
 
-func (u unready) Dial(t etcd.Target) (etcd.Reader, error) {
+func (u unreadyEtcd) Dial(t etcd.Target) (etcd.Reader, error) {
 	if !strings.HasPrefix(t.Host, "etcd-0.etcd.") {
 		return nil, errors.New("no endpoints")
 	}
@@ -55,16 +56,16 @@ func (u unready) Dial(t etcd.Target) (etcd.Reader, error) {
 }
 
 // A full etcd fails the readiness probe of all members at once.
-func TestAFullDatabaseIsNamed(t *testing.T) {
-	s := newStage(t)
-	s.r.Etcd = unready{alarmed{alarm: "NOSPACE"}}
+func TestFullDatabaseIsReported(t *testing.T) {
+	s := newFixture(t)
+	s.r.Etcd = unreadyEtcd{alarmedEtcd{alarm: "NOSPACE"}}
 	s.noMemberReady()
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForQuorum, "0 of 3 voters are ready, 2 are needed. The database is full (alarm NOSPACE)")
 }
 
-func (s *stage) noMemberReady() {
+func (s *fixture) noMemberReady() {
 	s.Helper()
 	for _, name := range []string{"etcd-0", "etcd-1", "etcd-2"} {
 		s.setMember(s.getMember(name), false, true)
@@ -72,43 +73,43 @@ func (s *stage) noMemberReady() {
 }
 
 func TestNoSnapshotStartsUnderNoSpaceWhileMembersStillLookReady(t *testing.T) {
-	s := newStage(t)
-	s.r.Etcd = alarmed{alarm: "NOSPACE"}
+	s := newFixture(t)
+	s.r.Etcd = alarmedEtcd{alarm: "NOSPACE"}
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForQuorum, "Raise spec.options.quotaBackendBytes")
 	require.Empty(t, s.snapshots())
 }
 
 func TestAnAlarmEndsASnapshotThatCannotReachAMember(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	snapshot := s.snapshot(j)
 	snapshot.Status.Phase = etcdv1alpha2.SnapshotStarted
 	require.NoError(t, s.Status().Update(t.Context(), snapshot))
-	s.r.Etcd, s.now = unready{alarmed{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(snapshots.Quiet)
+	s.r.Etcd, s.now = unreadyEtcd{alarmedEtcd{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(snapshots.Quiet)
 	s.noMemberReady()
-	s.rest(j)
+	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonQuorumLost, "Raise spec.options.quotaBackendBytes")
 	require.Empty(t, s.snapshots())
 }
 
-func TestTheCorruptMemberIsNamed(t *testing.T) {
-	s := newStage(t)
-	s.r.Etcd = unready{alarmed{alarm: "CORRUPT"}}
+func TestCorruptMemberIsReported(t *testing.T) {
+	s := newFixture(t)
+	s.r.Etcd = unreadyEtcd{alarmedEtcd{alarm: "CORRUPT"}}
 	s.noMemberReady()
 	follower := s.getMember("etcd-2")
 	follower.Status.MemberID = "8211f1d0f64f3269"
 	require.NoError(t, s.Status().Update(t.Context(), follower))
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonCorruptAlarm, "ReplaceMember with spec.member: etcd-2")
 }
 
 func TestABackupWaitsForEndedPodsToBeRecreated(t *testing.T) {
-	s := newStage(t)
-	s.r.Etcd = silent{}
+	s := newFixture(t)
+	s.r.Etcd = unreachableEtcd{}
 	s.noMemberReady()
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	require.NoError(t, s.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "etcd"}, cluster))
@@ -123,6 +124,6 @@ func TestABackupWaitsForEndedPodsToBeRecreated(t *testing.T) {
 	pod.Status.Phase = corev1.PodSucceeded
 	require.NoError(t, s.Status().Update(t.Context(), pod))
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForQuorum, "1 member Pod ended")
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
-// calls notes requests to the API server, watches apart.
+// calls records requests to the API server, except watches.
 type calls struct {
 	mu   sync.Mutex
 	made []string // such as "PATCH backupjobs/status"
@@ -45,7 +45,7 @@ func (c *calls) count(inner http.RoundTripper) http.RoundTripper {
 	})
 }
 
-// resourceOf leaves the resource and its subresource of a path such as …/namespaces/tenant/backupjobs/nightly/status.
+// resourceOf returns the resource and subresource of a path such as …/namespaces/tenant/backupjobs/nightly/status.
 func resourceOf(path string) string {
 	_, namespaced, _ := strings.Cut(path, "/namespaces/")
 	parts := strings.Split(namespaced, "/")
@@ -55,7 +55,7 @@ func resourceOf(path string) string {
 	return strings.Join(append(parts[1:2], parts[min(len(parts), 3):]...), "/")
 }
 
-// since tells how often each call was made after the first n.
+// since counts the calls after the first n.
 func (c *calls) since(n int) map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +72,7 @@ func (c *calls) total() int {
 	return len(c.made)
 }
 
-// cached reads from one client, as a manager's does from its cache, and writes with the other.
+// cached reads from one client and writes with another, like a manager's client.
 type cached struct {
 	client.Client
 	cache client.Reader
@@ -86,16 +86,16 @@ func (c cached) List(ctx context.Context, list client.ObjectList, opts ...client
 	return c.cache.List(ctx, list, opts...)
 }
 
-// secured is a cluster with client TLS.
-func (s *stage) secured(name string) {
+// tlsCluster creates a cluster with client TLS.
+func (s *fixture) tlsCluster(name string) {
 	s.Helper()
 	chain, key, err := cert.GenerateSelfSignedCertKey(name+"-client."+s.namespace+".svc", nil, nil)
 	require.NoError(s, err)
-	_, authority := pem.Decode(chain)
+	_, ca := pem.Decode(chain)
 	for _, secret := range []string{"server", "operator"} {
 		s.create(&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: secret}, Type: corev1.SecretTypeTLS,
-			Data: map[string][]byte{"ca.crt": authority, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+			Data: map[string][]byte{"ca.crt": ca, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 		})
 	}
 	s.cluster(name, 1, func(spec *etcdv1alpha2.EtcdClusterSpec) {
@@ -107,11 +107,11 @@ func (s *stage) secured(name string) {
 
 const listDataStores = "GET /apis/kamaji.clastix.io/v1alpha1/datastores"
 
-// Whoever adds a call to a BackupJob sees it here, events apart. These cost the most: with client TLS, and the platform's S3 credentials.
+// Counts all calls except events, in the most expensive setup: client TLS and the platform's S3 credentials.
 func TestTheCallsOfABackupJob(t *testing.T) {
-	s := newStage(t)
-	s.secured("secured")
-	source := s.fromThePlatform()
+	s := newFixture(t)
+	s.tlsCluster("secured")
+	source := s.usePlatformCredentials()
 	s.create(platformSecret(source))
 	access := rest.CopyConfig(platform(t).Config)
 	access.Wrap(s.calls.count)
@@ -122,9 +122,9 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	s.r.APIReader, s.r.Locks.Live, s.r.Locks.Cached = counted, counted, s.Client
 	s.r.Credentials = &credentials.Copier{Client: through, Reader: counted, Source: source}
 	finish := func(j *backupsv1alpha1.BackupJob) {
-		s.rest(j)
+		s.converge(j)
 		s.complete(s.snapshot(j))
-		s.rest(j)
+		s.converge(j)
 		s.requireSucceeded(j)
 		require.Contains(t, <-s.recorder.Events, backupsv1alpha1.ReasonSucceeded)
 		require.Empty(t, s.recorder.Events)
@@ -132,16 +132,16 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 		_, err := over.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 		require.NoError(t, err)
 	}
-	finish(s.jobOf("secured", "before")) // it makes the lock and the copy of the credentials
+	finish(s.jobOf("secured", "before")) // creates the Lease and the copy of the credentials
 
 	first, next, before := s.jobOf("secured", "first"), s.jobOf("secured", "next"), s.calls.total()
 	s.now = s.now.Add(10 * time.Second)
-	s.rest(first)
-	s.rest(next)
+	s.converge(first)
+	s.converge(next)
 	require.Equal(t, backupsv1alpha1.ReasonWaitingForLock, readyReason(next))
 	finish(first)
 	require.Equal(t, map[string]int{
-		"PATCH backupjobs/status": 3 + 1, // the start, the snapshot and the end; and that the next one waits
+		"PATCH backupjobs/status": 3 + 1, // start, snapshot and end; and the next job's wait
 		"GET secrets":             4,     // the S3 credentials and their source, the certificates of etcd and of its clients
 		listDataStores:            1,     // and one list of control planes, if a DataStore points to the etcd
 		"PUT leases":              1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
@@ -150,13 +150,14 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	finish(next)
 	require.Equal(t, map[string]int{
 		listDataStores:            1,
-		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
+		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1,
+		"PATCH backupjobs": 1,
 	}, s.calls.since(before))
 }
 
-// Each end of a run lets one of those go on that wait for the same application. The others neither ask nor write.
-func TestThoseThatWaitCostNothing(t *testing.T) {
-	s := newStage(t)
+// Each finished job unblocks one job of the same application. The others neither read nor write.
+func TestQueuedJobsMakeNoCalls(t *testing.T) {
+	s := newFixture(t)
 	mgr, _ := s.manager(func(r *Reconciler) { r.MaxRunning = 100 })
 	s.run(mgr)
 	first := s.job("first")
@@ -189,6 +190,7 @@ func TestThoseThatWaitCostNothing(t *testing.T) {
 	require.Len(t, s.snapshots(), len(jobs)+1)
 	perJob := float64(s.calls.total()-before) / float64(len(jobs))
 	t.Logf("%.1f calls for each job: %v", perJob, s.calls.since(before))
-	require.LessOrEqual(t, perJob, 13.0, "a wait, a start, a read of credentials, the DataStores, the lock, the snapshot, its status, the Backup, the end, an event, and a conflict now and then")
+	require.LessOrEqual(t, perJob, 13.0,
+		"wait, start, credentials, DataStores, lock, snapshot, its status, Backup, end, event, and an occasional conflict")
 	require.Equal(t, etcdv1alpha2.SnapshotComplete, s.snapshot(jobs[0]).Status.Phase)
 }

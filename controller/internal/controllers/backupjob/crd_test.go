@@ -28,13 +28,16 @@ func setStatusSubresource(t *testing.T, on bool) {
 	require.NoError(t, c.Get(ctx, client.ObjectKey{Name: "backups.backups.cozystack.io"}, crd))
 	crd.Spec.Versions[0].Subresources = nil
 	if on {
-		crd.Spec.Versions[0].Subresources = &apiextensionsv1.CustomResourceSubresources{Status: &apiextensionsv1.CustomResourceSubresourceStatus{}}
+		crd.Spec.Versions[0].Subresources = &apiextensionsv1.CustomResourceSubresources{
+			Status: &apiextensionsv1.CustomResourceSubresourceStatus{},
+		}
 	}
 	require.NoError(t, c.Update(ctx, crd))
 	probe := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "probe"},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, StrategyRef: backupstrategy.StrategyRef("x"), TakenAt: metav1.Now(),
+			ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, StrategyRef: backupstrategy.StrategyRef("x"),
+			TakenAt: metav1.Now(),
 		},
 	}
 	require.NoError(t, client.IgnoreAlreadyExists(c.Create(ctx, probe)))
@@ -45,7 +48,7 @@ func setStatusSubresource(t *testing.T, on bool) {
 	require.NoError(t, c.Delete(ctx, probe))
 }
 
-// serveApplications installs a stand-in for Cozystack's application API.
+// serveApplications installs a fake of Cozystack's application API.
 func serveApplications(t *testing.T) {
 	t.Helper()
 	ctx := context.Background()
@@ -58,12 +61,14 @@ func serveApplications(t *testing.T) {
 			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "etcds", Singular: "etcd", Kind: "Etcd", ListKind: "EtcdList"},
 			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
 				Name: "v1alpha1", Served: true, Storage: true,
-				Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: &preserve}},
+				Schema: &apiextensionsv1.CustomResourceValidation{
+					OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: &preserve},
+				},
 			}},
 		},
 	}
 	require.NoError(t, c.Create(ctx, crd))
-	t.Cleanup(func() { // the other tests' platform has none
+	t.Cleanup(func() { // other tests expect it to be absent
 		require.NoError(t, c.Delete(ctx, crd))
 		web, err := rest.HTTPClientFor(platform(t).Config)
 		require.NoError(t, err)
@@ -80,25 +85,27 @@ func serveApplications(t *testing.T) {
 }
 
 func TestApplicationFromCozystacksAPI(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	serveApplications(t)
-	require.Eventually(t, func() bool { return served(platform(t).Client.RESTMapper(), location.ApplicationKind) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return served(platform(t).Client.RESTMapper(), location.ApplicationKind) }, time.Minute,
+		50*time.Millisecond)
 	s.r.apps = true
 	j := s.jobOf("nothing", "nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonApplicationNotFound, `"nothing"`)
 
 	plain := s.job("plain")
-	s.rest(plain)
+	s.converge(plain)
 	s.requireWaiting(plain, backupsv1alpha1.ReasonSnapshotRunning, "")
-	require.Equal(t, "prod/"+s.namespace+"/etcd/", s.snapshot(plain).Spec.Destination.S3.Key, "installed by Helm, and no application of Cozystack's")
+	require.Equal(t, "prod/"+s.namespace+"/etcd/", s.snapshot(plain).Spec.Destination.S3.Key,
+		"installed by Helm, without a Cozystack application")
 	s.complete(s.snapshot(plain))
-	s.rest(plain)
+	s.converge(plain)
 
 	odd := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "odd"}, Spec: j.Spec}
 	odd.Spec.ApplicationRef.Name = "a/b"
 	s.create(odd)
-	s.rest(odd)
+	s.converge(odd)
 	s.requireFailed(odd, backupsv1alpha1.ReasonApplicationNotFound, `"a/b"`)
 
 	strategy := s.strategyObject()
@@ -112,7 +119,7 @@ func TestApplicationFromCozystacksAPI(t *testing.T) {
 	application.SetLabels(map[string]string{"tier": "gold"})
 	s.create(application)
 	other := s.job("other")
-	s.rest(other)
+	s.converge(other)
 	require.Equal(t, s.namespace+"/gold/", s.snapshot(other).Spec.Destination.S3.Key)
 }
 

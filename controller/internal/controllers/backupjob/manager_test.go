@@ -25,8 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// untimed leaves of a reconciler's timers only the one that repeats a pass after a conflict.
-func untimed(inner reconcile.Reconciler) reconcile.Reconciler {
+// withoutTimers drops every requeue except the one after a conflict.
+func withoutTimers(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		result, err := inner.Reconcile(ctx, request)
 		if result.RequeueAfter > statemachine.AfterConflict {
@@ -36,21 +36,24 @@ func untimed(inner reconcile.Reconciler) reconcile.Reconciler {
 	})
 }
 
-// manager has a reconciler without timers of its own, as the edits leave it.
-func (s *stage) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler) {
+// manager returns a manager with a reconciler that has no timers, after applying the edits.
+func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler) {
 	s.Helper()
 	access := rest.CopyConfig(platform(s.T).Config)
 	access.Wrap(s.calls.count)
 	mgr, err := ctrl.NewManager(access, ctrl.Options{
-		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(s, err)
 	leases, err := lock.NewCache(mgr, nil)
 	require.NoError(s, err)
 	r := &Reconciler{
-		Leases: leases, Locks: &lock.Store{Client: mgr.GetClient(), Leases: leases, Live: mgr.GetAPIReader(), Cached: mgr.GetClient(), Now: time.Now},
-		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"), Etcd: answering{}, Store: s, Now: time.Now, Concurrency: 2,
-		MaxRunning: 1 + s.running(), Wrap: untimed,
+		Leases: leases, Locks: &lock.Store{Client: mgr.GetClient(), Leases: leases, Live: mgr.GetAPIReader(), Cached: mgr.GetClient(),
+			Now: time.Now},
+		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"),
+		Etcd: healthyEtcd{}, Store: s, Now: time.Now, Concurrency: 2,
+		MaxRunning: 1 + s.running(), Wrap: withoutTimers,
 	}
 	for _, edit := range edits {
 		edit(r)
@@ -60,7 +63,7 @@ func (s *stage) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler) 
 }
 
 // run starts a manager until the test ends.
-func (s *stage) run(mgr ctrl.Manager) {
+func (s *fixture) run(mgr ctrl.Manager) {
 	s.Helper()
 	ctx, stop := context.WithCancel(s.Context())
 	done := make(chan error, 1)
@@ -68,18 +71,18 @@ func (s *stage) run(mgr ctrl.Manager) {
 	s.Cleanup(func() { stop(); <-done })
 }
 
-// Everything that a run waits for wakes it up, without a timer.
-func TestWatchesWakeTheRun(t *testing.T) {
-	s := newStage(t)
+// Everything that a job waits for is watched, so no timer is needed.
+func TestWatchesTriggerReconciles(t *testing.T) {
+	s := newFixture(t)
 	ctx := t.Context()
 	wrapped := false
 	mgr, r := s.manager(func(r *Reconciler) {
-		r.Wrap = func(inner reconcile.Reconciler) reconcile.Reconciler { wrapped = true; return untimed(inner) }
+		r.Wrap = func(inner reconcile.Reconciler) reconcile.Reconciler { wrapped = true; return withoutTimers(inner) }
 	})
 	require.True(t, wrapped)
 	require.True(t, r.flux)
 	require.False(t, r.apps)
-	// Before any cache is filled, or the run might still find all of it there.
+	// Delete them before the caches are filled, or the job might still find them.
 	strategy, class := s.strategyObject(), s.classObject(backupstrategy.StrategyRef(s.class))
 	require.NoError(t, s.Delete(ctx, strategy))
 	require.NoError(t, s.Delete(ctx, class))
@@ -108,19 +111,19 @@ func TestWatchesWakeTheRun(t *testing.T) {
 	require.NoError(t, s.r.Locks.Save(ctx, held))
 	s.await(j, backupsv1alpha1.ReasonSnapshotRunning)
 
-	elsewhere := newStage(t)
+	elsewhere := newFixture(t)
 	other := elsewhere.job("other")
 	elsewhere.await(other, backupsv1alpha1.ReasonWaitingForSlot)
 	s.complete(s.snapshot(j))
 	s.await(j, backupsv1alpha1.ReasonSucceeded)
 	s.requireSucceeded(j)
 	elsewhere.await(other, backupsv1alpha1.ReasonSnapshotRunning)
-	elsewhere.phase(elsewhere.snapshot(other), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "no luck")
+	elsewhere.setPhase(elsewhere.snapshot(other), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "no luck")
 	elsewhere.await(other, backupsv1alpha1.ReasonSnapshotFailed)
 }
 
-// await waits for a reason of Ready.
-func (s *stage) await(j *backupsv1alpha1.BackupJob, reason string) {
+// await waits until the Ready condition has the reason.
+func (s *fixture) await(j *backupsv1alpha1.BackupJob, reason string) {
 	s.Helper()
 	require.Eventually(s, func() bool {
 		require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(j), j))

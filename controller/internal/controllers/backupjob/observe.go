@@ -3,7 +3,6 @@ package backupjob
 import (
 	"context"
 	"fmt"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,9 +17,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -32,82 +31,87 @@ import (
 // +kubebuilder:rbac:groups=apps.cozystack.io,resources=etcds,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 
-// observation is what Decide sees, and the objects behind it that act needs.
+// observation is the observed state, and the objects behind it that the actions need.
 type observation struct {
-	seen        Observed
-	row         backupsv1alpha1.BackupClassStrategy
+	state       Observed
+	entry       backupsv1alpha1.BackupClassStrategy
 	strategy    *strategyv1alpha1.Etcd
 	destination backupstrategy.Destination
-	whole       *unstructured.Unstructured
-	cluster     *etcdv1alpha2.EtcdCluster // the same, as far as it is known here
-	members     []etcdv1alpha2.EtcdMember // of that cluster
+	rawCluster  *unstructured.Unstructured
+	cluster     *etcdv1alpha2.EtcdCluster // the typed subset of rawCluster
+	members     []etcdv1alpha2.EtcdMember
 	lock        *lock.Lock
 	snapshot    *etcdv1alpha2.EtcdSnapshot
 	secrets     *credentials.Look
 }
 
-// observe looks only as far as a decision can depend on what it finds: a job that is over costs no read, one that has not started only cached ones.
+// observe reads only what can affect the decision: nothing for a succeeded job, and only caches for one that has not started.
 func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob) (observation, error) {
-	o := observation{seen: Observed{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
-	o.secrets = r.looks.For(r.APIReader, job.CreationTimestamp.Time, o.seen.Now)
-	o.seen.Snapshot.Name = backupstrategy.SnapshotName(job)
-	o.seen.Application.Name, o.seen.Application.Supported = job.Spec.ApplicationRef.Name, backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
-	o.seen.Backup.Name = job.Name
-	if !o.seen.Application.Supported || o.seen.Job.Deleting || job.Status.Phase == backupsv1alpha1.BackupJobSucceeded {
+	o := observation{state: Observed{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
+	o.secrets = r.secretCache.For(r.APIReader, job.CreationTimestamp.Time, o.state.Now)
+	o.state.Snapshot.Name = backupstrategy.SnapshotName(job)
+	o.state.Application.Name, o.state.Application.Supported = job.Spec.ApplicationRef.Name,
+		backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
+	o.state.Backup.Name = job.Name
+	if !o.state.Application.Supported || o.state.Job.Deleting || job.Status.Phase == backupsv1alpha1.BackupJobSucceeded {
 		return o, nil
 	}
-	if !o.seen.started() && !job.Status.Phase.Terminal() {
+	if !o.state.started() && !job.Status.Phase.Terminal() {
 		if err := r.observeLock(ctx, job, &o); err != nil {
 			return o, err
 		}
 	}
-	if o.seen.started() {
-		if err := r.observeChildren(ctx, job, &o); err != nil || o.seen.following() || job.Status.Phase.Terminal() {
+	if o.state.started() {
+		if err := r.observeChildren(ctx, job, &o); err != nil || o.state.hasSnapshot() || job.Status.Phase.Terminal() {
 			return o, err
 		}
 	}
-	if err := r.observeClass(ctx, job, &o); err != nil || o.seen.Resolution.State != Resolved {
+	if err := r.observeClass(ctx, job, &o); err != nil || o.state.Resolution.State != Resolved {
 		return o, err
 	}
-	if !o.seen.started() {
-		return o, r.observeTurn(ctx, job, &o)
+	if !o.state.started() {
+		return o, r.observeWindow(ctx, job, &o)
 	}
-	return o, r.observeRun(ctx, job, &o)
+	return o, r.observePreconditions(ctx, job, &o)
 }
 
-// observeRun looks at what the snapshot of a job that has started needs.
-func (r *Reconciler) observeRun(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	if err := r.observeApplication(ctx, job, o); err != nil || !o.seen.reachable() {
+// observePreconditions reads what a started job needs to create its snapshot.
+func (r *Reconciler) observePreconditions(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	if err := r.observeApplication(ctx, job, o); err != nil || !o.state.hasSourceAndDestination() {
 		return err
 	}
-	if err := r.observeMembers(ctx, job, o); err != nil || !o.seen.Cluster.Quorum.CanServe() {
+	if err := r.observeMembers(ctx, job, o); err != nil || !o.state.Cluster.Quorum.CanServe() {
 		return err
 	}
-	if err := r.observeQueue(ctx, job, o); err != nil || o.seen.Queue.Ahead != "" || o.seen.full() {
+	if err := r.observeQueue(ctx, job, o); err != nil || o.state.Queue.Ahead != "" || o.state.slotsFull() {
 		return err
 	}
-	if err := r.observeCredentials(ctx, job, o); err != nil || o.seen.Credentials.State != CredentialsUsable {
+	if err := r.observeCredentials(ctx, job, o); err != nil || o.state.Credentials.State != CredentialsUsable {
 		return err
 	}
-	return observeLogin(ctx, job, o)
+	return observeRootPassword(ctx, job, o)
 }
 
 func jobFacts(job *backupsv1alpha1.BackupJob) JobFacts {
-	f := JobFacts{Planned: job.Spec.PlanRef != nil, CreatedAt: job.CreationTimestamp.Time, Deleting: !job.DeletionTimestamp.IsZero(), Phase: job.Status.Phase, Blocker: "nothing was found to be in the way"}
+	f := JobFacts{
+		FromPlan: job.Spec.PlanRef != nil, CreatedAt: job.CreationTimestamp.Time, Deleting: !job.DeletionTimestamp.IsZero(),
+		Phase: job.Status.Phase, Blocker: "no blocker was found",
+	}
 	if job.Status.StartedAt != nil {
 		f.StartedAt = job.Status.StartedAt.Time
 	}
-	f.Ours = meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil // any driver may write Ready and Reconciling
+	f.Claimed = meta.FindStatusCondition(job.Status.Conditions,
+		backupsv1alpha1.ConditionResolved) != nil // any driver may write Ready and Reconciling
 	if c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && !job.Status.Phase.Terminal() {
 		f.Blocker = c.Reason + ": " + c.Message
 	}
 	return f
 }
 
-// observeChildren looks for the snapshot and the Backup of the job. A snapshot that the status speaks of and the cache does not have is looked for on the
-// API server: the two caches are filled independently, and a snapshot that is gone ends the run.
+// observeChildren reads the job's snapshot and Backup. A missing snapshot fails the job, and the caches of jobs and snapshots are
+// independent, so a cache miss for a requested snapshot is confirmed with the API server.
 func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	f := &o.seen.Snapshot
+	f := &o.state.Snapshot
 	f.Requested = meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
 	key := client.ObjectKey{Namespace: job.Namespace, Name: f.Name}
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
@@ -119,8 +123,8 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	case err == nil:
 		o.snapshot = snapshot
 		observeSnapshot(job, snapshot, f)
-		if f.Ours && !job.Status.Phase.Terminal() && snapshots.InTrouble(snapshot, o.seen.Now) {
-			f.Detail += r.maker(o).Trouble(ctx, snapshot, r.place(ctx, job), o.seen.Now)
+		if f.Owned && !job.Status.Phase.Terminal() && snapshots.InTrouble(snapshot, o.state.Now) {
+			f.Detail += r.maker(o).Trouble(ctx, snapshot, r.currentDestination(ctx, job), o.state.Now)
 			f.Phase = snapshot.Status.Phase
 			if err := r.observeSnapshotSource(ctx, job, o); err != nil {
 				return err
@@ -132,16 +136,16 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	backup, err := r.backup(ctx, client.ObjectKeyFromObject(job))
 	switch {
 	case err == nil:
-		o.seen.Backup.Exists = true
-		o.seen.Backup.Ours = snapshots.Holds(backup, f.Name)
-		o.seen.Backup.Ready = backup.Status.Phase == backupsv1alpha1.BackupReady
+		o.state.Backup.Exists = true
+		o.state.Backup.Owned = snapshots.Holds(backup, f.Name)
+		o.state.Backup.Ready = backup.Status.Phase == backupsv1alpha1.BackupReady
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %s/%s: %w", job.Namespace, job.Name, err)
 	}
 	return nil
 }
 
-// backup reads the Backup of a job, which a cache knows by its metadata alone: until there is one, that costs no call.
+// backup reads a job's Backup. It checks the metadata cache first, so that a missing Backup costs no API call.
 func (r *Reconciler) backup(ctx context.Context, key client.ObjectKey) (*backupsv1alpha1.Backup, error) {
 	known, backup := &metav1.PartialObjectMetadata{}, &backupsv1alpha1.Backup{}
 	known.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
@@ -151,10 +155,11 @@ func (r *Reconciler) backup(ctx context.Context, key client.ObjectKey) (*backups
 	return backup, r.APIReader.Get(ctx, key, backup)
 }
 
-// place is where the class lets the run store now. It is empty where that cannot be told: then a snapshot is not in its place, whatever it says.
-func (r *Reconciler) place(ctx context.Context, job *backupsv1alpha1.BackupJob) backupstrategy.Destination {
+// currentDestination returns the destination that the class yields now. If that is unknown it is empty, and matches no snapshot.
+func (r *Reconciler) currentDestination(ctx context.Context, job *backupsv1alpha1.BackupJob) backupstrategy.Destination {
 	var now observation
-	if r.observeClass(ctx, job, &now) != nil || now.seen.Resolution.State != Resolved || r.observeApplication(ctx, job, &now) != nil || now.seen.Destination != nil {
+	if r.observeClass(ctx, job, &now) != nil || now.state.Resolution.State != Resolved || r.observeApplication(ctx, job, &now) != nil ||
+		now.state.Destination != nil {
 		return backupstrategy.Destination{}
 	}
 	return now.destination
@@ -162,7 +167,7 @@ func (r *Reconciler) place(ctx context.Context, job *backupsv1alpha1.BackupJob) 
 
 func observeSnapshot(job *backupsv1alpha1.BackupJob, s *etcdv1alpha2.EtcdSnapshot, f *SnapshotFacts) {
 	f.Exists = true
-	f.Ours = metav1.IsControlledBy(s, job)
+	f.Owned = metav1.IsControlledBy(s, job)
 	f.Deleting = !s.DeletionTimestamp.IsZero()
 	f.CreatedAt = s.CreationTimestamp.Time
 	f.Phase = s.Status.Phase
@@ -180,9 +185,9 @@ func observeSnapshot(job *backupsv1alpha1.BackupJob, s *etcdv1alpha2.EtcdSnapsho
 }
 
 func (r *Reconciler) observeClass(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	f := &o.seen.Resolution
+	f := &o.state.Resolution
 	f.Class = job.Spec.BackupClassName
-	if f.Impossible = len(validation.IsDNS1123Subdomain(f.Class)) > 0; f.Impossible {
+	if f.InvalidName = len(validation.IsDNS1123Subdomain(f.Class)) > 0; f.InvalidName {
 		f.State = ClassMissing
 		return nil
 	}
@@ -191,17 +196,18 @@ func (r *Reconciler) observeClass(ctx context.Context, job *backupsv1alpha1.Back
 		f.State = ClassMissing
 		return ignoreNotFound(err, "read BackupClass %q", f.Class)
 	}
-	row, err := backupstrategy.Resolve(class, job.Spec.ApplicationRef)
+	entry, err := backupstrategy.Resolve(class, job.Spec.ApplicationRef)
 	if err != nil {
-		f.State, f.Message = NoRow, err.Error()
-		return nil //nolint:nilerr // an answer, not a failure: the class has no row for the application
+		f.State, f.Message = NoEntry, err.Error()
+		return nil //nolint:nilerr // a missing entry is observed state, not a read error
 	}
-	o.row, f.Strategy = row, row.StrategyRef.Name
-	if !backupstrategy.IsEtcdStrategy(row.StrategyRef) {
-		f.State, f.Kind = UnsupportedStrategy, fmt.Sprintf("kind %q of group %q", row.StrategyRef.Kind, ptr.Deref(row.StrategyRef.APIGroup, ""))
+	o.entry, f.Strategy = entry, entry.StrategyRef.Name
+	if !backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+		f.State, f.Kind = UnsupportedStrategy,
+			fmt.Sprintf("kind %q of group %q", entry.StrategyRef.Kind, ptr.Deref(entry.StrategyRef.APIGroup, ""))
 		return nil
 	}
-	if f.Impossible = len(validation.IsDNS1123Subdomain(f.Strategy)) > 0; f.Impossible {
+	if f.InvalidName = len(validation.IsDNS1123Subdomain(f.Strategy)) > 0; f.InvalidName {
 		f.State = StrategyMissing
 		return nil
 	}
@@ -215,15 +221,15 @@ func (r *Reconciler) observeClass(ctx context.Context, job *backupsv1alpha1.Back
 }
 
 func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	f := &o.seen.Credentials
-	f.Name, f.Holds, f.State = o.destination.CredentialsSecretName, "the S3 credentials", CredentialsMissing
+	f := &o.state.Credentials
+	f.Name, f.Purpose, f.State = o.destination.CredentialsSecretName, "the S3 credentials", CredentialsMissing
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: f.Name}}
 	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", f.Name, err)
 	}
 	if err := r.Credentials.Renew(ctx, o.secrets, secret, o.destination); err != nil {
 		f.Message = err.Error()
-		return nil //nolint:nilerr // it is told in the status
+		return nil //nolint:nilerr // reported in the status
 	}
 	if secret.ResourceVersion == "" {
 		return nil
@@ -242,13 +248,20 @@ func ignoreNotFound(err error, format string, args ...any) error {
 	return fmt.Errorf(format+": %w", append(args, err)...)
 }
 
-func problemOf(err error) *Problem {
-	return &Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonTemplateInvalid), Message: err.Error()}
-}
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch
 
-func transitionOf(c *metav1.Condition) time.Time {
-	if c == nil {
-		return time.Time{}
+// observeWindow finds the start time of a Plan's run within schedule.window, whichever controller created the job.
+func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	if !o.state.Job.FromPlan || !backupsv1alpha1.PossibleName(job.Spec.PlanRef.Name) {
+		return nil
 	}
-	return c.LastTransitionTime.Time
+	plan := &backupsv1alpha1.Plan{}
+	if err := r.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.PlanRef.Name}, plan); err != nil {
+		return ignoreNotFound(err, "read Plan %q", job.Spec.PlanRef.Name)
+	}
+	// Invalid parameters do not block a backup. The strategy's Ready condition reports them.
+	if spread, err := backupstrategy.ParseSchedule(o.entry.Parameters, plan.Annotations); err == nil {
+		o.state.Job.NotBefore = cron.Turn(plan, job.CreationTimestamp.Time, spread.Window)
+	}
+	return nil
 }

@@ -15,26 +15,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// observeApplication finds the application and its cluster, and renders the destination for it. The cluster bears the application's name.
+// observeApplication reads the application and the EtcdCluster of the same name, and renders the destination.
 func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	whole := etcdv1alpha2.WholeCluster()
+	raw := etcdv1alpha2.WholeCluster()
 	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.ApplicationRef.Name}
 	if !backupsv1alpha1.PossibleName(key.Name) {
-		o.seen.Application.Gone = true
+		o.state.Application.Gone = true
 		return nil
 	}
-	switch err := r.Get(ctx, key, whole); {
+	switch err := r.Get(ctx, key, raw); {
 	case err == nil:
-		o.whole = whole
-		if o.cluster, err = etcdv1alpha2.ClusterOf(whole); err != nil {
+		o.rawCluster = raw
+		if o.cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
 			return err
 		}
-		o.seen.Cluster = clusterFacts(o.cluster)
+		o.state.Cluster = clusterFacts(o.cluster)
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read EtcdCluster %s: %w", key, err)
 	}
@@ -44,27 +45,28 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 	}
 	if application == nil {
 		if o.cluster == nil {
-			o.seen.Application.Gone = true
+			o.state.Application.Gone = true
 			return nil
 		}
 		application = backupstrategy.Application(job.Spec.ApplicationRef, job.Namespace, nil)
 	}
-	o.destination, err = backupstrategy.Render(o.strategy.Spec.Template, application, o.row.Parameters)
+	o.destination, err = backupstrategy.Render(o.strategy.Spec.Template, application, o.entry.Parameters)
 	if err != nil {
-		o.seen.Destination = problemOf(err)
+		o.state.Destination = &Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonTemplateInvalid), Message: err.Error()}
 	}
 	return nil
 }
 
-// application is what templates see. Nil means that there is none, or that they need no more than the names of a cluster that is there.
-func (r *Reconciler) application(ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation) (map[string]any, error) {
+// application returns the object that templates see. It is nil if there is none, or if the cluster exists and they need only names.
+func (r *Reconciler) application(ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey,
+	o *observation) (map[string]any, error) {
 	if o.cluster != nil && location.NeedsOnlyNames(o.strategy) {
 		return nil, nil
 	}
 	return location.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Of(ctx, job.Spec.ApplicationRef, key)
 }
 
-// lostReasons are the operator's words for a cluster that cannot serve. Others, such as Paused or a seed that is still awaited, pass by themselves.
+// lostReasons are the operator's reasons for an outage. Others, such as Paused or a pending seed member, are temporary.
 var lostReasons = map[string]bool{
 	etcdv1alpha2.ReasonQuorumLost: true, etcdv1alpha2.ReasonClusterUnreachable: true, etcdv1alpha2.ReasonBootstrapFailed: true,
 }
@@ -76,12 +78,12 @@ func clusterFacts(c *etcdv1alpha2.EtcdCluster) ClusterFacts {
 	}
 	available := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	if available != nil && available.Status == metav1.ConditionFalse && lostReasons[available.Reason] {
-		f.Lost, f.LostSince = available.Reason, transitionOf(available)
+		f.Lost, f.LostSince = available.Reason, available.LastTransitionTime.Time
 	}
 	return f
 }
 
-// observeMembers counts the votes of the members that the present cluster owns.
+// observeMembers counts the ready voters among the members that the current cluster owns.
 func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	var list etcdv1alpha2.EtcdMemberList
 	if err := r.List(ctx, &list, client.InNamespace(job.Namespace)); err != nil {
@@ -97,17 +99,17 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 			Current: metav1.IsControlledBy(m, o.cluster) && m.DeletionTimestamp.IsZero(),
 		})
 	}
-	o.seen.Cluster.Quorum = quorum.Count(members)
+	o.state.Cluster.Quorum = quorum.Count(members)
 	o.members = slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&m, o.cluster) })
-	if o.seen.Cluster.Quorum.CanServe() {
+	if o.state.Cluster.Quorum.CanServe() {
 		return nil
 	}
 	return r.observeOutage(ctx, o)
 }
 
-// observeOutage finds out why a cluster cannot serve.
+// observeOutage finds out why a cluster has no quorum.
 func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
-	f, alarms := &o.seen.Cluster, r.maker(o).Alarms(ctx, o.cluster, o.members)
+	f, alarms := &o.state.Cluster, r.maker(o).Alarms(ctx, o.cluster, o.members)
 	f.Full, f.Corrupt, f.CorruptMember = alarms.NoSpace, alarms.Corrupt, alarms.CorruptMember
 	var pods corev1.PodList
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}
@@ -126,30 +128,30 @@ func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
 
 // observeSnapshotSource checks whether the cluster of a slow snapshot can still serve it.
 func (r *Reconciler) observeSnapshotSource(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	whole, err := lineage.RunningCluster(ctx, r.Client, job.Namespace, o.snapshot.Spec.ClusterRef.Name)
-	if whole == nil {
+	raw, err := lineage.RunningCluster(ctx, r.Client, job.Namespace, o.snapshot.Spec.ClusterRef.Name)
+	if raw == nil {
 		return err
 	}
-	if o.cluster, err = etcdv1alpha2.ClusterOf(whole); err != nil {
+	if o.cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
 		return err
 	}
-	o.seen.Cluster = clusterFacts(o.cluster)
+	o.state.Cluster = clusterFacts(o.cluster)
 	return r.observeMembers(ctx, job, o)
 }
 
-// observeQueue counts snapshots under way and looks for the run's place among those that want the lock.
+// observeQueue counts the snapshots in progress and finds the job's position in the queue for the lock.
 func (r *Reconciler) observeQueue(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	snapshots, err := r.snapshots(ctx)
 	if err != nil {
 		return err
 	}
 	own := snapshotKey(job, o)
-	o.seen.Queue.Running = r.slots.look(own, snapshots, o.seen.Limits.MaxRunning, o.seen.Now)
+	o.state.Queue.Running = r.slots.count(own, snapshots, o.state.Limits.MaxRunning, o.state.Now)
 	r.observeStore(own, snapshots, o)
 	return r.observeLock(ctx, job, o)
 }
 
-// snapshots are those of BackupJobs that the cache has, which are under way or have just ended. Nobody may change them.
+// snapshots returns the cached snapshots of BackupJobs: those in progress or recently finished. Callers must not modify them.
 func (r *Reconciler) snapshots(ctx context.Context) ([]etcdv1alpha2.EtcdSnapshot, error) {
 	var list etcdv1alpha2.EtcdSnapshotList
 	if err := r.List(ctx, &list, client.HasLabels{backupsv1alpha1.LabelBackupJobNamespace}, client.UnsafeDisableDeepCopy); err != nil {
@@ -159,11 +161,33 @@ func (r *Reconciler) snapshots(ctx context.Context) ([]etcdv1alpha2.EtcdSnapshot
 }
 
 func snapshotKey(job *backupsv1alpha1.BackupJob, o *observation) types.NamespacedName {
-	return types.NamespacedName{Namespace: job.Namespace, Name: o.seen.Snapshot.Name}
+	return types.NamespacedName{Namespace: job.Namespace, Name: o.state.Snapshot.Name}
 }
 
-func underWay(s *etcdv1alpha2.EtcdSnapshot) bool { return s.DeletionTimestamp.IsZero() && !finished(s) }
+func inProgress(s *etcdv1alpha2.EtcdSnapshot) bool {
+	return s.DeletionTimestamp.IsZero() && !finished(s)
+}
 
 func finished(s *etcdv1alpha2.EtcdSnapshot) bool {
 	return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
+}
+
+// observeRootPassword checks the root password Secret of a cluster with spec.auth. Without it, the operator silently fails to enable
+// authentication, which every snapshot waits for. If authentication is already enabled, the snapshot's Pod cannot start.
+func observeRootPassword(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	auth := o.cluster.Spec.Auth
+	if auth == nil || !auth.Enabled || auth.RootCredentialsSecretRef == nil {
+		return nil
+	}
+	f := &o.state.Credentials
+	f.Name, f.Purpose = auth.RootCredentialsSecretRef.Name, "the etcd root password (spec.auth of the EtcdCluster)"
+	secret := &corev1.Secret{}
+	if err := o.secrets.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: f.Name}, secret); err != nil {
+		f.State = CredentialsMissing
+		return ignoreNotFound(err, "read Secret %q", f.Name)
+	}
+	if len(secret.Data[corev1.BasicAuthPasswordKey]) == 0 {
+		f.State, f.Message = CredentialsInvalid, "key "+corev1.BasicAuthPasswordKey+" is missing or empty: set it"
+	}
+	return nil
 }

@@ -28,14 +28,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-func (s *stage) lease() *coordinationv1.Lease {
+func (s *fixture) lease() *coordinationv1.Lease {
 	s.Helper()
 	o := &coordinationv1.Lease{}
 	require.NoError(s, client.IgnoreNotFound(s.Get(s.Context(), client.ObjectKey{Namespace: s.namespace, Name: lock.Name("etcd")}, o)))
 	return o
 }
 
-func (s *stage) holder() string {
+func (s *fixture) holder() string {
 	s.Helper()
 	if h := lock.HolderOf(s.lease()); h != nil {
 		return h.Name
@@ -43,101 +43,100 @@ func (s *stage) holder() string {
 	return ""
 }
 
-// requireQueued tells a job that waits for the lock before its start: no deadline runs.
-func (s *stage) requireQueued(j *backupsv1alpha1.BackupJob, says string) {
+// requireQueued asserts that a job waits for the lock and has not started, so its deadline is not running.
+func (s *fixture) requireQueued(j *backupsv1alpha1.BackupJob, message string) {
 	s.Helper()
 	require.Equal(s, backupsv1alpha1.ReasonWaitingForLock, s.ready(j).Reason)
-	require.Contains(s, j.Status.Message, says)
+	require.Contains(s, j.Status.Message, message)
 	require.Equal(s, backupsv1alpha1.BackupJobPending, j.Status.Phase)
 	require.Nil(s, j.Status.StartedAt)
 }
 
-func TestC46OneAtATimeForAnApplication(t *testing.T) {
-	s := newStage(t)
+func TestOneAtATimeForAnApplication(t *testing.T) {
+	s := newFixture(t)
 	first, second := s.job("first"), s.job("second")
-	s.rest(first)
+	s.converge(first)
 	require.Equal(t, "first", s.holder())
-	s.rest(second)
+	s.converge(second)
 	s.requireQueued(second, `BackupJob "first"`)
 	s.complete(s.snapshot(first))
-	s.rest(first)
+	s.converge(first)
 	s.requireSucceeded(first)
-	require.Equal(t, "first", s.holder(), "a holder that is over keeps nobody, so it costs no write to say so")
-	s.rest(second)
+	require.Equal(t, "first", s.holder(), "a finished holder blocks no other job, so the lock is not released")
+	s.converge(second)
 	s.requireWaiting(second, backupsv1alpha1.ReasonSnapshotRunning, "")
 	require.Equal(t, "second", s.holder())
 }
 
-// A run that has started and comes too late for the lock waits on its own time, and does not keep the lock while it waits for anything else.
-func TestC33TheLockIsTakenWithTheSnapshotOnly(t *testing.T) {
-	s := newStage(t)
+// A started job holds the lock only together with its snapshot, and never while it waits for something else.
+func TestTheLockIsTakenWithTheSnapshotOnly(t *testing.T) {
+	s := newFixture(t)
 	require.NoError(t, s.Delete(t.Context(), s.credentials()))
 	first, second := s.job("first"), s.job("second")
-	s.rest(first)
+	s.converge(first)
 	s.requireWaiting(first, backupsv1alpha1.ReasonWaitingForCredentials, "")
 	require.Empty(t, s.holder())
-	s.rest(second)
+	s.converge(second)
 	s.create(s.credentials())
-	s.rest(second)
-	s.rest(first)
+	s.converge(second)
+	s.converge(first)
 	s.requireWaiting(first, backupsv1alpha1.ReasonWaitingForLock, `BackupJob "second"`)
 	require.NoError(t, s.Delete(t.Context(), second))
-	s.rest(first)
+	s.converge(first)
 	s.requireWaiting(first, backupsv1alpha1.ReasonSnapshotRunning, "")
-	require.Equal(t, "first", s.holder(), "a holder that is gone is passed over")
+	require.Equal(t, "first", s.holder(), "a deleted holder is ignored")
 }
 
-// A job that says that it waits for the lock goes before all younger ones, so it must come to its end when another driver's strategy takes its class over.
-func TestAClassThatIsRepointedWhileAJobQueuesKeepsNobodyWaiting(t *testing.T) {
-	s := newStage(t)
+// A queued job blocks all newer ones, so it must fail when its class is changed to another driver's strategy.
+func TestQueuedJobFailsWhenItsClassIsRepointed(t *testing.T) {
+	s := newFixture(t)
 	first, second := s.job("first"), s.job("second")
-	s.rest(first)
-	s.rest(second)
+	s.converge(first)
+	s.converge(second)
 	s.requireQueued(second, `BackupJob "first"`)
 	other := "strategies.other.example"
 	s.editClass(func(c *backupsv1alpha1.BackupClass) { c.Spec.Strategies[0].StrategyRef.APIGroup = &other })
 	s.complete(s.snapshot(first))
-	s.rest(first)
-	s.rest(second)
+	s.converge(first)
+	s.converge(second)
 	s.requireFailed(second, backupsv1alpha1.ReasonStrategyKindUnsupported, other)
 }
 
-func TestC33QueueLimit(t *testing.T) {
-	s := newStage(t)
+func TestQueueLimit(t *testing.T) {
+	s := newFixture(t)
 	first, second := s.job("first"), s.job("second")
-	s.rest(first)
+	s.converge(first)
 	s.now = second.CreationTimestamp.Add(lock.DefaultQueueLimit - time.Second)
-	s.rest(second)
+	s.converge(second)
 	s.requireQueued(second, `BackupJob "first"`)
 	s.now = s.now.Add(time.Second)
-	s.rest(second)
+	s.converge(second)
 	s.requireFailed(second, backupsv1alpha1.ReasonQueueLimitExceeded, `within 24h0m0s: BackupJob "first"`)
 	require.Nil(t, second.Status.StartedAt)
 	require.Equal(t, "first", s.holder())
 }
 
-// C61: a cache that does not show who has the lock costs a conflict, not a second snapshot.
-func TestC33TheLockIsTakenAgainstAStaleCache(t *testing.T) {
-	s := newStage(t)
+// A cache that misses the lock holder causes a conflict, not a second snapshot.
+func TestTheLockIsTakenAgainstAStaleCache(t *testing.T) {
+	s := newFixture(t)
 	first, second := s.job("first"), s.job("second")
-	s.rest(first)
+	s.converge(first)
 	s.r.Locks.Leases = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
 			return apierrors.NewNotFound(schema.GroupResource{}, "lease")
 		},
 	})
-	s.pass(second)
+	s.reconcile(second)
 	require.NotNil(t, second.Status.StartedAt)
-	require.Equal(t, statemachine.AfterConflict, s.pass(second).RequeueAfter)
+	require.Equal(t, statemachine.AfterConflict, s.reconcile(second).RequeueAfter)
 	require.Len(t, s.snapshots(), 1)
 	require.Equal(t, "first", s.holder())
 }
 
-// A snapshot that cannot be created leaves the lock to others.
-func TestARefusedSnapshotGivesTheLockBack(t *testing.T) {
-	s := newStage(t)
+func TestRejectedSnapshotReleasesTheLock(t *testing.T) {
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.pass(j)
+	s.reconcile(j)
 	s.r.Client = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			if _, ok := o.(*etcdv1alpha2.EtcdSnapshot); ok {
@@ -152,22 +151,22 @@ func TestARefusedSnapshotGivesTheLockBack(t *testing.T) {
 	require.Empty(t, s.holder())
 }
 
-// The API server has stored the snapshot, and its answer got lost: nobody else may work on the cluster meanwhile, also where it does not answer the next question.
-func TestASnapshotWhoseAnswerGotLostKeepsTheLock(t *testing.T) {
-	for _, answers := range []bool{true, false} {
-		t.Run(fmt.Sprint(answers), func(t *testing.T) { aLostAnswerKeepsTheLock(t, answers) })
+// The API server stores the snapshot but the response is lost. The lock must be kept, even if the following read fails too.
+func TestLostCreateResponseKeepsTheLock(t *testing.T) {
+	for _, readable := range []bool{true, false} {
+		t.Run(fmt.Sprint(readable), func(t *testing.T) { testLostCreateResponse(t, readable) })
 	}
 }
 
-func aLostAnswerKeepsTheLock(t *testing.T, answers bool) {
+func testLostCreateResponse(t *testing.T, readable bool) {
 	t.Helper()
-	s := newStage(t)
+	s := newFixture(t)
 	j := s.job("nightly")
-	s.pass(j)
+	s.reconcile(j)
 	api := s.r.APIReader
 	s.r.APIReader = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-			if _, ok := o.(*etcdv1alpha2.EtcdSnapshot); ok && !answers {
+			if _, ok := o.(*etcdv1alpha2.EtcdSnapshot); ok && !readable {
 				return errors.New("connection refused")
 			}
 			return c.Get(ctx, key, o, opts...)
@@ -186,12 +185,12 @@ func aLostAnswerKeepsTheLock(t *testing.T, answers bool) {
 	require.NotEmpty(t, s.snapshot(j).Name)
 	require.Equal(t, "nightly", s.holder())
 	s.r.APIReader = api
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "")
 }
 
-func TestRestoreGoesFirst(t *testing.T) {
-	s := newStage(t)
+func TestRestoreHasPriority(t *testing.T) {
+	s := newFixture(t)
 	group := "apps.cozystack.io"
 	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "x"}}
 	backup.Spec.ApplicationRef = corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "etcd"}
@@ -202,47 +201,47 @@ func TestRestoreGoesFirst(t *testing.T) {
 	restore.Spec.BackupRef.Name = "x"
 	s.create(restore)
 	j := s.job("nightly")
-	s.rest(j)
+	s.converge(j)
 	s.requireQueued(j, `RestoreJob "back"`)
 	restore.Status.StartedAt = &metav1.Time{Time: s.now}
 	require.NoError(t, s.Status().Update(t.Context(), restore))
-	s.rest(j)
+	s.converge(j)
 	s.requireQueued(j, `RestoreJob "back"`)
 	restore.Status.Phase = backupsv1alpha1.RestoreJobFailed
 	require.NoError(t, s.Status().Update(t.Context(), restore))
-	s.rest(j)
+	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "")
 }
 
-func TestC46LimitOverAllNamespaces(t *testing.T) {
-	one, two := newStage(t), newStage(t)
+func TestLimitOverAllNamespaces(t *testing.T) {
+	one, two := newFixture(t), newFixture(t)
 	two.r = one.r
 	one.r.MaxRunning = 1 + one.running()
 	first, second := one.job("first"), two.job("second")
-	one.rest(first)
-	two.rest(second)
+	one.converge(first)
+	two.converge(second)
 	two.requireWaiting(second, backupsv1alpha1.ReasonWaitingForSlot, "at most")
 	one.complete(one.snapshot(first))
-	two.rest(second)
+	two.converge(second)
 	two.requireWaiting(second, backupsv1alpha1.ReasonSnapshotRunning, "")
 }
 
-// running counts what other tests left under way.
-func (s *stage) running() int {
+// running counts the snapshots that other tests left in progress.
+func (s *fixture) running() int {
 	s.Helper()
 	list, err := s.r.snapshots(s.Context())
 	require.NoError(s, err)
 	n := 0
 	for i := range list {
-		if underWay(&list[i]) {
+		if inProgress(&list[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-// C46: 300 jobs that start in the same instant, before the cache shows any of their snapshots.
-func TestC46SlotsHoldTheLimitWhileTheCacheIsBehind(t *testing.T) {
+// 300 jobs that start in the same instant, before the cache shows any of their snapshots.
+func TestSlotsHoldTheLimitWhileTheCacheIsBehind(t *testing.T) {
 	var s slots
 	now := time.Now()
 	behind := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return nil, nil }
@@ -278,7 +277,7 @@ func TestSlots(t *testing.T) {
 	ok, _ := s.reserve(name("a"), 2, now, list())
 	require.True(t, ok)
 	ok, _ = s.reserve(name("a"), 2, now, list())
-	require.True(t, ok, "a repeated pass keeps its slot")
+	require.True(t, ok, "a repeated reconcile keeps its slot")
 	ok, _ = s.reserve(name("b"), 2, now, list(of("a", "")))
 	require.True(t, ok, "the cache shows a: it counts once")
 	ok, _ = s.reserve(name("c"), 2, now, list(of("a", "")))
@@ -287,23 +286,25 @@ func TestSlots(t *testing.T) {
 	ok, _ = s.reserve(name("c"), 2, now, list(of("a", etcdv1alpha2.SnapshotComplete)))
 	require.True(t, ok)
 	hanging := of("h", etcdv1alpha2.SnapshotStarted)
-	require.Equal(t, 2, s.look(name("x"), []etcdv1alpha2.EtcdSnapshot{hanging}, 10, now))
-	hanging.CreationTimestamp = metav1.NewTime(now.Add(-slotTime))
-	require.Equal(t, 1, s.look(name("x"), []etcdv1alpha2.EtcdSnapshot{hanging}, 10, now), "one that hangs keeps nobody waiting")
-	require.Equal(t, 1, s.look(name("x"), nil, 10, now))
-	require.Equal(t, 0, s.look(name("x"), nil, 10, now.Add(2*forgetAfter)), "a snapshot that never shows up is forgotten")
+	require.Equal(t, 2, s.count(name("x"), []etcdv1alpha2.EtcdSnapshot{hanging}, 10, now))
+	hanging.CreationTimestamp = metav1.NewTime(now.Add(-slotTTL))
+	require.Equal(t, 1, s.count(name("x"), []etcdv1alpha2.EtcdSnapshot{hanging}, 10, now), "a stuck snapshot loses its slot")
+	require.Equal(t, 1, s.count(name("x"), nil, 10, now))
+	require.Equal(t, 0, s.count(name("x"), nil, 10, now.Add(2*reservationTTL)), "a snapshot that never shows up is forgotten")
 }
 
-// Tenants whose store is slow leave slots to others, and one tenant with many jobs lets others have their turn.
+// Neither tenants with a slow store nor one tenant with many jobs can starve the others.
 func TestSlotsAreShared(t *testing.T) {
 	var s slots
 	now := time.Now()
 	var slow []etcdv1alpha2.EtcdSnapshot
 	for i := range 10 {
-		o := etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: fmt.Sprint("slow-", i), Name: "x", CreationTimestamp: metav1.NewTime(now)}}
+		o := etcdv1alpha2.EtcdSnapshot{
+			ObjectMeta: metav1.ObjectMeta{Namespace: fmt.Sprint("slow-", i), Name: "x", CreationTimestamp: metav1.NewTime(now)},
+		}
 		slow = append(slow, o)
 	}
-	free := func(limit int) int { return limit - s.look(types.NamespacedName{}, slow, limit, now) }
+	free := func(limit int) int { return limit - s.count(types.NamespacedName{}, slow, limit, now) }
 	require.Zero(t, free(10))
 	now = now.Add(slowAfter)
 	require.Equal(t, 2, free(10))
@@ -317,38 +318,39 @@ func TestSlotsAreShared(t *testing.T) {
 		}})
 	}
 	var order []string
-	for _, job := range turns(waiting, map[string]int{"busy": 1}) {
+	for _, job := range fairOrder(waiting, map[string]int{"busy": 1}) {
 		order = append(order, job.Name)
 	}
 	require.Equal(t, []string{"many0", "one4", "many1", "busy3", "many2"}, order)
 }
 
-// Whoever waits for a slot is looked for among all jobs of all namespaces. That must happen once for each snapshot, and not for each that there ever was.
+// Finding the jobs that wait for a slot lists all jobs. That must happen once per snapshot, when it ends.
 func TestASnapshotFreesItsSlotOnce(t *testing.T) {
 	of := func(phase etcdv1alpha2.EtcdSnapshotPhase) *etcdv1alpha2.EtcdSnapshot {
 		return &etcdv1alpha2.EtcdSnapshot{Status: etcdv1alpha2.EtcdSnapshotStatus{Phase: phase}}
 	}
-	running, complete, failed, leaving := of(etcdv1alpha2.SnapshotStarted), of(etcdv1alpha2.SnapshotComplete), of(etcdv1alpha2.SnapshotFailed), of("")
+	running, complete, failed, leaving := of(etcdv1alpha2.SnapshotStarted), of(etcdv1alpha2.SnapshotComplete),
+		of(etcdv1alpha2.SnapshotFailed), of("")
 	leaving.DeletionTimestamp = &metav1.Time{Time: time.Now()}
-	wakes := freed()
-	require.False(t, wakes.Create(event.CreateEvent{Object: complete, IsInInitialList: true}), "the process starts")
-	require.False(t, wakes.Update(event.UpdateEvent{ObjectOld: complete, ObjectNew: complete}), "the cache repeats it")
-	require.False(t, wakes.Update(event.UpdateEvent{ObjectOld: of(""), ObjectNew: running}))
-	require.False(t, wakes.Delete(event.DeleteEvent{Object: complete}), "it goes with its job")
+	enqueues := slotFreed()
+	require.False(t, enqueues.Create(event.CreateEvent{Object: complete, IsInInitialList: true}), "the process starts")
+	require.False(t, enqueues.Update(event.UpdateEvent{ObjectOld: complete, ObjectNew: complete}), "a resync")
+	require.False(t, enqueues.Update(event.UpdateEvent{ObjectOld: of(""), ObjectNew: running}))
+	require.False(t, enqueues.Delete(event.DeleteEvent{Object: complete}), "it is deleted with its job")
 	for _, end := range []*etcdv1alpha2.EtcdSnapshot{complete, failed, leaving} {
-		require.True(t, wakes.Update(event.UpdateEvent{ObjectOld: running, ObjectNew: end}))
+		require.True(t, enqueues.Update(event.UpdateEvent{ObjectOld: running, ObjectNew: end}))
 	}
-	require.True(t, wakes.Delete(event.DeleteEvent{Object: running}))
+	require.True(t, enqueues.Delete(event.DeleteEvent{Object: running}))
 }
 
-// What ended long ago is among what a pass looks at in all namespaces, so it must not be copied.
-func TestLooksAtAllNamespacesCopyNothing(t *testing.T) {
-	s := newStage(t)
-	looks, copies := 0, 0
+// Cluster-wide lists include old objects, so they must not be deep-copied.
+func TestClusterWideListsAreNotCopied(t *testing.T) {
+	s := newFixture(t)
+	lists, copies := 0, 0
 	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 			if o := (&client.ListOptions{}).ApplyOptions(opts); o.Namespace == "" {
-				looks++
+				lists++
 				if !ptr.Deref(o.UnsafeDisableDeepCopy, false) {
 					copies++
 				}
@@ -356,8 +358,8 @@ func TestLooksAtAllNamespacesCopyNothing(t *testing.T) {
 			return c.List(ctx, list, opts...)
 		},
 	}))
-	s.rest(s.job("nightly"))
-	require.Positive(t, looks)
+	s.converge(s.job("nightly"))
+	require.Positive(t, lists)
 	s.r.nextForSlot(t.Context(), nil)
 	require.Zero(t, copies)
 }

@@ -1,4 +1,4 @@
-// Package backupjob runs BackupJobs of the Etcd strategy: one EtcdSnapshot and one Backup for each. STATES.md lists the states with their predicates.
+// Package backupjob runs the BackupJobs of the Etcd strategy. Each creates one EtcdSnapshot and one Backup. See STATES.md.
 package backupjob
 
 import (
@@ -7,22 +7,25 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lastbackup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Defaults of the limits. The deadline leaves the operator's own 30 minutes for a snapshot Job, and a while for what comes before it.
+// Default limits. The deadline covers the operator's 30 minutes for a snapshot Job, and the steps before it.
 const (
 	DefaultDeadline    = 45 * time.Minute
 	DefaultMaxRunning  = 10
@@ -30,85 +33,95 @@ const (
 	defaultQuorumGrace = 2 * time.Minute
 )
 
-// Reconciler runs BackupJobs. Deadline and MaxRunning have the defaults above where they are 0.
+// Reconciler runs BackupJobs. If Deadline or MaxRunning is 0, its default applies.
 type Reconciler struct {
 	client.Client // reads from a cache, unstructured objects too
-	// APIReader reads from the API server: Secrets, and what must not be stale.
+	// APIReader reads Secrets, and objects that must not be stale.
 	APIReader client.Reader
-	// Backups knows by their metadata which Backups there are. It may be behind.
+	// Backups is a cache of Backup metadata.
 	Backups client.Reader
 	Events  events.EventRecorder
 	Etcd    etcd.Dialer
-	// Credentials brings the platform's S3 credentials to the namespaces of jobs; nil does not.
+	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
 	Credentials *credentials.Copier
-	// MendCertificates lets snapshots add a name to a server certificate that lacks it.
+	// FixCertificates allows adding a missing name to a server certificate.
 	MendCertificates bool
-	// Store is asked why a snapshot fails.
+	// Store is probed to diagnose a failing snapshot.
 	Store snapshots.Store
-	// Locks of the applications. Its Leases may come from a cache.
+	// Locks holds the applications' locks. It may read Leases from a cache.
 	Locks *lock.Store
-	// Leases, where set, is the cache whose Leases wake the runs that wait.
+	// Leases, if set, is watched for released locks.
 	Leases cache.Cache
 	Now    func() time.Time
-	// Deadline of a run, from its startedAt.
+	// Deadline of a job, from its startedAt.
 	Deadline time.Duration
-	// MaxRunning snapshots may be under way at once, over all namespaces.
+	// MaxRunning limits concurrent snapshots, over all namespaces.
 	MaxRunning int
-	// QueueLimit is how long a run waits for the lock before it starts; 0 means 24 hours.
+	// QueueLimit is how long a job may wait for the lock before it starts; 0 means 24 hours.
 	QueueLimit time.Duration
 	// Concurrency of reconciles.
 	Concurrency int
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	slots  slots
-	stores stores
-	ages   lastbackup.Ages
-	looks  credentials.Looks
-	// flux and apps tell whether HelmReleases and Cozystack's own application API are served.
+	slots       slots
+	stores      stores
+	lastBackups lastbackup.Ages
+	secretCache credentials.Looks
+	// flux and apps report whether HelmReleases and Cozystack's application API are served.
 	flux, apps bool
 
 	once      sync.Once
 	operation statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]
 }
 
-// reconcileContext is one look at a BackupJob.
+// reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
 	observation
 	job *backupsv1alpha1.BackupJob
 }
 
-// Reconcile makes one pass over one BackupJob.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.init)
 	return r.operation.Reconcile(ctx, req)
 }
 
-func (r *Reconciler) assemble() {
+func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
 		Client: r.Client, Now: r.Now, Table: Table,
 		New: func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
 		Status: func(job *backupsv1alpha1.BackupJob) statemachine.Status {
 			s := &job.Status
-			return statemachine.Status{Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
+			return statemachine.Status{
+				Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message,
+				Conditions: &s.Conditions,
+			}
 		},
-		Observe: r.look,
+		Observe: func(ctx context.Context, job *backupsv1alpha1.BackupJob) (Observed, *reconcileContext, error) {
+			o, err := r.observe(ctx, job)
+			return o.state, &reconcileContext{r, o, job}, err
+		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
-			OnObserveError: unread, ObserveDeadline: unreadDeadline, Abandon: abandon,
-			OnActionError: overcome, UpdateStatus: show, AfterStatusPatch: r.tell, Deadline: Observed.lookBy,
+			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
+			OnActionError: onActionError, UpdateStatus: updateStatus, AfterStatusPatch: r.report, Deadline: Observed.requeueDeadline,
 		},
 	}
-}
-
-func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.BackupJob) (Observed, *reconcileContext, error) {
-	o, err := r.observe(ctx, job)
-	return o.seen, &reconcileContext{r, o, job}, err
 }
 
 func (r *Reconciler) limits() Limits {
 	return Limits{
-		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, Quiet: snapshots.Quiet,
+		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, SlowAfter: snapshots.Quiet,
 		MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning), Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
 	}
+}
+
+// StartedBy returns a job and the driver that started it.
+func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
+	job := &backupsv1alpha1.BackupJob{}
+	if r.Get(ctx, key, job) != nil || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
+		return nil, cozystack.Nobody
+	}
+	return job, cozystack.BackupJobBy(job)
 }

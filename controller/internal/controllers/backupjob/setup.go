@@ -25,34 +25,35 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager watches BackupJobs, what they make, and everything that they may wait for, except Secrets. Whether HelmReleases and Cozystack's
-// application API are served is looked up here, once: where either comes
-// later, the process ends and starts anew.
+// SetupWithManager watches BackupJobs, their snapshots, and everything they may wait for except Secrets. It checks only once whether
+// HelmReleases and Cozystack's application API are served: the process restarts if either is installed later.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.flux = served(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 	r.apps = served(mgr.GetRESTMapper(), location.ApplicationKind)
-	inNamespace := func(_ context.Context, o client.Object) []client.ListOption {
-		return []client.ListOption{client.InNamespace(o.GetNamespace())}
-	}
-	everywhere := func(context.Context, client.Object) []client.ListOption { return nil }
+	inNamespace := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
+		return r.waitingJobs(ctx, client.InNamespace(o.GetNamespace()))
+	})
+	everywhere := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
+		return r.waitingJobs(ctx)
+	})
 	b := ctrl.NewControllerManagedBy(mgr).Named("backupjob").
-		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(ofEtcd())).
+		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
-		Watches(&backupsv1alpha1.BackupJob{}, r.waiting(inNamespace), builder.WithPredicates(passed())).
-		Watches(&etcdv1alpha2.EtcdSnapshot{}, handler.EnqueueRequestsFromMapFunc(r.nextForSlot), builder.WithPredicates(freed())).
-		Watches(etcdv1alpha2.WholeCluster(), r.waiting(inNamespace)).
-		Watches(&etcdv1alpha2.EtcdMember{}, r.waiting(inNamespace)).
-		Watches(&backupsv1alpha1.RestoreJob{}, r.waiting(inNamespace)).
-		Watches(&backupsv1alpha1.BackupClass{}, r.waiting(everywhere)).
-		Watches(&strategyv1alpha1.Etcd{}, r.waiting(everywhere))
+		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(leftQueue())).
+		Watches(&etcdv1alpha2.EtcdSnapshot{}, handler.EnqueueRequestsFromMapFunc(r.nextForSlot), builder.WithPredicates(slotFreed())).
+		Watches(etcdv1alpha2.WholeCluster(), inNamespace).
+		Watches(&etcdv1alpha2.EtcdMember{}, inNamespace).
+		Watches(&backupsv1alpha1.RestoreJob{}, inNamespace).
+		Watches(&backupsv1alpha1.BackupClass{}, everywhere).
+		Watches(&strategyv1alpha1.Etcd{}, everywhere)
 	if r.flux {
-		b = b.Watches(fluxv2.WholeRelease(), r.waiting(inNamespace))
+		b = b.Watches(fluxv2.WholeRelease(), inNamespace)
 	}
 	if r.Leases != nil {
-		b = b.WatchesRawSource(r.leases())
+		b = b.WatchesRawSource(r.leaseSource())
 	}
-	r.ages.Client, r.ages.Reader, r.ages.Now, r.ages.Flux = r.Client, r.APIReader, r.Now, r.flux
-	if err := r.ages.SetupWithManager(mgr, r.wrap); err != nil {
+	r.lastBackups.Client, r.lastBackups.Reader, r.lastBackups.Now, r.lastBackups.Flux = r.Client, r.APIReader, r.Now, r.flux
+	if err := r.lastBackups.SetupWithManager(mgr, r.wrap); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r))
@@ -65,16 +66,15 @@ func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
 	return r.Wrap(inner)
 }
 
-// ofEtcd lets the BackupJobs of etcds through, which are all that is ours.
-func ofEtcd() predicate.Predicate {
+func isEtcdJob() predicate.Predicate {
 	return predicate.NewPredicateFuncs(func(o client.Object) bool {
 		job, ok := o.(*backupsv1alpha1.BackupJob)
 		return ok && backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 	})
 }
 
-// passed lets BackupJobs through that keep nobody behind them any longer.
-func passed() predicate.Predicate {
+// leftQueue accepts the updates after which a job no longer blocks others.
+func leftQueue() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		UpdateFunc:  lock.LetsPass,
@@ -82,14 +82,14 @@ func passed() predicate.Predicate {
 	}
 }
 
-// freed lets the ends of snapshots through: each frees a slot, once. One that has ended and then leaves the cache frees nothing.
-func freed() predicate.Predicate {
+// slotFreed accepts one event per snapshot: the one that ends it. A finished snapshot that leaves the cache frees no slot.
+func slotFreed() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc: func(event.CreateEvent) bool { return false },
 		UpdateFunc: func(e event.UpdateEvent) bool {
 			was, ok := e.ObjectOld.(*etcdv1alpha2.EtcdSnapshot)
 			is, ok2 := e.ObjectNew.(*etcdv1alpha2.EtcdSnapshot)
-			return ok && ok2 && underWay(was) && !underWay(is)
+			return ok && ok2 && inProgress(was) && !inProgress(is)
 		},
 		DeleteFunc: func(e event.DeleteEvent) bool {
 			s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
@@ -99,23 +99,18 @@ func freed() predicate.Predicate {
 	}
 }
 
-// waiting enqueues the jobs that have no snapshot yet, among those that the options select. It reads the cache.
-func (r *Reconciler) waiting(options func(context.Context, client.Object) []client.ListOption) handler.EventHandler {
-	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		return r.waitingIn(ctx, options(ctx, o)...)
-	})
-}
-
-func (r *Reconciler) waitingIn(ctx context.Context, options ...client.ListOption) []reconcile.Request {
+// waitingJobs returns the cached jobs that have no snapshot yet.
+func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOption) []reconcile.Request {
 	var jobs backupsv1alpha1.BackupJobList
-	if err := r.List(ctx, &jobs, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // they are only read
+	if err := r.List(ctx, &jobs, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // read-only
 		log.FromContext(ctx).Error(err, "list BackupJobs")
 		return nil
 	}
 	var requests []reconcile.Request
 	for i := range jobs.Items {
 		st := jobs.Items[i].Status
-		if !backupstrategy.IsEtcdApplication(jobs.Items[i].Spec.ApplicationRef) || st.Phase.Terminal() || meta.FindStatusCondition(st.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil {
+		if !backupstrategy.IsEtcdApplication(jobs.Items[i].Spec.ApplicationRef) || st.Phase.Terminal() ||
+			meta.FindStatusCondition(st.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil {
 			continue
 		}
 		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&jobs.Items[i])})
@@ -123,7 +118,7 @@ func (r *Reconciler) waitingIn(ctx context.Context, options ...client.ListOption
 	return requests
 }
 
-// served tells whether the API server has the kind. A server that cannot be asked counts as one that has it, so that nothing is left out by mistake.
+// served reports whether the API server serves the kind. A discovery error counts as yes, so that no watch is skipped by mistake.
 func served(mapper meta.RESTMapper, gvk schema.GroupVersionKind) bool {
 	_, err := mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	return !meta.IsNoMatchError(err)

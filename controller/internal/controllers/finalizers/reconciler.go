@@ -1,5 +1,5 @@
-// Package finalizers lets go of Backups and RestoreJobs that Cozystack's own driver would hold for ever: it puts finalizers on all of them, and where it is
-// gone nobody takes them off. The driver never deletes anything from S3, so nothing is lost with them.
+// Package finalizers removes the finalizers that Cozystack's built-in driver leaves on Backups and RestoreJobs, which would block their
+// deletion once that driver is uninstalled. The driver never deletes anything from S3, so no cleanup is skipped.
 package finalizers
 
 import (
@@ -23,24 +23,24 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups;restorejobs,verbs=get;list;watch;patch
 
-// Reconciler takes Cozystack's finalizers off objects of the Etcd strategy that are being deleted. Wrap must hold it back while that driver is alive.
+// Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Wrap must suspend it while the built-in driver
+// is running.
 type Reconciler struct {
 	client.Client
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// stock are the finalizers of Cozystack's driver.
-var stock = []string{backupsv1alpha1.CozystackCleanupFinalizer, backupsv1alpha1.CozystackVeleroCleanupFinalizer}
-
-func held(o client.Object) bool {
-	return !o.GetDeletionTimestamp().IsZero() && slices.ContainsFunc(o.GetFinalizers(), isStock)
+func isBlocked(o client.Object) bool {
+	return !o.GetDeletionTimestamp().IsZero() && slices.ContainsFunc(o.GetFinalizers(), isCozystackFinalizer)
 }
 
-func isStock(f string) bool { return slices.Contains(stock, f) }
+func isCozystackFinalizer(f string) bool {
+	return f == backupsv1alpha1.CozystackCleanupFinalizer || f == backupsv1alpha1.CozystackVeleroCleanupFinalizer
+}
 
 // SetupWithManager starts one controller for each of the two kinds.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	deleted := builder.WithPredicates(predicate.NewPredicateFuncs(held))
+	deleted := builder.WithPredicates(predicate.NewPredicateFuncs(isBlocked))
 	backups := ctrl.NewControllerManagedBy(mgr).Named("backup").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, deleted)
 	if err := ratelimit.Complete(backups, controller.Options{}, r.wrap(r.reconcileBackup)); err != nil {
 		return err
@@ -64,10 +64,11 @@ func (r *Reconciler) reconcileBackup(ctx context.Context, req ctrl.Request) (ctr
 	if !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) {
 		return ctrl.Result{}, nil
 	}
-	return ctrl.Result{}, r.release(ctx, b)
+	return ctrl.Result{}, r.removeFinalizers(ctx, b)
 }
 
-// reconcileRestoreJob knows the strategy from the Backup, or, where that is gone, the application from the job. One that tells neither would keep its namespace for ever.
+// reconcileRestoreJob identifies an etcd restore by its Backup's strategy or, without a Backup, by its target. A job with neither is
+// included, because it would block the deletion of its namespace forever.
 func (r *Reconciler) reconcileRestoreJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	j := &backupsv1alpha1.RestoreJob{}
 	if err := r.Get(ctx, req.NamespacedName, j); err != nil {
@@ -79,25 +80,26 @@ func (r *Reconciler) reconcileRestoreJob(ctx context.Context, req ctrl.Request) 
 		return ctrl.Result{}, fmt.Errorf("read Backup %q: %w", j.Spec.BackupRef.Name, err)
 	}
 	target := j.Spec.TargetApplicationRef
-	if (err == nil && backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef)) || (err != nil && (target == nil || backupstrategy.IsEtcdApplication(*target))) {
-		return ctrl.Result{}, r.release(ctx, j)
+	if (err == nil && backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef)) ||
+		(err != nil && (target == nil || backupstrategy.IsEtcdApplication(*target))) {
+		return ctrl.Result{}, r.removeFinalizers(ctx, j)
 	}
 	return ctrl.Result{}, nil
 }
 
-// release takes off Cozystack's finalizers and no others.
-func (r *Reconciler) release(ctx context.Context, o client.Object) error {
-	if !held(o) {
+// removeFinalizers removes only Cozystack's finalizers.
+func (r *Reconciler) removeFinalizers(ctx context.Context, o client.Object) error {
+	if !isBlocked(o) {
 		return nil
 	}
 	before := o.DeepCopyObject().(client.Object) //nolint:errcheck,forcetypeassert // a copy of a client.Object is one
-	o.SetFinalizers(slices.DeleteFunc(slices.Clone(o.GetFinalizers()), isStock))
+	o.SetFinalizers(slices.DeleteFunc(slices.Clone(o.GetFinalizers()), isCozystackFinalizer))
 	err := r.Patch(ctx, o, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return nil // gone, or a newer version is on its way
+		return nil // deleted, or the newer version triggers another reconcile
 	}
 	if err == nil {
-		log.FromContext(ctx).Info("took off the finalizers of Cozystack's driver, which is gone", "name", o.GetName())
+		log.FromContext(ctx).Info("removed the finalizers of Cozystack's built-in driver, which is not running", "name", o.GetName())
 	}
 	return err
 }

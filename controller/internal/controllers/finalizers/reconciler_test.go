@@ -29,7 +29,7 @@ import (
 
 var platform *env.Env
 
-// TestMain starts one control plane and the two small controllers around the backup kinds.
+// TestMain starts a control plane with the finalizers and strategy controllers.
 func TestMain(m *testing.M) {
 	os.Exit(run(m))
 }
@@ -38,12 +38,14 @@ func run(m *testing.M) int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var err error
-	platform, err = env.Start(ctx, env.Options{Name: "backup", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true, NoS3: true})
+	platform, err = env.Start(ctx, env.Options{Name: "backup", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true,
+		NoS3: true})
 	if err != nil {
 		panic(err)
 	}
 	defer platform.Stop()
-	mgr, err := ctrl.NewManager(platform.Config, ctrl.Options{Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}})
+	mgr, err := ctrl.NewManager(platform.Config,
+		ctrl.Options{Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}})
 	if err != nil {
 		panic(err)
 	}
@@ -58,14 +60,14 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-func meta1(name string, finalizers ...string) metav1.ObjectMeta {
+func objectMeta(name string, finalizers ...string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: "default", Name: name, Finalizers: finalizers}
 }
 
 func etcdBackup(name, kind string, finalizers ...string) *backupsv1alpha1.Backup {
 	ref := backupstrategy.StrategyRef("s")
 	ref.Kind = kind
-	return &backupsv1alpha1.Backup{ObjectMeta: meta1(name, finalizers...), Spec: backupsv1alpha1.BackupSpec{
+	return &backupsv1alpha1.Backup{ObjectMeta: objectMeta(name, finalizers...), Spec: backupsv1alpha1.BackupSpec{
 		ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, StrategyRef: ref, TakenAt: metav1.Now(),
 	}}
 }
@@ -78,21 +80,23 @@ func gone(t *testing.T, o client.Object) func() bool {
 
 func restore(name, backupName, kind string) *backupsv1alpha1.RestoreJob {
 	return &backupsv1alpha1.RestoreJob{
-		ObjectMeta: meta1(name, backupsv1alpha1.CozystackCleanupFinalizer),
+		ObjectMeta: objectMeta(name, backupsv1alpha1.CozystackCleanupFinalizer),
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: backupName}, TargetApplicationRef: &corev1.TypedLocalObjectReference{Kind: kind, Name: "x"},
 		},
 	}
 }
 
-func TestC60FinalizersOfADriverThatIsGone(t *testing.T) {
+func TestFinalizersOfAnUninstalledDriverAreRemoved(t *testing.T) {
 	c := platform.Client
 	ours := etcdBackup("ours", "Etcd", backupsv1alpha1.CozystackCleanupFinalizer, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
 	shared := etcdBackup("shared", "Etcd", backupsv1alpha1.CozystackCleanupFinalizer, "example.org/audit")
 	other := etcdBackup("other", "Postgres", backupsv1alpha1.CozystackCleanupFinalizer)
 	alive := etcdBackup("alive", "Etcd", backupsv1alpha1.CozystackCleanupFinalizer)
-	released := []*backupsv1alpha1.RestoreJob{restore("by-backup", "alive", "Postgres"), restore("by-target", "nowhere", "Etcd"), restore("by-nothing", "nowhere", "")}
-	released[2].Spec.TargetApplicationRef = nil // whatever it was of, only the driver that is gone would let go of it
+	released := []*backupsv1alpha1.RestoreJob{
+		restore("by-backup", "alive", "Postgres"), restore("by-target", "nowhere", "Etcd"), restore("by-nothing", "nowhere", ""),
+	}
+	released[2].Spec.TargetApplicationRef = nil // its kind is unknown, and nothing else would remove the finalizer
 	keptJobs := []*backupsv1alpha1.RestoreJob{restore("not-ours", "other", "Etcd"), restore("unknown", "nowhere", "Postgres")}
 	for _, o := range []client.Object{ours, shared, other, alive, released[0], released[1], released[2], keptJobs[0], keptJobs[1]} {
 		require.NoError(t, c.Create(t.Context(), o))
@@ -101,7 +105,7 @@ func TestC60FinalizersOfADriverThatIsGone(t *testing.T) {
 			_ = c.Delete(context.Background(), o)
 		})
 	}
-	// Those that are kept go first: once the others are gone, they have been looked at.
+	// Delete the ones that stay first: when the others are gone, they have been reconciled too.
 	for _, o := range []client.Object{keptJobs[0], keptJobs[1], released[0], released[1], released[2], other, ours, shared} {
 		require.NoError(t, c.Delete(t.Context(), o))
 	}
@@ -120,13 +124,16 @@ func TestC60FinalizersOfADriverThatIsGone(t *testing.T) {
 	}
 }
 
-func TestC23StrategyShowsABadTemplate(t *testing.T) {
+func TestStrategyReportsAnInvalidTemplate(t *testing.T) {
 	c := platform.Client
 	s := &strategyv1alpha1.Etcd{
 		ObjectMeta: metav1.ObjectMeta{Name: "s"},
-		Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
-			Endpoint: "https://s3.example", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/", CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "creds"},
-		}}}},
+		Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
+			Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
+				Endpoint: "https://s3.example", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/",
+				CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "creds"},
+			}},
+		}},
 	}
 	require.NoError(t, c.Create(t.Context(), s))
 	t.Cleanup(func() { _ = c.Delete(context.Background(), s) })

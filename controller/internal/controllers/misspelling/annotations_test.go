@@ -23,7 +23,8 @@ import (
 func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
 	e, namespace := controlPlane.Env(t), controlPlane.Namespace(t)
 	mgr, err := ctrl.NewManager(e.Config, ctrl.Options{
-		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(t, err)
 	recorder := events.NewFakeRecorder(100)

@@ -1,5 +1,5 @@
-// Package misspelling tells who means an etcd, and names it by a kind that nobody backs up, what to write: Cozystack's own driver says only that its class has no row for that
-// kind, and Plans are not looked at before their first run. It also reports misspelled annotations.
+// Package misspelling reports misspelled annotations, and application references that mean an etcd but use the wrong kind. Cozystack's
+// built-in driver reports only that the class has no such entry, and does not check Plans before their first run.
 package misspelling
 
 import (
@@ -26,13 +26,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// recent is how old the end of a job may be that is still told of: a controller that starts anew finds all there are.
+// recent limits events to recently finished jobs, because a restarted controller sees all of them again.
 const recent = time.Hour
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;plans;backupclasses,verbs=get;list;watch
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status,verbs=patch
 
-// Reconciler looks at BackupJobs and Plans, whoever runs them.
+// Reconciler checks BackupJobs and Plans, whichever controller runs them.
 type Reconciler struct {
 	client.Client
 	Events events.EventRecorder
@@ -51,12 +51,13 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return false
 	})
 	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
-	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
+	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").For(&backupsv1alpha1.Plan{},
+		builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
 	return errors.Join(ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)),
 		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.plan)), r.watchAnnotations(mgr))
 }
 
-// backupJob fails a job that nobody has failed yet, and tells of one that has ended, as its message may be of somebody who does not know etcds.
+// backupJob fails an unfinished job. A finished one gets an event, because its message may come from another driver.
 func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, req.NamespacedName, job); err != nil || !job.DeletionTimestamp.IsZero() {
@@ -69,15 +70,16 @@ func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	now := metav1.NewTime(r.Now())
 	if job.Status.Phase.Terminal() {
 		if end := job.Status.CompletedAt; end == nil || now.Sub(end.Time) < recent {
-			r.tell(job, advice)
+			r.warn(job, advice)
 		}
 		return ctrl.Result{}, nil
 	}
 	after := job.DeepCopy()
 	after.Status.Phase, after.Status.CompletedAt, after.Status.Message = backupsv1alpha1.BackupJobFailed, &now, advice
-	status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s", advice)
+	status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s",
+		advice)
 	_, err = status.Patch(ctx, r.Client, job, after)
-	if apierrors.IsConflict(err) { // a newer one is on its way
+	if apierrors.IsConflict(err) { // the newer version triggers another reconcile
 		err = nil
 	}
 	return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -90,16 +92,16 @@ func (r *Reconciler) plan(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 	}
 	advice, err := r.advice(ctx, plan.Spec.BackupClassName, plan.Spec.ApplicationRef)
 	if err == nil && advice != "" {
-		r.tell(plan, advice)
+		r.warn(plan, advice)
 	}
 	return ctrl.Result{}, err
 }
 
-func (r *Reconciler) tell(about client.Object, advice string) {
-	r.Events.Eventf(about, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonApplicationUnsupported, "Backup", "%s", advice)
+func (r *Reconciler) warn(object client.Object, advice string) {
+	r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonApplicationUnsupported, "Backup", "%s", advice)
 }
 
-// advice is empty where the class has a row for that kind: then somebody serves it.
+// advice returns the correction. It is empty if the class has an entry for the kind, because another driver then handles it.
 func (r *Reconciler) advice(ctx context.Context, name string, ref corev1.TypedLocalObjectReference) (string, error) {
 	class := &backupsv1alpha1.BackupClass{}
 	if err := r.Get(ctx, client.ObjectKey{Name: name}, class); client.IgnoreNotFound(err) != nil {
@@ -108,6 +110,6 @@ func (r *Reconciler) advice(ctx context.Context, name string, ref corev1.TypedLo
 	if _, err := backupstrategy.Resolve(class, ref); err == nil {
 		return "", nil
 	}
-	return fmt.Sprintf("spec.applicationRef: nobody backs up kind %q of group %q; for an etcd, write kind %s and apiGroup %s",
+	return fmt.Sprintf("spec.applicationRef: unsupported kind %q in group %q; for an etcd, use kind %s and apiGroup %s",
 		ref.Kind, ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.EtcdApplicationKind, backupsv1alpha1.DefaultApplicationGroup), nil
 }

@@ -27,17 +27,19 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// Who writes EtcdCluster or etcd for the application hears what to write, also where Cozystack's driver has failed the job before, and of a Plan whoever runs it.
-func TestWhoMisnamesAnEtcdIsTold(t *testing.T) {
+// Jobs and Plans with kind EtcdCluster or etcd get the correction, even if Cozystack's driver has already failed the job.
+func TestWrongApplicationKindIsReported(t *testing.T) {
 	c, ns, ctx := controlPlane.Env(t).Client, controlPlane.Namespace(t), t.Context()
 	recorder, now := events.NewFakeRecorder(10), time.Now().Truncate(time.Second)
 	r := &Reconciler{Client: c, Events: recorder, Now: func() time.Time { return now }}
-	row := func(kind string) backupsv1alpha1.BackupClassStrategy {
-		return backupsv1alpha1.BackupClassStrategy{StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}}
+	entry := func(kind string) backupsv1alpha1.BackupClassStrategy {
+		return backupsv1alpha1.BackupClassStrategy{
+			StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind},
+		}
 	}
 	for name, kind := range map[string]string{"daily": "Etcd", "others": "EtcdCluster"} {
 		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{row(kind)}
+		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry(kind)}
 		require.NoError(t, c.Create(ctx, class))
 	}
 	job := func(name, kind, class string, status backupsv1alpha1.BackupJobStatus) *backupsv1alpha1.BackupJob {
@@ -52,14 +54,16 @@ func TestWhoMisnamesAnEtcdIsTold(t *testing.T) {
 		require.NoError(t, c.Get(ctx, client.ObjectKeyFromObject(j), j))
 		return j
 	}
-	const advice = `for an etcd, write kind Etcd and apiGroup apps.cozystack.io`
-	j := job("nobodys", "EtcdCluster", "daily", backupsv1alpha1.BackupJobStatus{})
+	const advice = `for an etcd, use kind Etcd and apiGroup apps.cozystack.io`
+	j := job("unsupported", "EtcdCluster", "daily", backupsv1alpha1.BackupJobStatus{})
 	require.Equal(t, backupsv1alpha1.BackupJobFailed, j.Status.Phase)
-	require.Equal(t, `spec.applicationRef: nobody backs up kind "EtcdCluster" of group ""; `+advice, j.Status.Message)
+	require.Equal(t, `spec.applicationRef: unsupported kind "EtcdCluster" in group ""; `+advice, j.Status.Message)
 	require.Empty(t, recorder.Events)
 
 	ended := func(at time.Time) backupsv1alpha1.BackupJobStatus {
-		return backupsv1alpha1.BackupJobStatus{Phase: backupsv1alpha1.BackupJobFailed, CompletedAt: &metav1.Time{Time: at}, Message: "does not bind a strategy"}
+		return backupsv1alpha1.BackupJobStatus{
+			Phase: backupsv1alpha1.BackupJobFailed, CompletedAt: &metav1.Time{Time: at}, Message: "does not bind a strategy",
+		}
 	}
 	require.Equal(t, "does not bind a strategy", job("failed", "etcd", "daily", ended(now)).Status.Message)
 	require.Contains(t, <-recorder.Events, advice)
@@ -73,5 +77,5 @@ func TestWhoMisnamesAnEtcdIsTold(t *testing.T) {
 	require.NoError(t, c.Create(ctx, plan))
 	_, err := r.plan(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(plan)})
 	require.NoError(t, err)
-	require.True(t, strings.Contains(<-recorder.Events, `kind "Etcd" of group "etcd-operator.cozystack.io"; `+advice))
+	require.True(t, strings.Contains(<-recorder.Events, `kind "Etcd" in group "etcd-operator.cozystack.io"; `+advice))
 }

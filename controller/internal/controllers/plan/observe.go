@@ -24,91 +24,91 @@ import (
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
 	s := Observed{
-		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Ours: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
+		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
 		Application: plan.Spec.ApplicationRef.Name,
 	}
-	if s.Deleting || !s.Ours {
+	if s.Deleting || !s.Supported {
 		return s, nil
 	}
 	ticks, err := parse(plan.Spec.Schedule)
 	if err == nil {
-		err = roomForRuns(plan.Name, s.Now)
+		err = validateName(plan.Name, s.Now)
 	}
 	if err != nil {
-		s.Schedule = err.Error()
-		return s, nil //nolint:nilerr // a fact about the Plan, not a failure to observe it
+		s.Invalid = err.Error()
+		return s, nil //nolint:nilerr // an invalid schedule is observed state, not a read error
 	}
-	if ticks.late, err = r.late(ctx, plan); err != nil {
+	if ticks.maxDelay, err = r.maxDelay(ctx, plan); err != nil {
 		return s, err
 	}
-	handled := promisedSince(plan, ticks, handledUpTo(plan, s.Now), s.Now)
-	s.Next, s.Due, s.Missed = ticks.after(s.Now), ticks.due(handled, s.Now), ticks.missed(handled, s.Now)
-	if lost := overruled(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
+	handled := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
+	s.Next, s.Due, s.Missed = ticks.After(s.Now), ticks.due(handled, s.Now), ticks.missed(handled, s.Now)
+	if lost := supersededRun(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
 		s.Due, s.Missed = time.Time{}, lost
 	}
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Reason == backupsv1alpha1.ReasonRetrying {
-		s.Trouble = c.Message
+	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil &&
+		c.Reason == backupsv1alpha1.ReasonRetrying {
+		s.LastError = c.Message
 	}
 	if !s.Due.IsZero() {
 		s.Job, s.Jitter = jobName(plan.Name, s.Due), ticks.jitter(plan.UID, s.Due)
 	}
 	last, err := r.observeRuns(ctx, plan, &s)
-	if last.After(handled) { // Cozystack's controller made them until now, and has left no word of it in the Plan
+	if last.After(handled) { // Cozystack's controller has been running the Plan, and writes no LastRun
 		s.Missed = ticks.missed(last, s.Now)
 	}
 	if err != nil || s.Active != "" {
-		return s, err // a restore takes the cluster away for a while
+		return s, err // the cluster may be absent during a restore
 	}
 	state, err := cozystack.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
-	s.Gone, s.Parked = state == cozystack.Gone, state == cozystack.Parked
+	s.Gone, s.ScaledToZero = state == cozystack.Gone, state == cozystack.Parked
 	return s, err
 }
 
-// late is how late a run may start. The class may let one be made up for that nobody could make in time.
-func (r *Reconciler) late(ctx context.Context, plan *backupsv1alpha1.Plan) (time.Duration, error) {
+// maxDelay returns how late a run may start, taking schedule.catchUp into account.
+func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (time.Duration, error) {
 	class, parameters := &backupsv1alpha1.BackupClass{}, map[string]string{}
 	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
 		if err := r.Get(ctx, client.ObjectKey{Name: plan.Spec.BackupClassName}, class); client.IgnoreNotFound(err) != nil {
 			return 0, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
 		}
 	}
-	if row, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
-		parameters = row.Parameters
+	if entry, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
+		parameters = entry.Parameters
 	}
 	schedule, err := backupstrategy.ParseSchedule(parameters, plan.Annotations)
 	if err != nil {
-		log.FromContext(ctx).Error(err, "a run is not made up for")
+		log.FromContext(ctx).Error(err, "invalid schedule parameters; missed runs are not caught up")
 	}
 	return max(missedAfter, schedule.CatchUp), nil
 }
 
-// handledUpTo is the time up to which ticks are dealt with; those from before the plan's creation never were its own.
+// handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
 func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
-	created := believable(plan.CreationTimestamp.Time, now)
+	created := clampFuture(plan.CreationTimestamp.Time, now)
 	c := meta.FindStatusCondition(plan.Status.Conditions, ConditionLastRun)
 	if c == nil {
 		return created
 	}
 	last, err := parseLastRun(c.Message)
-	last = believable(last, now)
+	last = clampFuture(last, now)
 	if err != nil || last.Before(created) {
 		return created
 	}
 	return last
 }
 
-// believable is a time that was written down, unless it lies in the future. That one was written under a wrong clock, the API server's or ours: to believe it
-// would stop the plan until then.
-func believable(written, now time.Time) time.Time {
+// clampFuture replaces a stored time in the future. It comes from a wrong clock, and would suspend the Plan until then.
+func clampFuture(written, now time.Time) time.Time {
 	if written.After(now.Add(missedAfter)) {
 		return now.Add(-missedAfter)
 	}
 	return written
 }
 
-// promisedSince moves the time up to which ticks are dealt with over those that nobody was promised: they are of a schedule that the plan did not have then, or
-// of a time in which it said that it makes no runs. To call them missed would raise an alarm for each edit. What was promised stands in Ready.
-func promisedSince(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
+// skipUnannounced advances handled past the ticks that Ready never announced, because the schedule was different or the Plan was stalled.
+// Counting them as missed would fire an alert on every edit.
+func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
 	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready == nil {
 		return handled
@@ -117,14 +117,14 @@ func promisedSince(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time
 	next, err := parseNextRun(ready.Message)
 	switch {
 	case ready.Reason == backupsv1alpha1.ReasonScheduleInvalid:
-		from = now // the correction is what wakes us: what the new schedule names from before it was never due
+		from = now // the schedule was just corrected, so its earlier ticks were never due
 	case ready.Reason == backupsv1alpha1.ReasonApplicationNotFound:
 		from = now.Add(-missedAfter)
 	case err != nil:
 	case !next.After(now):
 		from = next.Add(-time.Nanosecond)
-	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.after(now)): // any other was promised under a wrong clock
-		from = now
+	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.After(now)):
+		from = now // any other future time was announced with a wrong clock
 	}
 	if from.After(handled) {
 		return from
@@ -132,28 +132,28 @@ func promisedSince(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time
 	return handled
 }
 
-// overruled is a run that was promised and not made before an edit gave the plan another schedule; zero if there is none. That schedule's own times from before
-// the edit are no substitute for it.
-func overruled(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.Time {
+// supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Earlier ticks of the new
+// schedule do not replace it.
+func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.Time {
 	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready == nil || ready.ObservedGeneration == plan.Generation {
 		return time.Time{}
 	}
 	next, err := parseNextRun(ready.Message)
-	if err != nil || now.Sub(next) < maxJitter || ticks.after(next.Add(-time.Nanosecond)).Equal(next) {
+	if err != nil || now.Sub(next) < maxJitter || ticks.After(next.Add(-time.Nanosecond)).Equal(next) {
 		return time.Time{}
 	}
 	return next
 }
 
-// runs tells whether a job is a run of the plan, whoever made it: Cozystack's controller gives the same name.
-func runs(j *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
+// isRunOf reports whether a job is a run of the Plan. Cozystack's controller may have created it, under the same name.
+func isRunOf(j *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
 	named := j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == plan.Name && j.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name
 	return named || metav1.IsControlledBy(j, plan)
 }
 
-// observeRuns looks for the job of the due tick and for runs that are under way: an earlier one of this plan, or a restore. It returns the latest tick up to now
-// that has a job, where one was missed: else nobody asks for it.
+// observeRuns finds the job of the due tick, and any earlier run or restore in progress. It returns the latest past tick that has a job,
+// which is complete and needed only if a tick was missed.
 func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (last time.Time, err error) {
 	jobs, err := r.jobs(ctx, plan.Namespace, s)
 	if err != nil {
@@ -161,14 +161,14 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 	}
 	for i := range jobs {
 		j := &jobs[i]
-		if tick := tickOf(plan.Name, j.Name); tick.After(last) && !tick.After(s.Now) && runs(j, plan) {
+		if tick := tickOf(plan.Name, j.Name); tick.After(last) && !tick.After(s.Now) && isRunOf(j, plan) {
 			last = tick
 		}
 		switch {
-		case j.Name == s.Job && runs(j, plan):
+		case j.Name == s.Job && isRunOf(j, plan):
 			s.JobExists = true
 		case j.Name == s.Job:
-			s.Taken = true
+			s.NameTaken = true
 		case j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == plan.Name && !j.Status.Phase.Terminal() && j.DeletionTimestamp.IsZero():
 			s.Active = fmt.Sprintf("BackupJob %q", j.Name)
 		}
@@ -182,7 +182,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 	return last, err
 }
 
-// jobs are those that are under way, the one of the due tick, and all others only where a tick was missed: what is over is in no cache.
+// jobs returns the cached jobs and that of the due tick. Finished jobs are not cached, so after a missed tick it lists them all.
 func (r *Reconciler) jobs(ctx context.Context, namespace string, s *Observed) ([]backupsv1alpha1.BackupJob, error) {
 	var list backupsv1alpha1.BackupJobList
 	reader := client.Reader(r.Client)

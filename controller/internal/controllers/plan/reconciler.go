@@ -1,3 +1,4 @@
+// Package plan creates a BackupJob at each tick of a Plan's schedule. See STATES.md.
 package plan
 
 import (
@@ -17,16 +18,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Reconciler makes the BackupJobs of Plans.
+// Reconciler creates the BackupJobs of Plans.
 type Reconciler struct {
 	client.Client
-	// Reader reads from the API server: BackupJobs that are over are in no cache.
+	// Reader reads from the API server, because finished BackupJobs are not cached.
 	Reader client.Reader
 	Events events.EventRecorder
 	Now    func() time.Time
-	// Concurrency of reconciles. Plans of thousands of tenants are due in the same minute, and a run that begins five minutes late is lost.
+	// Concurrency of reconciles. Thousands of Plans can be due in the same minute, and a run that is five minutes late is missed.
 	Concurrency int
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	flux bool // HelmReleases are served
@@ -35,39 +36,37 @@ type Reconciler struct {
 	operation statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]
 }
 
-// reconcileContext is one look at a Plan.
+// reconcileContext is what the action of one reconcile works on.
 type reconcileContext struct {
 	*Reconciler
-	plan *backupsv1alpha1.Plan
-	seen Observed
+	plan  *backupsv1alpha1.Plan
+	state Observed
 }
 
-// Reconcile makes one pass over one Plan.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.init)
 	return r.operation.Reconcile(ctx, req)
 }
 
-// assemble makes the operation of a Plan. It has no phase and no end: Ready is True while runs are made.
-func (r *Reconciler) assemble() {
+// init builds the state machine. A Plan has no phase and never ends: Ready is True while it schedules runs.
+func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
 		Client: r.Client, Now: r.Now, Table: Table,
 		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
 		Status: func(plan *backupsv1alpha1.Plan) statemachine.Status {
 			return statemachine.Status{Conditions: &plan.Status.Conditions}
 		},
-		Observe: r.look,
+		Observe: func(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
+			s, err := r.observe(ctx, plan)
+			return s, &reconcileContext{Reconciler: r, plan: plan, state: s}, err
+		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
 			OnDeleted: func(_ context.Context, plan types.NamespacedName) {
 				metrics.PlanRunsSkipped.DeletePartialMatch(prometheus.Labels{"namespace": plan.Namespace, "plan": plan.Name})
 			},
-			OnActionError: refuse, UpdateStatus: lastRun, AfterStatusPatch: r.tell,
-			Deadline: func(s Observed) time.Time { return s.Now.Add(lookAgain) },
+			OnActionError: onActionError, UpdateStatus: updateStatus, AfterStatusPatch: r.report,
+			Deadline: func(s Observed) time.Time { return s.Now.Add(maxRequeue) },
 		},
 	}
-}
-
-func (r *Reconciler) look(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
-	seen, err := r.observe(ctx, plan)
-	return seen, &reconcileContext{Reconciler: r, plan: plan, seen: seen}, err
 }

@@ -27,8 +27,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 )
 
-// stage is a namespace with an etcd and a plan of every quarter of an hour, and a reconciler whose clock the test sets.
-type stage struct {
+// fixture is a namespace with an etcd, a Plan that runs every 15 minutes, and a reconciler with a fake clock.
+type fixture struct {
 	*testing.T
 	client.Client
 	namespace string
@@ -38,9 +38,9 @@ type stage struct {
 	r         *Reconciler
 }
 
-func newStage(t *testing.T) *stage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	s := &stage{T: t, Client: platform(t).Client, namespace: namespace(t), events: events.NewFakeRecorder(20)}
+	s := &fixture{T: t, Client: platform(t).Client, namespace: namespace(t), events: events.NewFakeRecorder(20)}
 	require.NoError(t, s.Create(t.Context(), &etcdv1alpha2.EtcdCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
 	}))
@@ -49,12 +49,12 @@ func newStage(t *testing.T) *stage {
 	return s
 }
 
-func (s *stage) reconciler() *Reconciler {
+func (s *fixture) reconciler() *Reconciler {
 	return &Reconciler{Client: s.Client, Reader: s.Client, Events: s.events, Now: func() time.Time { return s.now }}
 }
 
-// newPlan sets the clock to the plan's creation: a tick of before that is none of its own.
-func (s *stage) newPlan(name, cron string) *backupsv1alpha1.Plan {
+// newPlan creates a Plan and sets the clock to its creation, because earlier ticks are not run.
+func (s *fixture) newPlan(name, cron string) *backupsv1alpha1.Plan {
 	s.Helper()
 	p := &backupsv1alpha1.Plan{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name},
@@ -68,7 +68,7 @@ func (s *stage) newPlan(name, cron string) *backupsv1alpha1.Plan {
 	return p
 }
 
-func (s *stage) pass() ctrl.Result {
+func (s *fixture) reconcile() ctrl.Result {
 	s.Helper()
 	result, err := s.r.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s.plan)})
 	require.NoError(s, err)
@@ -76,45 +76,45 @@ func (s *stage) pass() ctrl.Result {
 	return result
 }
 
-func (s *stage) jobs() []backupsv1alpha1.BackupJob {
+func (s *fixture) jobs() []backupsv1alpha1.BackupJob {
 	s.Helper()
 	var list backupsv1alpha1.BackupJobList
 	require.NoError(s, s.List(s.Context(), &list, client.InNamespace(s.namespace)))
 	return list.Items
 }
 
-func (s *stage) end(j *backupsv1alpha1.BackupJob) {
+func (s *fixture) end(j *backupsv1alpha1.BackupJob) {
 	s.Helper()
 	j.Status.Phase = backupsv1alpha1.BackupJobSucceeded
 	require.NoError(s, s.Status().Update(s.Context(), j))
 }
 
-// tick goes to the next quarter of an hour, after all jitter.
-func (s *stage) tick() time.Time {
+// tick advances the clock to the next quarter of an hour plus the maximum jitter.
+func (s *fixture) tick() time.Time {
 	t := s.now.UTC().Truncate(15 * time.Minute).Add(15 * time.Minute)
 	s.now = t.Add(maxJitter)
 	return t
 }
 
-func (s *stage) condition(kind string) metav1.Condition {
+func (s *fixture) condition(kind string) metav1.Condition {
 	s.Helper()
 	c := meta.FindStatusCondition(s.plan.Status.Conditions, kind)
 	require.NotNil(s, c, "%+v", s.plan.Status)
 	return *c
 }
 
-func (s *stage) skipped(reason string) float64 {
+func (s *fixture) skipped(reason string) float64 {
 	return testutil.ToFloat64(metrics.PlanRunsSkipped.WithLabelValues(s.namespace, s.plan.Name, reason))
 }
 
 func TestRuns(t *testing.T) {
-	s := newStage(t)
-	s.pass()
+	s := newFixture(t)
+	s.reconcile()
 	require.Empty(t, s.jobs(), "nothing is due yet")
 	require.Contains(t, s.condition(backupsv1alpha1.ConditionReady).Message, "next run at")
 
 	tick := s.tick()
-	result := s.pass()
+	result := s.reconcile()
 	jobs := s.jobs()
 	require.Len(t, jobs, 1)
 	require.Equal(t, jobName("quarterly", tick), jobs[0].Name)
@@ -122,60 +122,60 @@ func TestRuns(t *testing.T) {
 	require.Equal(t, "quarterly", jobs[0].Spec.PlanRef.Name)
 	require.Equal(t, "daily", jobs[0].Spec.BackupClassName)
 	require.Equal(t, s.plan.Spec.ApplicationRef, jobs[0].Spec.ApplicationRef)
-	require.Equal(t, lookAgain, result.RequeueAfter, "however late the next run is: the clock may be set meanwhile")
+	require.Equal(t, maxRequeue, result.RequeueAfter, "timers are bounded, because the clock may be changed")
 	s.now = tick.Add(15*time.Minute - time.Second)
-	require.Equal(t, time.Second, s.pass().RequeueAfter)
+	require.Equal(t, time.Second, s.reconcile().RequeueAfter)
 	s.now = tick.Add(maxJitter)
 	require.True(t, strings.HasPrefix(s.condition(ConditionLastRun).Message, tick.Format(time.RFC3339)))
 	require.Contains(t, <-s.events.Events, jobs[0].Name)
 
 	s.now = s.now.Add(time.Minute)
-	s.pass()
+	s.reconcile()
 	require.NoError(t, s.Delete(t.Context(), &jobs[0]))
-	s.pass()
-	require.Empty(t, s.jobs(), "a run that was dealt with does not start again, even if its job is deleted")
+	s.reconcile()
+	require.Empty(t, s.jobs(), "a handled tick is not run again, even if its job is deleted")
 }
 
-func TestC46JitterDelaysTheJobNotItsName(t *testing.T) {
-	s := newStage(t)
+func TestJitterDelaysTheJobNotItsName(t *testing.T) {
+	s := newFixture(t)
 	tick := s.tick()
 	ticks := mustParse(t, "*/15 * * * *")
 	delay := ticks.jitter(s.plan.UID, tick)
 	if delay > 0 {
 		s.now = tick.Add(delay - time.Second)
-		require.Equal(t, time.Second, s.pass().RequeueAfter)
+		require.Equal(t, time.Second, s.reconcile().RequeueAfter)
 		require.Empty(t, s.jobs())
 	}
 	s.now = tick.Add(delay)
-	s.pass()
+	s.reconcile()
 	require.Equal(t, jobName("quarterly", tick), s.jobs()[0].Name)
 }
 
-func TestC46StuckPredecessor(t *testing.T) {
-	s := newStage(t)
+func TestStuckPredecessor(t *testing.T) {
+	s := newFixture(t)
 	s.tick()
-	s.pass()
-	former := s.jobs()[0]
+	s.reconcile()
+	previous := s.jobs()[0]
 	for range 3 {
 		s.tick()
-		s.pass()
+		s.reconcile()
 		require.Len(t, s.jobs(), 1, "not queued")
 	}
 	require.InDelta(t, 3, s.skipped(backupsv1alpha1.ReasonRunSkipped), 0)
-	require.Contains(t, s.condition(ConditionLastRun).Message, former.Name)
+	require.Contains(t, s.condition(ConditionLastRun).Message, previous.Name)
 	require.Equal(t, metav1.ConditionFalse, s.condition(ConditionLastRun).Status)
 
-	s.end(&former)
+	s.end(&previous)
 	s.now = s.now.Add(time.Minute)
-	s.pass()
-	require.Len(t, s.jobs(), 1, "a run that was skipped is not made up for")
+	s.reconcile()
+	require.Len(t, s.jobs(), 1, "a skipped run is not caught up")
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 2)
 }
 
-func TestRestoreUnderWaySkipsTheRun(t *testing.T) {
-	s := newStage(t)
+func TestRestoreInProgressSkipsTheRun(t *testing.T) {
+	s := newFixture(t)
 	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
 	restore.Spec.BackupRef.Name = "x"
 	require.NoError(t, s.Create(t.Context(), restore))
@@ -183,34 +183,34 @@ func TestRestoreUnderWaySkipsTheRun(t *testing.T) {
 	require.NoError(t, s.Status().Update(t.Context(), restore))
 	require.NoError(t, s.Delete(t.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"}}))
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Empty(t, s.jobs())
 	require.Contains(t, s.condition(ConditionLastRun).Message, `RestoreJob "back"`)
-	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionReady).Status, "the cluster is only away")
+	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionReady).Status, "the cluster is only temporarily absent")
 }
 
 func TestMissedRunIsReportedOnce(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	tick := s.tick()
 	s.now = tick.Add(missedAfter + time.Second)
-	s.pass()
-	s.pass()
+	s.reconcile()
+	s.reconcile()
 	require.Empty(t, s.jobs())
 	require.InDelta(t, 1, s.skipped(backupsv1alpha1.ReasonRunMissed), 0)
 	require.Contains(t, s.condition(ConditionLastRun).Message, tick.Format(time.RFC3339))
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 1)
 }
 
-// A Plan whose runs Cozystack's own controller has made comes without a word of ours. None of them was missed.
+// A Plan that Cozystack's controller has been running has no LastRun condition. Its runs were not missed.
 func TestRunsThatAnotherControllerMadeAreNotMissed(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	for range 2 {
 		require.NoError(t, s.Create(t.Context(), NewJob(s.plan, jobName(s.plan.Name, s.tick()))))
 	}
 	s.now = s.now.Add(2 * missedAfter)
-	s.pass()
+	s.reconcile()
 	require.Zero(t, s.skipped(backupsv1alpha1.ReasonRunMissed))
 	require.Contains(t, s.condition(backupsv1alpha1.ConditionReady).Message, "next run at")
 
@@ -219,56 +219,56 @@ func TestRunsThatAnotherControllerMadeAreNotMissed(t *testing.T) {
 	s.tick()
 	s.now = s.now.Add(2 * missedAfter)
 	s.plan = other
-	s.pass()
-	require.EqualValues(t, 1, s.skipped(backupsv1alpha1.ReasonRunMissed), "one after those that it made")
+	s.reconcile()
+	require.EqualValues(t, 1, s.skipped(backupsv1alpha1.ReasonRunMissed), "the tick after the last job is missed")
 }
 
-func TestC44RefusedScheduleShowsAsACondition(t *testing.T) {
-	s := newStage(t)
+func TestInvalidScheduleIsReported(t *testing.T) {
+	s := newFixture(t)
 	s.plan.Spec.Schedule.Cron = "TZ=Europe/Atlantis 30 2 * * *"
 	require.NoError(t, s.Update(t.Context(), s.plan))
-	require.Zero(t, s.pass().RequeueAfter)
+	require.Zero(t, s.reconcile().RequeueAfter)
 	require.Equal(t, backupsv1alpha1.ReasonScheduleInvalid, s.condition(backupsv1alpha1.ConditionStalled).Reason)
 	require.Contains(t, s.condition(backupsv1alpha1.ConditionReady).Message, "time zone")
 	s.plan.Spec.Schedule.Cron = "30 2 * * *"
 	require.NoError(t, s.Update(t.Context(), s.plan))
-	s.pass()
+	s.reconcile()
 	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionReady).Status)
 	require.Nil(t, meta.FindStatusCondition(s.plan.Status.Conditions, backupsv1alpha1.ConditionStalled))
 }
 
-func TestC60PlanOfAMissingApplicationReportsAndStops(t *testing.T) {
-	s := newStage(t)
+func TestPlanOfAMissingApplicationReportsAndStops(t *testing.T) {
+	s := newFixture(t)
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"}}
 	require.NoError(t, s.Delete(t.Context(), cluster))
 	s.tick()
-	require.Zero(t, s.pass().RequeueAfter)
+	require.Zero(t, s.reconcile().RequeueAfter)
 	require.Empty(t, s.jobs())
 	require.Equal(t, backupsv1alpha1.ReasonApplicationNotFound, s.condition(backupsv1alpha1.ConditionStalled).Reason)
 	require.Contains(t, <-s.events.Events, backupsv1alpha1.ReasonApplicationNotFound)
-	s.pass()
-	require.Empty(t, s.events.Events, "said once")
+	s.reconcile()
+	require.Empty(t, s.events.Events, "reported once")
 
 	cluster.ResourceVersion, cluster.Spec.Version = "", "3.6.11"
 	require.NoError(t, s.Create(t.Context(), cluster))
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 1)
 }
 
-func TestPlansOfOtherKindsAreLeftAlone(t *testing.T) {
-	s := newStage(t)
+func TestPlansOfOtherKindsAreIgnored(t *testing.T) {
+	s := newFixture(t)
 	s.plan.Spec.ApplicationRef.Kind = "Postgres"
 	require.NoError(t, s.Update(t.Context(), s.plan))
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Empty(t, s.jobs())
 	require.Empty(t, s.plan.Status.Conditions)
 }
 
-// C71: nobody wants backups of a cluster without members, or an alarm for want of them.
-func TestC71AParkedClusterLosesNoRun(t *testing.T) {
-	s := newStage(t)
+// A cluster without members needs no backups, and no alert about missing ones.
+func TestNoRunIsMissedWhileScaledToZero(t *testing.T) {
+	s := newFixture(t)
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"}}
 	scale := func(replicas string) {
 		require.NoError(t, s.Patch(t.Context(), cluster, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":`+replicas+`}}`))))
@@ -276,26 +276,26 @@ func TestC71AParkedClusterLosesNoRun(t *testing.T) {
 	scale("0")
 	for range 3 {
 		s.tick()
-		s.pass()
+		s.reconcile()
 	}
-	s.now = s.tick().Add(2 * missedAfter) // nobody was there to look
-	s.pass()
+	s.now = s.tick().Add(2 * missedAfter) // the controller was down
+	s.reconcile()
 	require.Empty(t, s.jobs())
 	require.Equal(t, backupsv1alpha1.ReasonClusterParked, s.condition(ConditionLastRun).Reason)
 	require.Zero(t, s.skipped(backupsv1alpha1.ReasonClusterParked)+s.skipped(backupsv1alpha1.ReasonRunMissed))
 	require.Empty(t, s.events.Events)
 
 	scale("3")
-	s.pass()
-	require.Empty(t, s.jobs(), "the next run is the next tick's")
+	s.reconcile()
+	require.Empty(t, s.jobs(), "the next run is at the next tick")
 	s.tick()
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 1)
 }
 
-// C61: two schedulers at once, and a job that Cozystack's controller made.
-func TestC61TwoSchedulers(t *testing.T) {
-	s := newStage(t)
+// Two controllers at once, and then a job that Cozystack's controller created.
+func TestTwoSchedulers(t *testing.T) {
+	s := newFixture(t)
 	tick := s.tick()
 	two := []*Reconciler{s.reconciler(), s.reconciler()}
 	var wg sync.WaitGroup
@@ -305,7 +305,7 @@ func TestC61TwoSchedulers(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 1)
 	s.end(&s.jobs()[0])
 
@@ -318,16 +318,17 @@ func TestC61TwoSchedulers(t *testing.T) {
 		},
 	}
 	require.NoError(t, s.Create(t.Context(), theirs))
-	s.pass()
+	s.reconcile()
 	require.Len(t, s.jobs(), 2)
 	require.Equal(t, metav1.ConditionTrue, s.condition(ConditionLastRun).Status)
 }
 
-// The coming and going of the application wakes its plans.
+// Creating or deleting the application enqueues its Plans.
 func TestWatches(t *testing.T) {
-	s := newStage(t)
+	s := newFixture(t)
 	mgr, err := ctrl.NewManager(platform(t).Config, ctrl.Options{
-		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(t, err)
 	r := &Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}
@@ -345,7 +346,7 @@ func TestWatches(t *testing.T) {
 	s.await(backupsv1alpha1.ReasonScheduled)
 }
 
-func (s *stage) await(reason string) {
+func (s *fixture) await(reason string) {
 	s.Helper()
 	require.Eventually(s, func() bool {
 		require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(s.plan), s.plan))

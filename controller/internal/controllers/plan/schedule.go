@@ -13,68 +13,65 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 )
 
-// missedAfter is how late a run may start, unless the class lets it be made up for; Cozystack's own controller has the same limit.
+// missedAfter is how late a run may start without schedule.catchUp. Cozystack's controller has the same limit.
 const missedAfter = 5 * time.Minute
 
-// maxJitter bounds the delay that keeps plans with the same schedule apart.
+// maxJitter bounds the delay that spreads Plans with the same schedule.
 const maxJitter = time.Minute
 
-// schedule is a Plan's, with how late a run may start.
+// schedule is a cron schedule, and how late a run may start.
 type schedule struct {
 	cron.Schedule
-	late time.Duration
+	maxDelay time.Duration
 }
 
-// parse reads a schedule or says what to write instead.
 func parse(s backupsv1alpha1.PlanSchedule) (schedule, error) {
 	parsed, err := cron.Parse(s)
 	return schedule{parsed, missedAfter}, err
 }
 
-// after is the first tick later than t.
-func (s schedule) after(t time.Time) time.Time { return s.After(t) }
-
-// due is the latest tick up to now that is later than handled and not yet missed; zero if there is none.
+// due returns the latest tick up to now that is after handled and not yet missed, or zero.
 func (s schedule) due(handled, now time.Time) time.Time {
-	from := now.Add(-s.late - time.Nanosecond)
+	from := now.Add(-s.maxDelay - time.Nanosecond)
 	if handled.After(from) {
 		from = handled
 	}
 	var latest time.Time
-	for t := s.after(from); !t.IsZero() && !t.After(now); t = s.after(t) {
+	for t := s.After(from); !t.IsZero() && !t.After(now); t = s.After(t) {
 		latest = t
 	}
 	return latest
 }
 
-// missed is the first tick later than handled that is too old to be run; zero if there is none.
+// missed returns the first tick after handled if it is too old to run, or zero.
 func (s schedule) missed(handled, now time.Time) time.Time {
-	t := s.after(handled)
-	if t.IsZero() || now.Sub(t) <= s.late {
+	t := s.After(handled)
+	if t.IsZero() || now.Sub(t) <= s.maxDelay {
 		return time.Time{}
 	}
 	return t
 }
 
-// jitter delays the run of a tick by a time that is always the same for a plan: up to a minute, and never more than a tenth of the way to the next tick.
+// jitter returns a fixed per-Plan delay of at limit a minute, and at limit a tenth of the time to the next tick.
 func (s schedule) jitter(uid types.UID, tick time.Time) time.Duration {
-	bound := min(maxJitter, s.after(tick).Sub(tick)/10)
+	bound := min(maxJitter, s.After(tick).Sub(tick)/10)
 	return cron.Jitter(uid, bound)
 }
 
-// roomForRuns tells whether the API server takes the names of a plan's runs.
-func roomForRuns(plan string, now time.Time) error {
-	most := validation.DNS1123SubdomainMaxLength - len(jobName("", now))
-	if len(plan) <= most {
+// validateName checks that the names of a Plan's jobs are not too long.
+func validateName(plan string, now time.Time) error {
+	limit := validation.DNS1123SubdomainMaxLength - len(jobName("", now))
+	if len(plan) <= limit {
 		return nil
 	}
-	return fmt.Errorf("metadata.name has %d characters, and %d at most leave room for the number that each run adds: create the Plan under a shorter name", len(plan), most)
+	return fmt.Errorf("metadata.name has %d characters, but at most %d fit with the suffix of its jobs: "+
+		"recreate the Plan with a shorter name", len(plan), limit)
 }
 
-// jobName is Cozystack's name for the run of a tick, so that two controllers mean the same object.
+// jobName returns the name that Cozystack's controller also uses, so that both create the same object.
 func jobName(plan string, tick time.Time) string { return fmt.Sprintf("%s-%d", plan, tick.Unix()/60) }
 
-// tickOf reads the tick back from the name of its job; zero where the name is none of a run.
+// tickOf is the inverse of jobName. It returns zero for any other name.
 func tickOf(plan, job string) time.Time {
 	number, found := strings.CutPrefix(job, plan+"-")
 	minutes, err := strconv.ParseInt(number, 10, 64)

@@ -22,7 +22,7 @@ func mustParse(t *testing.T, expression string) schedule {
 	return s
 }
 
-func TestC44AcceptedForms(t *testing.T) {
+func TestAcceptedForms(t *testing.T) {
 	for _, expression := range []string{
 		"30 2 * * *", " 30 2 * * * ", "*/15 * * * *", "0 0 1,15 * MON-FRI", "0 0 * JAN *", "0 0 ? * 0", "0 0 29 2 *",
 		"@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually",
@@ -34,15 +34,15 @@ func TestC44AcceptedForms(t *testing.T) {
 	require.NoError(t, err, "an empty type means cron")
 }
 
-// Forms that other schedulers accept as well, and that mean another thing than they seem to. The states page tells.
+// Valid cron expressions that do not mean what they seem to. STATES.md lists them.
 func TestFormsThatMislead(t *testing.T) {
 	sunday := time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
-	require.Equal(t, sunday.Add(time.Hour), mustParse(t, "*/90 * * * *").after(sunday))
-	require.Equal(t, sunday.AddDate(0, 0, 1), mustParse(t, "0 2 10 * MON").after(sunday))
-	require.Equal(t, sunday.AddDate(0, 0, 9), mustParse(t, "0 2 10 * MON").after(sunday.AddDate(0, 0, 8)), "a Tuesday")
+	require.Equal(t, sunday.Add(time.Hour), mustParse(t, "*/90 * * * *").After(sunday))
+	require.Equal(t, sunday.AddDate(0, 0, 1), mustParse(t, "0 2 10 * MON").After(sunday))
+	require.Equal(t, sunday.AddDate(0, 0, 9), mustParse(t, "0 2 10 * MON").After(sunday.AddDate(0, 0, 8)), "a Tuesday")
 }
 
-func TestC44RefusedForms(t *testing.T) {
+func TestRefusedForms(t *testing.T) {
 	refused := map[string]string{
 		"":                            "empty",
 		"   ":                         "empty",
@@ -70,7 +70,7 @@ func TestC44RefusedForms(t *testing.T) {
 }
 
 // Over both changes of 2026, in whatever zone the process thinks it is, a plan runs once a day at the same UTC time.
-func TestC44DaylightSaving(t *testing.T) {
+func TestDaylightSaving(t *testing.T) {
 	s := mustParse(t, "30 2 * * *")
 	for _, zone := range []string{"UTC", "Europe/Berlin", "America/Los_Angeles"} {
 		location, err := time.LoadLocation(zone)
@@ -105,15 +105,15 @@ func TestMissedRuns(t *testing.T) {
 	require.True(t, s.due(created, noon.Add(5*time.Minute+time.Nanosecond)).IsZero(), "missed by more than five minutes")
 	require.True(t, s.missed(created, noon.Add(5*time.Minute)).IsZero())
 	require.Equal(t, noon, s.missed(created, noon.Add(5*time.Minute+time.Nanosecond)))
-	require.True(t, s.due(noon, noon.Add(time.Minute)).IsZero(), "dealt with")
-	require.True(t, s.due(noon.Add(time.Second), noon.Add(time.Minute)).IsZero(), "from before the plan's time")
+	require.True(t, s.due(noon, noon.Add(time.Minute)).IsZero(), "already handled")
+	require.True(t, s.due(noon.Add(time.Second), noon.Add(time.Minute)).IsZero(), "before the Plan's creation")
 	require.True(t, s.missed(noon.Add(time.Second), noon.Add(30*time.Minute)).IsZero())
 
 	minutely := mustParse(t, "* * * * *")
 	require.Equal(t, noon, minutely.due(created, noon.Add(30*time.Second)), "only the latest tick is run")
 }
 
-func TestC46JitterIsStableBoundedAndSpreads(t *testing.T) {
+func TestJitterIsStableBoundedAndSpreads(t *testing.T) {
 	daily, quarterly, minutely := mustParse(t, "0 0 * * *"), mustParse(t, "*/15 * * * *"), mustParse(t, "* * * * *")
 	midnight := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	at := map[time.Duration]int{}
@@ -137,14 +137,14 @@ func TestJobName(t *testing.T) {
 	require.Equal(t, "nightly-29538870", jobName("nightly", time.Date(2026, 3, 1, 2, 30, 0, 0, time.UTC)))
 }
 
-// After an outage of a day, a class that lets runs be made up for gets one, the latest.
+// With schedule.catchUp, only the latest run of a day-long outage is caught up.
 func TestOneCatchUpAfterAnOutage(t *testing.T) {
 	s := mustParse(t, "0 * * * *")
-	s.late = 6 * time.Hour
+	s.maxDelay = 6 * time.Hour
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	require.Equal(t, noon, s.due(noon.AddDate(0, 0, -1), noon.Add(50*time.Minute)))
 	require.True(t, s.due(noon, noon.Add(50*time.Minute)).IsZero())
 	daily := mustParse(t, "0 2 * * *")
-	daily.late = 6 * time.Hour
+	daily.maxDelay = 6 * time.Hour
 	require.True(t, daily.due(noon.AddDate(0, 0, -1), noon).IsZero(), "too old")
 }

@@ -20,26 +20,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager watches Plans and the coming and going of applications. Ticks are timers. Jobs are read from the cache and need no watch of their own:
-// what they do between two ticks changes nothing.
+// SetupWithManager watches Plans, and the creation and deletion of applications. Ticks are timers. Jobs need no watch, because their state
+// matters only at a tick.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	_, err := mgr.GetRESTMapper().RESTMapping(fluxv2.GroupVersion.WithKind("HelmRelease").GroupKind(), fluxv2.GroupVersion.Version)
 	r.flux = !meta.IsNoMatchError(err)
-	comings := builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})
+	createOrDelete := builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})
 	b := ctrl.NewControllerManagedBy(mgr).Named("plan").
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(etcdv1alpha2.WholeCluster(), handler.EnqueueRequestsFromMapFunc(r.plansOf), comings)
+		Watches(etcdv1alpha2.WholeCluster(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
 	if r.flux {
-		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.plansOf), comings)
+		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
 	}
-	var outer reconcile.Reconciler = r
+	var wrapped reconcile.Reconciler = r
 	if r.Wrap != nil {
-		outer = r.Wrap(r)
+		wrapped = r.Wrap(r)
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, outer)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, wrapped)
 }
 
-// plansOf enqueues the plans of the application that bears the object's name.
+// plansOf returns the Plans of the application that has the object's name.
 func (r *Reconciler) plansOf(ctx context.Context, o client.Object) []reconcile.Request {
 	var plans backupsv1alpha1.PlanList
 	if err := r.List(ctx, &plans, client.InNamespace(o.GetNamespace())); err != nil {

@@ -30,7 +30,7 @@ func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	})))
 }
 
-// census records the lineage of Backups that were written without one, and updates the metric of unmanaged Backups.
+// census records the lineage of Backups that were created without one, and updates the metric of unmanaged Backups.
 func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	var plans backupsv1alpha1.PlanList
 	if err := r.List(ctx, &plans, client.InNamespace(namespace)); err != nil {
@@ -67,5 +67,6 @@ func (r *Reconciler) recordLineage(ctx context.Context, b *backupsv1alpha1.Backu
 	if joined == lineage.OfBackup(b, nil) || backupsv1alpha1.IsImported(b) || !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) {
 		return nil
 	}
-	return deletionmark.Write(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion, map[string]any{backupsv1alpha1.AnnotationLineage: joined})
+	return deletionmark.Write(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion,
+		map[string]any{backupsv1alpha1.AnnotationLineage: joined})
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
 
-// A controller that dies after any write leaves the next one to mark the same, and nothing else.
+// If a controller is killed after any write, the next one marks the same Backups.
 func TestKilledAfterEachWrite(t *testing.T) {
 	writes := 0
 	for dead := true; dead; {
 		writes++
-		s := newStage(t, map[string]string{"retention.maxCount": "2"})
+		s := newFixture(t, map[string]string{"retention.maxCount": "2"})
 		s.backups(5)
-		s.rest()
-		s.now = s.now.Add(notice)
+		s.converge()
+		s.now = s.now.Add(noticePeriod)
 		victim := s.reconciler()
 		victim.Client = faults.Mortal(platform.Env(t).Client, writes)
 		var err error
@@ -29,7 +29,7 @@ func TestKilledAfterEachWrite(t *testing.T) {
 		if dead = errors.Is(err, faults.ErrDead); !dead {
 			require.NoError(t, err)
 		}
-		require.Equal(t, []string{"b2", "b3", "b4"}, s.rest(), "killed after write %d", writes)
+		require.Equal(t, []string{"b2", "b3", "b4"}, s.converge(), "killed after write %d", writes)
 	}
-	require.Greater(t, writes, 3, "each Backup is marked by a write of its own")
+	require.Greater(t, writes, 3, "each mark is a separate write")
 }

@@ -33,20 +33,20 @@ const (
 
 // message returns the policy, followed by the expired Backups.
 func (s Observed) message() string {
-	prefix, verb := formatPolicy(s.Rules, s.From), "go"
-	if len(s.Going) == 0 {
+	prefix, verb := formatPolicy(s.Policy, s.From), "go"
+	if len(s.Expired) == 0 {
 		return prefix + "no Backup is to go now"
 	}
 	if s.DryRun {
 		verb = "would go"
 	}
 	count, size := 0, 0
-	for ; count < min(maxListed, len(s.Going)) && size < maxListedBytes; count++ {
-		size += len(s.Going[count])
+	for ; count < min(maxListed, len(s.Expired)) && size < maxListedBytes; count++ {
+		size += len(s.Expired[count])
 	}
 	more := ""
-	if len(s.Going) > count {
-		more = fmt.Sprintf(" and %d more", len(s.Going)-count)
+	if len(s.Expired) > count {
+		more = fmt.Sprintf(" and %d more", len(s.Expired)-count)
 	}
-	return fmt.Sprintf("%s%d %s: %s%s", prefix, len(s.Going), verb, strings.Join(s.Going[:count], ", "), more)
+	return fmt.Sprintf("%s%d %s: %s%s", prefix, len(s.Expired), verb, strings.Join(s.Expired[:count], ", "), more)
 }

@@ -24,6 +24,6 @@ func TestMessagesOfAnEarlierReleaseAreParsed(t *testing.T) {
 }
 
 func TestBackupsReportedByAnEarlierReleaseAreMarkedWithoutAnotherReport(t *testing.T) {
-	s := inForce(func(s *Observed) { s.Told = "maxCount=1 from 2026-11-20T02:00:00Z: 2 go: a, b" })
+	s := inEffect(func(s *Observed) { s.Reported = "maxCount=1 from 2026-11-20T02:00:00Z: 2 go: a, b" })
 	require.Equal(t, "Mark", Table.Decide(s).Rule)
 }

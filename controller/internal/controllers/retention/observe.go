@@ -22,111 +22,112 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;restorejobs;backups,verbs=get;list;watch
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch
 
-// pageSize bounds what a look at the Backups of a namespace takes of memory.
+// pageSize bounds the memory for listing the Backups of a namespace.
 const pageSize = 100
 
-// reconcileContext is one look at a Plan and the Backups of its application.
+// reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
-	plan      *backupsv1alpha1.Plan
-	scope     scope
-	unmanaged unmanaged
-	successor string
-	unmarked  []target
-	undue     []target
-	stored    []target // EtcdSnapshots
+	plan       *backupsv1alpha1.Plan
+	scope      scope
+	unmanaged  unmanaged
+	successor  string
+	unmarked   []target
+	staleMarks []target
+	snapshots  []target // EtcdSnapshots
 }
 
-// target is an object as it was when it was chosen.
+// target identifies an object at the version that was evaluated.
 type target struct {
 	name, version string
 	uid           types.UID
 }
 
-// found is a Backup: what the choice knows of it, and what becomes of it.
-type found struct {
-	Copy
+// backupInfo is a Candidate, with what the actions need.
+type backupInfo struct {
+	Candidate
 	target
-	markedBy string // the Plan that has marked it
-	snapshot string // the EtcdSnapshot whose place it took; empty if the Backup is damaged
+	markedBy string // the Plan that marked it for deletion
+	snapshot string // its EtcdSnapshot; empty if the Backup is damaged
 }
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
 	p := &reconcileContext{Reconciler: r, plan: plan}
-	s := Observed{Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Ours: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef)}
-	if s.Deleting || !s.Ours {
+	s := Observed{Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(),
+		Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef)}
+	if s.Deleting || !s.Supported {
 		return s, p, nil
 	}
 	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
-		s.Told = c.Message
+		s.Reported = c.Message
 	}
-	rules, err := r.rules(ctx, plan, &s)
-	if err != nil || s.Problem == "" && !rules.On() && s.Told == "" {
+	policy, err := r.policy(ctx, plan, &s)
+	if err != nil || s.Invalid == "" && !policy.On() && s.Reported == "" {
 		return s, p, err
 	}
-	s.Rules, s.DryRun = rules.String(), rules.DryRun
-	known, from := parsePolicy(s.Told)
-	if s.From = s.Now.Add(notice); known == s.Rules && from.Before(s.From) {
+	s.Policy, s.DryRun = policy.String(), policy.DryRun
+	known, from := parsePolicy(s.Reported)
+	if s.From = s.Now.Add(noticePeriod); known == s.Policy && from.Before(s.From) {
 		s.From = from
 	}
 	if err := p.observeScope(ctx); err != nil {
 		return s, p, err
 	}
 	s.Gone = p.scope.cluster == nil
-	if rules.On() {
+	if policy.On() {
 		p.unmanaged = unmanaged{}
 	}
 	backups, err := p.backups(ctx)
 	if err != nil {
 		return s, p, err
 	}
-	p.choose(&s, rules, backups)
-	if s.Rules == "" || s.DryRun || s.Gone {
+	p.evaluate(&s, policy, backups)
+	if s.Policy == "" || s.DryRun || s.Gone {
 		return s, p, nil
 	}
 	return s, p, p.observeSnapshots(ctx, &s, backups)
 }
 
-// rules are those of the Plan's class, and the Plan's own. What is wrong with them is a fact.
-func (r *Reconciler) rules(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (backupstrategy.Retention, error) {
+// policy returns the policy of the Plan's class with the Plan's overrides. It reports an invalid one in s, not as an error.
+func (r *Reconciler) policy(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (backupstrategy.Retention, error) {
 	class, parameters := &backupsv1alpha1.BackupClass{}, map[string]string{}
 	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
 		err := r.Get(ctx, types.NamespacedName{Name: plan.Spec.BackupClassName}, class)
 		if client.IgnoreNotFound(err) != nil {
 			return backupstrategy.Retention{}, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
 		}
-		if row, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
-			parameters = row.Parameters
+		if entry, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
+			parameters = entry.Parameters
 		}
 	}
-	rules, err := backupstrategy.ParseRetention(parameters, plan.Annotations)
+	policy, err := backupstrategy.ParseRetention(parameters, plan.Annotations)
 	if err != nil {
-		s.Problem = err.Error()
+		s.Invalid = err.Error()
 	}
-	return rules, nil
+	return policy, nil
 }
 
-// choose makes the choice as if this Plan had marked nothing yet, and compares it with what is marked.
-func (p *reconcileContext) choose(s *Observed, rules backupstrategy.Retention, backups []found) {
-	copies := make([]Copy, 0, len(backups))
+// evaluate applies the policy as if nothing were marked yet, and compares the result with the existing marks.
+func (p *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention, backups []backupInfo) {
+	candidates := make([]Candidate, 0, len(backups))
 	for _, b := range backups {
-		copies = append(copies, b.Copy)
+		candidates = append(candidates, b.Candidate)
 	}
-	choice := Choose(rules, p.plan.Name, copies, s.Now)
-	going := map[string]bool{}
-	for _, c := range choice.Going {
-		going[c.Name] = true
-		s.Going = append(s.Going, c.Name)
+	result := Evaluate(policy, p.plan.Name, candidates, s.Now)
+	expired := map[string]bool{}
+	for _, c := range result.Expired {
+		expired[c.Name] = true
+		s.Expired = append(s.Expired, c.Name)
 	}
 	for _, b := range backups {
 		switch {
-		case going[b.name] && b.markedBy == "":
+		case expired[b.name] && b.markedBy == "":
 			p.unmarked = append(p.unmarked, b.target)
-		case b.markedBy == p.plan.Name && (!going[b.name] || rules.DryRun || s.Gone):
-			p.undue = append(p.undue, b.target)
+		case b.markedBy == p.plan.Name && (!expired[b.name] || policy.DryRun || s.Gone):
+			p.staleMarks = append(p.staleMarks, b.target)
 		}
 	}
-	p.successor, s.Next, s.Unmarked, s.Undue = choice.Successor, choice.Next, len(p.unmarked), len(p.undue)
+	p.successor, s.Next, s.Unmarked, s.StaleMarks = result.Successor, result.Next, len(p.unmarked), len(p.staleMarks)
 }
 
 // observeScope reads the EtcdCluster without a cache, because its lineage decides what may be deleted.
@@ -140,15 +141,15 @@ func (p *reconcileContext) observeScope(ctx context.Context) (err error) {
 	return err
 }
 
-// backups returns those of the Plan's application, except those that a user has marked or is deleting. It also counts the unmanaged ones.
-func (p *reconcileContext) backups(ctx context.Context) ([]found, error) {
+// backups returns the application's Backups, except those that a user has marked or is deleting. It also counts the unmanaged ones.
+func (p *reconcileContext) backups(ctx context.Context) ([]backupInfo, error) {
 	var restores backupsv1alpha1.RestoreJobList
 	if err := p.Reader.List(ctx, &restores, client.InNamespace(p.plan.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	var all []found
+	var all []backupInfo
 	err := eachBackup(ctx, p.Reader, p.plan.Namespace, func(b *backupsv1alpha1.Backup) error {
-		f, ours := foundOf(b, p.plan)
+		f, ours := newBackupInfo(b, p.plan)
 		if !ours {
 			return nil
 		}
@@ -156,8 +157,8 @@ func (p *reconcileContext) backups(ctx context.Context) ([]found, error) {
 		if p.unmanaged != nil {
 			p.unmanaged.add(b, exempt)
 		}
-		needed := slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return needs(&j, b) })
-		f.Held = f.Held || needed || exempt.reason != ""
+		needed := slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return mayNeed(&j, b) })
+		f.Protected = f.Protected || needed || exempt.reason != ""
 		f.Good = f.Good && p.scope.current(b) // a released lineage can be deleted, but never displaces the current one
 		all = append(all, f)
 		return nil
@@ -169,10 +170,10 @@ func targetOf(o client.Object) target {
 	return target{name: o.GetName(), version: o.GetResourceVersion(), uid: o.GetUID()}
 }
 
-// foundOf tells what a Backup is to the rules of a Plan, if it is of its application. The marks of rules count for nothing: else the choice would depend on how far an
-// earlier one got. Whatever a person has marked is as good as gone.
-func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool) {
-	f := found{target: targetOf(b)}
+// newBackupInfo also reports whether the Backup is to be evaluated. Retention's own marks are ignored, so that the result does not depend
+// on earlier progress. A Backup that a user marked counts as deleted.
+func newBackupInfo(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (backupInfo, bool) {
+	f := backupInfo{target: targetOf(b)}
 	if backupsv1alpha1.ToRemove(b) {
 		f.markedBy = b.Annotations[backupsv1alpha1.AnnotationRemoveBy]
 		if f.markedBy == "" {
@@ -183,8 +184,8 @@ func foundOf(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (found, bool
 	if deletionmark.Good(b) {
 		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	}
-	f.Copy = Copy{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.Displaces(b), Proven: deletionmark.Proven(b), Held: pinned(b),
+	f.Candidate = Candidate{
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.Displaces(b), Verified: deletionmark.Proven(b), Protected: pinned(b),
 	}
 	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
 		f.FailedAt = c.LastTransitionTime.Time
@@ -205,13 +206,13 @@ func pinned(b *backupsv1alpha1.Backup) bool {
 	})
 }
 
-// needs tells that a restore may need a Backup. One that has failed may be repeated.
-func needs(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
+// mayNeed reports whether a restore may need a Backup. A failed restore may be retried.
+func mayNeed(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
 	return deletionmark.Of(j, b) && (deletionmark.AtWork(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
 }
 
-// observeSnapshots finds the EtcdSnapshots of jobs that are over, whose record stands in a Backup.
-func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, backups []found) error {
+// observeSnapshots finds the EtcdSnapshots of finished jobs that have a Backup.
+func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, backups []backupInfo) error {
 	recorded := map[string]bool{}
 	for _, b := range backups {
 		recorded[b.snapshot] = true
@@ -224,9 +225,9 @@ func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, ba
 	}
 	for i := range list.Items {
 		if o := &list.Items[i]; recorded[o.Name] && o.DeletionTimestamp.IsZero() {
-			p.stored = append(p.stored, targetOf(o))
+			p.snapshots = append(p.snapshots, targetOf(o))
 		}
 	}
-	s.Stored = len(p.stored)
+	s.Snapshots = len(p.snapshots)
 	return nil
 }

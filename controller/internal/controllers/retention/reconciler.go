@@ -1,4 +1,4 @@
-// Package retention chooses the old Backups that go by the rules of a class and a Plan, shows them, and marks them for their removal. STATES.md lists the states.
+// Package retention finds the Backups that a Plan's retention policy expires, reports them, and marks them for deletion. See STATES.md.
 package retention
 
 import (
@@ -25,47 +25,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Reconciler marks old Backups, by the rules that hold for each Plan.
+// Reconciler marks expired Backups for deletion.
 type Reconciler struct {
-	client.Client // reads from a cache, but for Backups
-	// Reader reads from the API server: what is marked is to go.
+	client.Client // reads from a cache, except for Backups
+	// Reader reads from the API server, because a mark leads to a deletion.
 	Reader client.Reader
 	Events events.EventRecorder
 	Now    func() time.Time
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	once      sync.Once
 	operation statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]
 }
 
-// Reconcile makes one pass over one Plan.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.init)
 	return r.operation.Reconcile(ctx, req)
 }
 
-// assemble makes the operation. A Plan's Ready is about its runs, so the engine's summary goes nowhere, and the condition Retention is written beside it.
-func (r *Reconciler) assemble() {
+// init builds the state machine. A Plan's Ready condition belongs to the scheduler, so the state machine's conditions are discarded.
+func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
 		Status: func(*backupsv1alpha1.Plan) statemachine.Status {
 			return statemachine.Status{Conditions: new([]metav1.Condition)}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{UpdateStatus: write, AfterStatusPatch: r.tell},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{UpdateStatus: updateStatus,
+			AfterStatusPatch: r.report},
 	}
 }
 
-// write keeps the condition, unless the step has failed: then it is tried again.
-func write(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
+// updateStatus sets UnmanagedBackups and, unless the action failed, Retention.
+func updateStatus(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	if reason, message := p.unmanaged.describe(); reason != "" {
 		conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
 	} else {
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionUnmanagedBackups)
 	}
-	outcome := map[Effect]metav1.ConditionStatus{Pending: metav1.ConditionFalse, InForce: metav1.ConditionTrue}[d.Detail]
+	outcome := map[Effect]metav1.ConditionStatus{Pending: metav1.ConditionFalse, InEffect: metav1.ConditionTrue}[d.Detail]
 	switch {
 	case d.Err != nil || d.Detail == Keep:
 	case d.Detail == Drop:
@@ -75,10 +76,10 @@ func write(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d Decisi
 	}
 }
 
-// tell makes an event of what goes, and of rules that cannot be read.
-func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, news bool) {
+// report emits an event for expired Backups and for an invalid policy.
+func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, changed bool) {
 	switch {
-	case !news || d.Err != nil:
+	case !changed || d.Err != nil:
 	case d.Reason == backupsv1alpha1.ReasonRetentionInvalid:
 		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", statemachine.Note(d.Message))
 	case d.Reason == backupsv1alpha1.ReasonRemoving, d.Reason == backupsv1alpha1.ReasonAnnounced:
@@ -88,17 +89,14 @@ func (r *Reconciler) tell(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, 
 
 // SetupWithManager watches Plans, BackupClasses, EtcdClusters and the metadata of Backups. It also starts the census.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	written := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
-	of := func(options func(client.Object) []client.ListOption) handler.MapFunc {
-		return func(ctx context.Context, o client.Object) []reconcile.Request { return r.plans(ctx, o, options(o)...) }
-	}
-	everywhere := handler.EnqueueRequestsFromMapFunc(of(func(client.Object) []client.ListOption { return nil }))
+	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
+	everywhere := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request { return r.plans(ctx) })
 	b := ctrl.NewControllerManagedBy(mgr).Named("retention").
-		For(&backupsv1alpha1.Plan{}, written).
+		For(&backupsv1alpha1.Plan{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everywhere, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
-	watchScope(b, false, of(func(o client.Object) []client.ListOption {
-		return []client.ListOption{client.InNamespace(o.GetNamespace())}
-	}))
+	watchScope(b, false, func(ctx context.Context, o client.Object) []reconcile.Request {
+		return r.plans(ctx, client.InNamespace(o.GetNamespace()))
+	})
 	if err := ratelimit.Complete(b, controller.Options{}, r.wrap(r)); err != nil {
 		return err
 	}
@@ -112,9 +110,9 @@ func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
 	return r.Wrap(inner)
 }
 
-func (r *Reconciler) plans(ctx context.Context, _ client.Object, options ...client.ListOption) []reconcile.Request {
+func (r *Reconciler) plans(ctx context.Context, options ...client.ListOption) []reconcile.Request {
 	var plans backupsv1alpha1.PlanList
-	if err := r.List(ctx, &plans, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // they are only read
+	if err := r.List(ctx, &plans, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // read-only
 		log.FromContext(ctx).Error(err, "list Plans")
 		return nil
 	}

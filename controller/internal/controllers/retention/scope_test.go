@@ -24,7 +24,7 @@ import (
 var keepOne = map[string]string{"retention.maxCount": "1"}
 
 // replaceCluster deletes the EtcdCluster and creates another one, which is empty unless edit says otherwise.
-func (s *stage) replaceCluster(edit func(*unstructured.Unstructured)) {
+func (s *fixture) replaceCluster(edit func(*unstructured.Unstructured)) {
 	s.Helper()
 	cluster := etcdv1alpha2.WholeCluster()
 	cluster.SetNamespace(s.namespace)
@@ -48,16 +48,16 @@ func restored(from string) func(*unstructured.Unstructured) {
 	}
 }
 
-// enforce lets the hour of notice pass, and returns the marked Backups.
-func (s *stage) enforce() []string {
+// enforce advances the clock past the notice period, and returns the marked Backups.
+func (s *fixture) enforce() []string {
 	s.Helper()
-	s.rest()
-	s.now = s.now.Add(notice)
-	return s.rest()
+	s.converge()
+	s.now = s.now.Add(noticePeriod)
+	return s.converge()
 }
 
 // unmanaged returns the reason and message of the condition, or "".
-func (s *stage) unmanaged() string {
+func (s *fixture) unmanaged() string {
 	s.Helper()
 	require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(s.plan), s.plan))
 	if c := meta.FindStatusCondition(s.plan.Status.Conditions, backupsv1alpha1.ConditionUnmanagedBackups); c != nil {
@@ -66,12 +66,12 @@ func (s *stage) unmanaged() string {
 	return ""
 }
 
-func (s *stage) counted(reason string) int {
+func (s *fixture) counted(reason string) int {
 	return int(testutil.ToFloat64(metrics.UnmanagedBackups.WithLabelValues(s.namespace, "etcd", reason)))
 }
 
 func TestAnEmptyClusterDisplacesNoBackupOfAnEarlierLineage(t *testing.T) {
-	s := newStage(t, keepOne)
+	s := newFixture(t, keepOne)
 	s.backups(1)
 	earlier := s.lineage
 	s.replaceCluster(func(cluster *unstructured.Unstructured) { // with the annotations of a restored cluster, as copied to Git
@@ -84,16 +84,16 @@ func TestAnEmptyClusterDisplacesNoBackupOfAnEarlierLineage(t *testing.T) {
 	require.Contains(t, s.unmanaged(), "cozy-etcd.io/release-lineages="+earlier)
 
 	s.run("later", s.now)
-	require.Equal(t, []string{"empty"}, s.rest(), "the rules still apply to the current lineage")
+	require.Equal(t, []string{"empty"}, s.converge(), "the rules still apply to the current lineage")
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "true")
-	require.Equal(t, []string{"empty"}, s.rest())
+	require.Equal(t, []string{"empty"}, s.converge())
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "other, "+strings.ToUpper(lineage.Short(earlier)))
-	require.Equal(t, []string{"b0", "empty"}, s.rest())
+	require.Equal(t, []string{"b0", "empty"}, s.converge())
 	require.Empty(t, s.unmanaged())
 }
 
 func TestARestoredClusterContinuesItsLineage(t *testing.T) {
-	s := newStage(t, keepOne)
+	s := newFixture(t, keepOne)
 	s.backups(2)
 	data := s.lineage
 	s.replaceCluster(nil)
@@ -102,13 +102,13 @@ func TestARestoredClusterContinuesItsLineage(t *testing.T) {
 	s.replaceCluster(restored(data))
 	require.Equal(t, []string{"b1"}, s.enforce())
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, empty)
-	require.Equal(t, []string{"b1"}, s.rest(), "a released lineage does not displace the current one")
+	require.Equal(t, []string{"b1"}, s.converge(), "a released lineage does not displace the current one")
 	s.run("after", s.now)
-	require.Equal(t, []string{"b0", "b1", "empty"}, s.rest())
+	require.Equal(t, []string{"b0", "b1", "empty"}, s.converge())
 }
 
 // load creates Backups as release f25a9c6 wrote them.
-func (s *stage) load(names ...string) {
+func (s *fixture) load(names ...string) {
 	s.Helper()
 	for _, name := range names {
 		raw, err := os.ReadFile("testdata/f25a9c6/" + name + ".json")
@@ -121,7 +121,7 @@ func (s *stage) load(names ...string) {
 }
 
 func TestBackupsOfAnEarlierReleaseJoinARestoredCluster(t *testing.T) {
-	s := newStage(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
+	s := newFixture(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
 	s.replaceCluster(restored(""))
 	s.load("marked", "scheduled", "safety")
 	require.NoError(t, s.r.census(t.Context(), s.namespace))
@@ -132,7 +132,7 @@ func TestBackupsOfAnEarlierReleaseJoinARestoredCluster(t *testing.T) {
 }
 
 func TestBackupsOfAnEarlierReleaseDoNotJoinAYoungerEmptyCluster(t *testing.T) {
-	s := newStage(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
+	s := newFixture(t, map[string]string{"retention.maxCount": "1", "retention.othersMaxAge": "1d"})
 	s.load("marked", "scheduled", "safety", "imported")
 	s.run("of-this-cluster", s.now.Add(-day), func(r *backupstrategy.BackupRequest) { r.Facts = backupstrategy.Facts{ClusterUID: s.lineage} })
 	s.backups(1)
@@ -142,7 +142,7 @@ func TestBackupsOfAnEarlierReleaseDoNotJoinAYoungerEmptyCluster(t *testing.T) {
 }
 
 func TestNoRuleDeletesAnImportedBackupUntilItIsAdopted(t *testing.T) {
-	s := newStage(t, keepOne)
+	s := newFixture(t, keepOne)
 	imported := func(r *backupstrategy.BackupRequest) {
 		r.Labels = map[string]string{backupsv1alpha1.LabelImported: "true"}
 	}
@@ -154,11 +154,11 @@ func TestNoRuleDeletesAnImportedBackupUntilItIsAdopted(t *testing.T) {
 	adopted := s.get("older")
 	delete(adopted.Labels, backupsv1alpha1.LabelImported)
 	require.NoError(t, s.Update(t.Context(), adopted))
-	require.Equal(t, []string{"older"}, s.rest())
+	require.Equal(t, []string{"older"}, s.converge())
 }
 
 func TestOnlyScheduledRunsCountAgainstAPlan(t *testing.T) {
-	s := newStage(t, map[string]string{"retention.maxCount": "2"})
+	s := newFixture(t, map[string]string{"retention.maxCount": "2"})
 	s.now = s.now.Add(-day)
 	s.backups(2)
 	s.now = s.now.Add(day)
@@ -167,22 +167,22 @@ func TestOnlyScheduledRunsCountAgainstAPlan(t *testing.T) {
 	}
 	require.Empty(t, s.enforce())
 	s.backup(fmt.Sprintf("nightly-%d-again", s.now.Add(-5*time.Hour).Unix()/60), "nightly", s.now)
-	require.Equal(t, []string{"b1"}, s.rest(), "the replacement of a damaged run counts")
+	require.Equal(t, []string{"b1"}, s.converge(), "the replacement of a damaged run counts")
 }
 
 func TestAHalfRestoredBackupDisplacesNoOther(t *testing.T) {
-	s := newStage(t, keepOne)
+	s := newFixture(t, keepOne)
 	s.backups(1)
 	s.run("half", s.now, func(r *backupstrategy.BackupRequest) {
 		r.Facts.ControlPlanes = backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{{Name: "kube", HalfRestored: true}})
 	})
 	require.Empty(t, s.enforce())
 	s.run("repaired", s.now)
-	require.Equal(t, []string{"b0", "half"}, s.rest())
+	require.Equal(t, []string{"b0", "half"}, s.converge())
 }
 
 func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
-	s := newStage(t, keepOne)
+	s := newFixture(t, keepOne)
 	s.backups(3)
 	require.NoError(t, s.Delete(t.Context(), s.plan))
 	require.NoError(t, s.r.census(t.Context(), s.namespace))

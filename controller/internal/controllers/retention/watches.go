@@ -15,8 +15,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// settle lets changes that happen together cost one reconcile.
-const settle = 5 * time.Second
+// debounce merges changes that happen together into one reconcile.
+const debounce = 5 * time.Second
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
@@ -25,7 +25,7 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 func watchScope(b *builder.Builder, initial bool, requests handler.MapFunc) {
 	later := func(ctx context.Context, o client.Object, q queue) {
 		for _, request := range requests(ctx, o) {
-			q.AddAfter(request, settle)
+			q.AddAfter(request, debounce)
 		}
 	}
 	on := func(changed func(before, after client.Object) bool) handler.Funcs {

@@ -1,11 +1,10 @@
-// Package strategy tells administrators what is wrong with an Etcd strategy before a job meets it.
+// Package strategy validates Etcd strategies, so that administrators see mistakes before a job fails.
 package strategy
 
 import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,34 +22,32 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Reconciler keeps the Ready condition of Etcd strategies. Jobs do not read it: they render the templates themselves.
+// Reconciler maintains the conditions of Etcd strategies. Jobs do not read them, but render the templates themselves.
 type Reconciler struct {
 	client.Client
-	// Wrap may put something between the queue and the reconciler; nil means nothing.
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	// written are the versions of strategies that this process wrote.
+	// written tracks the resource versions that this process wrote.
 	written status.Written
 }
-
-// afterConflict is when a pass is repeated that met an object older than the live one. No watch does that: those of strategies leave out the status.
-const afterConflict = 200 * time.Millisecond
 
 // +kubebuilder:rbac:groups=strategy.backups.cozystack.io,resources=etcds,verbs=get;list;watch
 // +kubebuilder:rbac:groups=strategy.backups.cozystack.io,resources=etcds/status,verbs=patch
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupclasses,verbs=get;list;watch
 
-// Reconcile checks one strategy against the classes that point at it.
+// Reconcile checks one strategy against the classes that refer to it.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	strategy := &strategyv1alpha1.Etcd{}
 	if err := r.Get(ctx, req.NamespacedName, strategy); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if r.written.Behind(strategy) {
-		return ctrl.Result{RequeueAfter: afterConflict}, nil
+	if r.written.Behind(strategy) { // the watch ignores status updates, so a stale read needs a requeue
+		return ctrl.Result{RequeueAfter: statemachine.AfterConflict}, nil
 	}
 	var classes backupsv1alpha1.BackupClassList
 	if err := r.List(ctx, &classes); err != nil {
@@ -61,13 +58,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if problems := backupstrategy.Check(strategy, classes.Items); len(problems) > 0 {
 		conditions.Failed(backupsv1alpha1.ReasonTemplateInvalid, "%s", strings.Join(problems, "; "))
 	} else {
-		warnings := backupstrategy.Warn(strategy, classes.Items)
-		conditions.Done(backupsv1alpha1.ReasonValid, "%s", strings.Join(append([]string{"the templates render for every BackupClass row that points here"}, warnings...), "; "))
+		messages := append([]string{"the templates render for every BackupClass entry that refers to this strategy"},
+			backupstrategy.Warn(strategy, classes.Items)...)
+		conditions.Done(backupsv1alpha1.ReasonValid, "%s", strings.Join(messages, "; "))
 	}
-	showSealing(strategy, conditions)
+	setKeysSealed(strategy, conditions)
 	wrote, err := status.Patch(ctx, r.Client, strategy, after)
 	if apierrors.IsConflict(err) {
-		return ctrl.Result{RequeueAfter: afterConflict}, nil
+		return ctrl.Result{RequeueAfter: statemachine.AfterConflict}, nil
 	}
 	if wrote {
 		r.written.Note(after)
@@ -75,8 +73,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }
 
-// showSealing reports whether new Backups get the CA and service-account keys of their control planes.
-func showSealing(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
+// setKeysSealed reports whether new Backups get the CA and service-account keys of their control planes.
+func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
 	const condition = backupsv1alpha1.ConditionKeysSealed
 	switch recipients, err := sealing.Recipients(strategy.Annotations); {
 	case err != nil:
@@ -106,12 +104,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return requests
 	})
 	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
-	var outer reconcile.Reconciler = r
+	var wrapped reconcile.Reconciler = r
 	if r.Wrap != nil {
-		outer = r.Wrap(r)
+		wrapped = r.Wrap(r)
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
-	return ratelimit.Complete(b, controller.Options{}, outer)
+	return ratelimit.Complete(b, controller.Options{}, wrapped)
 }

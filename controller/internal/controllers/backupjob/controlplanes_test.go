@@ -1,0 +1,88 @@
+package backupjob
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+)
+
+// dataStore creates a DataStore for the fixture's etcd, named after the namespace.
+func (s *fixture) dataStore() {
+	s.Helper()
+	pem := kamajiv1alpha1.ContentRef{Content: []byte("fake")}
+	s.create(&kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}, Spec: kamajiv1alpha1.DataStoreSpec{
+		Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"etcd." + s.namespace + ".svc:2379"},
+		TLSConfig: &kamajiv1alpha1.TLSConfig{
+			CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: pem, PrivateKey: &pem},
+			ClientCertificate:    &kamajiv1alpha1.ClientCertificate{Certificate: pem, PrivateKey: pem},
+		},
+	}})
+}
+
+func (s *fixture) tenantControlPlane(name string, replicas int32, annotations map[string]string) *kamajiv1alpha1.TenantControlPlane {
+	s.Helper()
+	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name, Annotations: annotations}}
+	p.Spec.DataStore, p.Spec.DataStoreSchema, p.Spec.Kubernetes.Version = s.namespace, name, "v1.34.0"
+	p.Spec.NetworkProfile, p.Spec.ControlPlane.Service.ServiceType = &kamajiv1alpha1.NetworkProfile{}, "ClusterIP"
+	p.Spec.ControlPlane.Deployment.Replicas = &replicas
+	s.create(p)
+	return p
+}
+
+// scaledDownBy returns the annotations that a RestoreJob of another application leaves on a control plane.
+func (s *fixture) scaledDownBy(name string, phase backupsv1alpha1.RestoreJobPhase) map[string]string {
+	s.Helper()
+	j := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}}
+	j.Spec.BackupRef.Name = "other"
+	target := s.backup("first").Spec.ApplicationRef
+	target.Name = "other" // so that it does not compete for the lock
+	j.Spec.TargetApplicationRef = &target
+	s.create(j)
+	j.Status.Phase = phase
+	require.NoError(s, s.Status().Update(s.Context(), j))
+	return map[string]string{backupsv1alpha1.AnnotationAsleepFor: string(j.UID)}
+}
+
+func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
+	s := newFixture(t)
+	first := s.job("first")
+	s.converge(first)
+	s.complete(s.snapshot(first))
+	s.converge(first)
+	planes, recorded := backupstrategy.ControlPlanesOf(s.backup("first"))
+	require.True(t, recorded)
+	require.Empty(t, planes)
+
+	s.dataStore()
+	failed := s.scaledDownBy("failed", backupsv1alpha1.RestoreJobFailed)
+	annotated := s.tenantControlPlane("annotated", 2, map[string]string{backupsv1alpha1.AnnotationHalfRestored: "true"})
+	s.tenantControlPlane("left", 0, failed)
+	s.tenantControlPlane("left-by-deleted-job", 0, map[string]string{backupsv1alpha1.AnnotationAsleepFor: "gone"})
+	s.tenantControlPlane("paused", 0, s.scaledDownBy("running", backupsv1alpha1.RestoreJobRunning))
+	s.tenantControlPlane("scaled-up-manually", 2, failed)
+	s.tenantControlPlane("zero", 0, nil)
+	j := s.job("nightly")
+	s.converge(j)
+	require.NoError(t, s.Delete(t.Context(), annotated), "what counts is the state when the snapshot was requested")
+	s.complete(s.snapshot(j))
+	s.converge(j)
+	s.requireSucceeded(j)
+
+	b := s.backup("nightly")
+	require.True(t, meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored))
+	manifest := backupstrategy.NewManifest(b, "nightly.db", nil)
+	require.Equal(t, b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID], manifest.Lineage)
+	require.Len(t, manifest.ControlPlanes, 6)
+	require.Equal(t, backupstrategy.ManifestControlPlane{
+		Namespace: s.namespace, Name: "annotated", UID: string(annotated.UID), DataStore: s.namespace, DataStoreSchema: "annotated",
+		KubernetesVersion: "v1.34.0", HalfRestored: true,
+	}, manifest.ControlPlanes[0])
+	require.Equal(t, []string{s.namespace + "/annotated", s.namespace + "/left", s.namespace + "/left-by-deleted-job"},
+		backupstrategy.HalfRestored(manifest.ControlPlanes))
+}

@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
+
+// maxRequeue bounds every timer. Timers do not follow clock changes or count a suspend, and a run that is five minutes late is missed.
+const maxRequeue = 2 * time.Minute
+
+// onActionError records a run whose job the API server rejects. The next tick tries again.
+func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
+	if fault.ClassOf(err) != fault.Terminal {
+		return d, false
+	}
+	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonFailed)
+	failed := decide.Fail(reason, "%s", err).Requeue(d.RequeueAfter).With(Run{Tick: s.Due, Reason: reason, Message: err.Error()})
+	failed.Rule = d.Rule
+	return failed, true
+}
+
+// updateStatus records the handled tick in the LastRun condition.
+func updateStatus(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
+	run := d.Detail
+	if run.Tick.IsZero() || d.Err != nil { // after an error, the run is retried
+		return
+	}
+	outcome := metav1.ConditionTrue
+	if run.Reason != backupsv1alpha1.ReasonScheduled {
+		outcome = metav1.ConditionFalse
+	}
+	conditions.Set(ConditionLastRun, outcome, run.Reason, "%s", formatLastRun(run.Tick, run.Message))
+}
+
+// report emits the events and metrics for a changed status.
+func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, changed bool) {
+	run := d.Detail
+	switch {
+	case !changed || d.Err != nil:
+	case run.Reason == backupsv1alpha1.ReasonScheduled:
+		if d.Action.Do != nil {
+			r.Events.Eventf(before, nil, corev1.EventTypeNormal, run.Reason, "Plan", "%s", run.Message)
+		}
+	case run.Reason == backupsv1alpha1.ReasonClusterParked: // intended, so no warning
+	case !run.Tick.IsZero():
+		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, run.Reason, "Plan", "%s",
+			statemachine.Note(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
+	case d.Verb == statemachine.Fail && readyReason(before) != d.Reason:
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.Note(d.Message))
+	}
+}
+
+func readyReason(plan *backupsv1alpha1.Plan) string {
+	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil {
+		return c.Reason
+	}
+	return ""
+}
