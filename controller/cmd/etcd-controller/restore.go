@@ -11,7 +11,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
@@ -22,16 +21,16 @@ import (
 )
 
 // restoreTools returns the dependencies of restores and their prechecks.
-func restoreTools(mgr ctrl.Manager, o options, v *verifier.Prover) world.Tools {
+func restoreTools(mgr ctrl.Manager, o options, v *verifier.Prover) restorejob.Tools {
 	checkpoints := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
 	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
-	return world.Tools{
+	return restorejob.Tools{
 		Client:           mgr.GetClient(),
 		Reader:           members.Whole{Reader: mgr.GetAPIReader()},
 		Records:          checkpoints,
 		Sources:          location.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
 		Artifacts:        v,
-		Background:       world.NewBackground(),
+		Background:       restorejob.NewBackground(),
 		Dialer:           etcd.NetDialer{Resolve: o.resolve},
 		WriteBacks:       &keysync.Desk{Openings: v, DialSpace: etcd.NetDialer{Resolve: o.resolve}.DialSpace},
 		TLS:              members.FromSecrets(mgr.GetAPIReader()),

@@ -20,16 +20,16 @@ func TestAClusterThatIsDeletedDuringItsSafetySnapshotIsNotCalledAnother(t *testi
 	g.await(func() bool { return g.cluster() == nil })
 	job := g.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Stalled"), job.Status.Message)
-	require.Contains(t, job.Status.Message, "somebody deleted the EtcdCluster")
-	require.Contains(t, job.Status.Message, "No EtcdCluster is there")
+	require.Contains(t, job.Status.Message, "the EtcdCluster was deleted")
+	require.Contains(t, job.Status.Message, "There is no EtcdCluster")
 	require.NotContains(t, job.Status.Message, "another")
-	require.NotContains(t, job.Status.Message, "left as it is")
+	require.NotContains(t, job.Status.Message, "was not changed")
 }
 
 func TestNoMessageSpeaksOfAClusterThatIsNotThere(t *testing.T) {
 	for _, c := range decideCases() {
 		if s := with(c.seen, func(s *state.Observed) { s.Cluster = nil }); state.Reversible(s) {
-			require.NotContains(t, Decide(s).Message, "left as it is", c.name)
+			require.NotContains(t, Decide(s).Message, "was not changed", c.name)
 		}
 	}
 }

@@ -33,8 +33,8 @@ func TestALongStepThatFailsIsTriedAgainAfterAPause(t *testing.T) {
 	job := g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 		return tries.Load() == 9 && strings.Contains(condition(j, "Ready"), "Preparing")
 	})
-	require.Contains(t, job.Status.Message, "preparing a copy")
-	require.Contains(t, job.Status.Message, "the last try failed: the store is down")
+	require.Contains(t, job.Status.Message, "staging a copy")
+	require.Contains(t, job.Status.Message, "the last attempt failed: the store is down")
 	close(release)
 	g.late = time.Hour
 	job = g.finish("again")

@@ -71,7 +71,7 @@ func TestNothingIsDeletedWithoutTheCopiesThatWerePrepared(t *testing.T) {
 			job := g.finish("again")
 			require.Equal(t, badPhase, job.Status.Phase)
 			require.Equal(t, "False/"+c.reason, condition(job, "Ready"))
-			require.Contains(t, job.Status.Message, "the cluster was left as it is")
+			require.Contains(t, job.Status.Message, "the cluster was not changed")
 			require.Equal(t, before.GetUID(), g.cluster().GetUID())
 			require.NotEqual(t, true, g.suspended())
 		})

@@ -18,7 +18,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -151,7 +150,7 @@ func (k *kamajiRig) drive(job string, want int, look func()) *backupsv1alpha1.Re
 	for {
 		res, err := k.once(job)
 		j := k.job(job)
-		if world.Over(j) {
+		if finished(j) {
 			return j
 		}
 		require.True(k.t, time.Now().Before(deadline), "%v %+v", err, j.Status)

@@ -20,9 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
@@ -30,7 +28,7 @@ import (
 // leftBy is what a restore leaves whose job is gone: a record with a copy at p/x.prepared-u.db. A fake client is enough, as a sweep only reads and writes objects.
 func leftBy(t *testing.T, change func(*checkpoint.Checkpoint), objects ...client.Object) *rig {
 	t.Helper()
-	g := &rig{t: t, ns: "tenant", events: events.NewFakeRecorder(100), password: "p", background: world.NewBackground()}
+	g := &rig{t: t, ns: "tenant", events: events.NewFakeRecorder(100), password: "p", background: NewBackground()}
 	g.admin = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 	g.create(append(objects, storeSecret("p"))...)
 	rec := &checkpoint.Checkpoint{
@@ -146,7 +144,7 @@ func TestTheSweepEndsWhatIsUnderWay(t *testing.T) {
 	job := newJob("again")
 	job.UID = "u"
 	ended := false
-	g.background.Begin(t.Context(), job, prepare.ActionPrepare.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+	g.background.Begin(t.Context(), job, actionStage.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		<-ctx.Done()
 		ended = true
 		return nil, ctx.Err()
@@ -157,8 +155,8 @@ func TestTheSweepEndsWhatIsUnderWay(t *testing.T) {
 }
 
 func TestARecordThatWaitsForItsCopiesKeepsNoJob(t *testing.T) {
-	s := finished3(okPhase, state.OutcomeFacts{Succeeded: true, Resume: true})
-	require.Equal(t, "Forget", Decide(s).Rule)
-	s.Checkpoint.CopiesOnly = true
-	require.Equal(t, "LetGo", Decide(s).Rule)
+	s := finished3(okPhase, state.Outcome{Succeeded: true, Resume: true})
+	require.Equal(t, "DeleteCheckpoint", Decide(s).Rule)
+	s.Checkpoint.CleanupOnly = true
+	require.Equal(t, "RemoveFinalizer", Decide(s).Rule)
 }

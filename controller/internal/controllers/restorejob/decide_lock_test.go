@@ -7,11 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -35,7 +31,7 @@ func lockCases() []decideCase {
 	unheld := func(s *state.Observed) { s.Job.Finalizer = false }
 	settled := with(ended3(good), func(s *state.Observed) {
 		s.Cluster.DeadlineRaised, s.Release = false, &observed.Release{Name: "etcd"}
-		s.Consumers = state.ConsumersFacts{Listed: true, Told: true}
+		s.APIServers = state.APIServers{Listed: true, Reported: true}
 	})
 	return []decideCase{
 		{"Queue", "C33 another job is ahead", pending(ahead), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
@@ -43,38 +39,38 @@ func lockCases() []decideCase {
 		{"Queue", "and deletes the cluster", pending(ahead, func(s *state.Observed) { s.Cluster.Deleting = true }), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
 		{"Queue", "and has not recreated it", pending(ahead, func(s *state.Observed) { s.Cluster, s.Request.SpecFrom, s.Request.Replicas = nil, "", 0 }), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
 		{"QueueLimit", "C33 for a day", pending(ahead, dayLater), statemachine.Fail, "", backupsv1alpha1.ReasonQueueLimitExceeded},
-		{"HoldJob", "C33 the limit is one of waiting only", pending(dayLater, unheld), statemachine.Do, prepare.ActionHoldJob.Name, backupsv1alpha1.ReasonCapturing},
-		{"HoldJob", "somebody removed the finalizer", with(started(), func(s *state.Observed) { s.Job.Finalizer = false }), statemachine.Do, prepare.ActionHoldJob.Name, ""},
-		{"Lock", "next", pending(), statemachine.Do, step.ActionLock.Name, backupsv1alpha1.ReasonWaitingForLock},
-		{"Lock", "lost after the start", with(started(), lost), statemachine.Do, step.ActionLock.Name, ""},
-		{"Unlock", "ended", with(finished3(okPhase, good), func(s *state.Observed) { s.Lock.Mine = true }), statemachine.Do, step.ActionUnlock.Name, ""},
-		{"Unlock", "refused", with(started(), func(s *state.Observed) { s.Job.Phase = badPhase }), statemachine.Do, step.ActionUnlock.Name, ""},
-		{"UnlockUntouched", "deleted before anything else was done", with(started(), func(s *state.Observed) { s.Job.Deleting = true }), statemachine.Do, step.ActionUnlock.Name, ""},
-		{"LockAgain", "somebody deleted the Lease", with(captured(), lost), statemachine.Do, step.ActionLock.Name, ""},
+		{"AddFinalizer", "C33 the limit is one of waiting only", pending(dayLater, unheld), statemachine.Do, actionAddFinalizer.Name, backupsv1alpha1.ReasonCapturing},
+		{"AddFinalizer", "somebody removed the finalizer", with(started(), func(s *state.Observed) { s.Job.Finalizer = false }), statemachine.Do, actionAddFinalizer.Name, ""},
+		{"Lock", "next", pending(), statemachine.Do, actionLock.Name, backupsv1alpha1.ReasonWaitingForLock},
+		{"Lock", "lost after the start", with(started(), lost), statemachine.Do, actionLock.Name, ""},
+		{"Unlock", "ended", with(finished3(okPhase, good), func(s *state.Observed) { s.Lock.Mine = true }), statemachine.Do, actionUnlock.Name, ""},
+		{"Unlock", "refused", with(started(), func(s *state.Observed) { s.Job.Phase = badPhase }), statemachine.Do, actionUnlock.Name, ""},
+		{"UnlockUntouched", "deleted before anything else was done", with(started(), func(s *state.Observed) { s.Job.Deleting = true }), statemachine.Do, actionUnlock.Name, ""},
+		{"LockAgain", "somebody deleted the Lease", with(captured(), lost), statemachine.Do, actionLock.Name, ""},
 		{"AwaitLock", "and another job was faster", with(captured(), ahead), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
-		{"ExpiredReversible", "it is not awaited for ever", with(with(captured(), ahead), late), statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded},
+		{"ExpiredReversible", "it is not awaited for ever", with(with(captured(), ahead), late), statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded},
 		{"AwaitFence", "the API server learns of it", with(captured(), func(s *state.Observed) { s.Gates.Fenced = false }), statemachine.Wait, "", backupsv1alpha1.ReasonFencing},
-		{"AwaitFence", "the API server does not", with(captured(), func(s *state.Observed) { s.Gates.Fenced = false; s.Lock.FencedAt = now.Add(-state.FenceGrace) }), statemachine.Wait, "", backupsv1alpha1.ReasonFenceMissing},
-		{"Unfenced", "until the deadline", with(with(captured(), late), func(s *state.Observed) { s.Gates.Fenced = false }), statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonFenceMissing},
-		{"FenceAgain", "somebody deleted the Lease", with(gone(), func(s *state.Observed) { s.Lock = state.LockFacts{} }), statemachine.Do, step.ActionFence.Name, backupsv1alpha1.ReasonFencing},
-		{"FenceAgain", "somebody took the label off", with(deleted(), func(s *state.Observed) { s.Lock.Fence, s.Lock.Fenced = false, false }), statemachine.Do, step.ActionFence.Name, ""},
-		{"FenceAgain", "the lock alone was lost", with(gone(), lost), statemachine.Do, step.ActionFence.Name, ""},
-		{"Recreate", "C33 another job has the lock, but the fence stands", with(gone(), ahead), statemachine.Do, replace.ActionRecreate.Name, ""},
-		{"LiftFence", "a cluster is there", settled, statemachine.Do, finish.ActionLiftFence.Name, backupsv1alpha1.ReasonResuming},
-		{"LiftFence", "the release goes", with(settled, func(s *state.Observed) { s.Cluster, s.Release.Deleting = nil, true }), statemachine.Do, finish.ActionLiftFence.Name, ""},
-		{"LiftFence", "the namespace goes", with(settled, func(s *state.Observed) { s.Cluster, s.Namespace.Terminating = nil, true }), statemachine.Do, finish.ActionLiftFence.Name, ""},
-		{"LiftFence", "a restore that deleted nothing lifts its own fence", with(settled, func(s *state.Observed) {
-			s.Checkpoint.DeleteIntended, s.Lock.FenceMine, s.Checkpoint.Outcome = false, true, &state.OutcomeFacts{Resume: true, Reason: "x", Message: "y"}
-		}), statemachine.Do, finish.ActionLiftFence.Name, ""},
+		{"AwaitFence", "the API server does not", with(captured(), func(s *state.Observed) { s.Gates.Fenced = false; s.Lock.FencedAt = now.Add(-fenceGrace) }), statemachine.Wait, "", backupsv1alpha1.ReasonFenceMissing},
+		{"Unfenced", "until the deadline", with(with(captured(), late), func(s *state.Observed) { s.Gates.Fenced = false }), statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonFenceMissing},
+		{"FenceAgain", "somebody deleted the Lease", with(gone(), func(s *state.Observed) { s.Lock = state.Lock{} }), statemachine.Do, actionFence.Name, backupsv1alpha1.ReasonFencing},
+		{"FenceAgain", "somebody took the label off", with(deleted(), func(s *state.Observed) { s.Lock.Fence, s.Lock.Fenced = false, false }), statemachine.Do, actionFence.Name, ""},
+		{"FenceAgain", "the lock alone was lost", with(gone(), lost), statemachine.Do, actionFence.Name, ""},
+		{"Recreate", "C33 another job has the lock, but the fence stands", with(gone(), ahead), statemachine.Do, actionRecreate.Name, ""},
+		{"RemoveFence", "a cluster is there", settled, statemachine.Do, actionRemoveFence.Name, backupsv1alpha1.ReasonResuming},
+		{"RemoveFence", "the release goes", with(settled, func(s *state.Observed) { s.Cluster, s.Release.Deleting = nil, true }), statemachine.Do, actionRemoveFence.Name, ""},
+		{"RemoveFence", "the namespace goes", with(settled, func(s *state.Observed) { s.Cluster, s.Namespace.Terminating = nil, true }), statemachine.Do, actionRemoveFence.Name, ""},
+		{"RemoveFence", "a restore that deleted nothing lifts its own fence", with(settled, func(s *state.Observed) {
+			s.Checkpoint.DeleteIntended, s.Lock.FenceMine, s.Checkpoint.Outcome = false, true, &state.Outcome{Resume: true, Reason: "x", Message: "y"}
+		}), statemachine.Do, actionRemoveFence.Name, ""},
 		{"Failed", "and leaves that of another", with(settled, func(s *state.Observed) {
-			s.Checkpoint.DeleteIntended, s.Checkpoint.Outcome = false, &state.OutcomeFacts{Resume: true, Reason: "x", Message: "y"}
+			s.Checkpoint.DeleteIntended, s.Checkpoint.Outcome = false, &state.Outcome{Resume: true, Reason: "x", Message: "y"}
 		}), statemachine.Fail, "", ""},
 		{"Failed", "somebody deletes the cluster: the fence stays", with(settled, func(s *state.Observed) {
-			s.Cluster.Deleting, s.Checkpoint.Outcome = true, &state.OutcomeFacts{Resume: true, Reason: "x", Message: "y"}
+			s.Cluster.Deleting, s.Checkpoint.Outcome = true, &state.Outcome{Resume: true, Reason: "x", Message: "y"}
 		}), statemachine.Fail, "", ""},
 		{"Unlock", "ended, before older records are looked at", with(finished3(okPhase, good), func(s *state.Observed) {
 			s.Lock.Mine, s.Checkpoint.Superseded = true, "restore-x"
-		}), statemachine.Do, step.ActionUnlock.Name, ""},
+		}), statemachine.Do, actionUnlock.Name, ""},
 		{"Failed", "no cluster is there: the fence stays", with(settled, func(s *state.Observed) { s.Cluster, s.Checkpoint.Outcome = nil, &broken }), statemachine.Fail, "", ""},
 		{"Failed", "the cluster has no cluster ID: the fence stays", with(settled, func(s *state.Observed) { s.Cluster.ClusterID, s.Checkpoint.Outcome = "", &broken }), statemachine.Fail, "", ""},
 		{"Succeeded", "another restore's fence is not ours to lift", with(settled, lost), statemachine.Succeed, "", ""},

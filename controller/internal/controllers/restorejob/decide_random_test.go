@@ -13,8 +13,8 @@ func shaken(rng *rand.Rand, s state.Observed) state.Observed {
 	if s.Checkpoint != nil {
 		rec := *s.Checkpoint
 		s.Checkpoint = &rec
-		choose(rng, &rec.PreparedKey, "", "p/x.prepared-1.db")
-		flip(rng, &rec.Parked, &rec.DryRun, &rec.KeepConsumers, &rec.DeleteIntended, &rec.SuspendIntended, &rec.WasSuspended, &rec.HasRelease, &rec.FromLive)
+		choose(rng, &rec.StagedKey, "", "p/x.prepared-1.db")
+		flip(rng, &rec.ZeroReplicas, &rec.DryRun, &rec.KeepConsumers, &rec.DeleteIntended, &rec.SuspendIntended, &rec.WasSuspended, &rec.HasRelease, &rec.FromLive)
 		if rng.IntN(8) == 0 {
 			rec.RollbackAt = now.Add(-time.Second)
 		}
@@ -36,22 +36,22 @@ func shaken(rng *rand.Rand, s state.Observed) state.Observed {
 		flip(rng, &r.Suspended, &r.Finalizer, &r.Marked, &r.Deleting, &r.Busy)
 	}
 	shakePlane(rng, &s)
-	flip(rng, &s.Job.Deleting, &s.Job.Busy, &s.Job.Finalizer, &s.Job.StockFinalizer, &s.Job.Serving, &s.Namespace.Terminating)
+	flip(rng, &s.Job.Deleting, &s.Job.Reconciling, &s.Job.Finalizer, &s.Job.CozystackFinalizer, &s.Job.Serving, &s.Namespace.Terminating)
 	choose(rng, (*string)(&s.Job.Phase), string(s.Job.Phase), string(badPhase))
 	if rng.IntN(8) == 0 {
-		s.Unfit = &observed.Problem{Reason: "x", Message: "y"}
+		s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
 	}
-	flip(rng, &s.Working, &s.Reported, &s.Consumers.Listed, &s.Consumers.Changed, &s.Consumers.Told)
-	choose(rng, &s.Consumers.Next, "", "a/b")
+	flip(rng, &s.Working, &s.Reported, &s.APIServers.Listed, &s.APIServers.Changed, &s.APIServers.Reported)
+	choose(rng, &s.APIServers.Next, "", "a/b")
 	flip(rng, &s.Lock.Mine, &s.Lock.Fence, &s.Lock.FenceMine, &s.Lock.Fenced)
 	choose(rng, &s.Lock.Ahead, "", "somebody")
-	flip(rng, &s.Working, &s.Safety.Off, &s.Safety.Decided, &s.Safety.Exists, &s.Safety.Complete, &s.Safety.Stored, &s.Safety.Proven, &s.Safety.Prepared)
+	flip(rng, &s.Working, &s.Safety.Off, &s.Safety.Decided, &s.Safety.Exists, &s.Safety.Complete, &s.Safety.Stored, &s.Safety.Verified, &s.Safety.Staged)
 	choose(rng, &s.Safety.Key, "", "p/s.prepared-1.db")
 	choose(rng, &s.Safety.Problem, "", "it failed")
 	if rng.IntN(8) == 0 {
-		s.Volumes.Loose = []string{"pv-1"}
+		s.Volumes.Pending = []string{"pv-1"}
 	}
-	flip(rng, &s.Volumes.Wanted, &s.Volumes.Intended, &s.Job.RollbackShown, &s.Gates.Proven, &s.Gates.Prepared, &s.Gates.SafetyCopied, &s.Gates.Fenced)
+	flip(rng, &s.Volumes.Wanted, &s.Volumes.Intended, &s.Job.RollbackShown, &s.Gates.Verified, &s.Gates.Staged, &s.Gates.SafetyCopied, &s.Gates.Fenced)
 	if rng.IntN(8) == 0 {
 		s.Now = now.Add(3 * time.Hour)
 	}
@@ -59,7 +59,7 @@ func shaken(rng *rand.Rand, s state.Observed) state.Observed {
 		s.Cluster = nil
 	}
 	if rng.IntN(8) == 0 {
-		s.Awake = s.Now
+		s.ActiveSince = s.Now
 	}
 	return s
 }

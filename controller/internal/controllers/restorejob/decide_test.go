@@ -10,11 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -25,13 +21,13 @@ var now = time.Unix(1_800_000_000, 0)
 func sound() state.Observed {
 	return state.Observed{
 		Now: now,
-		Job: state.JobFacts{Finalizer: true, CreatedAt: now.Add(-2 * time.Minute)},
-		Request: &state.RequestFacts{
+		Job: state.Job{Finalizer: true, CreatedAt: now.Add(-2 * time.Minute)},
+		Request: &state.Request{
 			BackupName: "b", Timeout: time.Hour, SpecFrom: "LiveCluster", Replicas: 3, Version: "3.6.11", Restorable: []string{"3.6"},
-			Backup: &state.BackupFacts{Phase: backupsv1alpha1.BackupReady, Application: "apps.cozystack.io/Etcd/etcd", Etcd: true},
+			Backup: &state.Backup{Phase: backupsv1alpha1.BackupReady, Application: "apps.cozystack.io/Etcd/etcd", Etcd: true},
 		},
-		Lock:    state.LockFacts{Namespace: "t", Name: "etcd-lock", Limit: 24 * time.Hour, Mine: true},
-		Gates:   state.Gates{Proven: true, Prepared: true, SafetyCopied: true, Fenced: true},
+		Lock:    state.Lock{Namespace: "t", Name: "etcd-lock", Limit: 24 * time.Hour, Mine: true},
+		Gates:   state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true},
 		Release: &observed.Release{Name: "etcd"},
 		Cluster: &observed.Cluster{UID: "old", ClusterID: "a1", Replicas: 3, ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Hour)},
 	}
@@ -39,7 +35,7 @@ func sound() state.Observed {
 
 func started() state.Observed {
 	s := sound()
-	s.Job = state.JobFacts{CreatedAt: now.Add(-2 * time.Minute), StartedAt: now.Add(-time.Minute), Phase: backupsv1alpha1.RestoreJobRunning, Finalizer: true}
+	s.Job = state.Job{CreatedAt: now.Add(-2 * time.Minute), StartedAt: now.Add(-time.Minute), Phase: backupsv1alpha1.RestoreJobRunning, Finalizer: true}
 	return s
 }
 
@@ -47,8 +43,8 @@ func started() state.Observed {
 func captured() state.Observed {
 	s := started()
 	s.Request = nil
-	s.Checkpoint = &state.RecordFacts{Timeout: time.Hour, SHA256: "5a", OldUID: "old", OldClusterID: "a1", Revision: 10, Keys: 4, PreparedKey: "p/x.prepared-1.db", SuspendIntended: true, HasRelease: true}
-	s.Job.Announced, s.Reported = "5a", true
+	s.Checkpoint = &state.Checkpoint{Timeout: time.Hour, SHA256: "5a", OldUID: "old", OldClusterID: "a1", Revision: 10, Keys: 4, StagedKey: "p/x.prepared-1.db", SuspendIntended: true, HasRelease: true}
+	s.Job.CapturedDigest, s.Reported = "5a", true
 	s.Lock.Fence, s.Lock.Fenced, s.Lock.FencedAt = true, true, now.Add(-time.Second)
 	s.Cluster.Captured = true
 	s.Release = &observed.Release{Name: "etcd", Suspended: true, Finalizer: true, Marked: true}
@@ -77,20 +73,20 @@ func whole3() state.Observed {
 	s.Cluster = &observed.Cluster{
 		UID: "new", Ours: true, Owned: true, Remembers: true, DeadlineRaised: true, ClusterID: "b2", Replicas: 3, ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Second), QuotaBytes: 1000,
 	}
-	s.Members, s.Read = []observed.Member{member("m1"), member("m2"), member("m3")}, state.ReadFacts{Asked: true}
+	s.Members, s.Read = []observed.Member{member("m1"), member("m2"), member("m3")}, state.ReadCheck{Asked: true}
 	return s
 }
 
-func ended3(o state.OutcomeFacts) state.Observed {
+func ended3(o state.Outcome) state.Observed {
 	s := whole3()
 	s.Checkpoint.Outcome = &o
 	return s
 }
 
-func finished3(phase backupsv1alpha1.RestoreJobPhase, o state.OutcomeFacts) state.Observed {
+func finished3(phase backupsv1alpha1.RestoreJobPhase, o state.Outcome) state.Observed {
 	s := ended3(o)
-	s.Job.Phase, s.Job.Verdict = phase, o.Reason
-	s.Checkpoint.PreparedKey = ""
+	s.Job.Phase, s.Job.EndReason = phase, o.Reason
+	s.Checkpoint.StagedKey = ""
 	s.Lock.Mine = false
 	return s
 }
@@ -120,8 +116,8 @@ const (
 )
 
 var (
-	good   = state.OutcomeFacts{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: "well"}
-	broken = state.OutcomeFacts{Keep: true, Reason: backupsv1alpha1.ReasonBootstrapFailed, Message: "not well"}
+	good   = state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: "well"}
+	broken = state.Outcome{Keep: true, Reason: backupsv1alpha1.ReasonBootstrapFailed, Message: "not well"}
 )
 
 type decideCase struct {
@@ -139,38 +135,38 @@ func decideCases() []decideCase {
 
 func finalCases() []decideCase {
 	settled := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised = false })
-	settled.Consumers = state.ConsumersFacts{Listed: true, Told: true}
+	settled.APIServers = state.APIServers{Listed: true, Reported: true}
 	fenced := with(settled, func(s *state.Observed) { s.Release = &observed.Release{Name: "etcd"} })
 	resumed := with(fenced, func(s *state.Observed) { s.Lock.Fence = false })
 	return []decideCase{
 		{"Finished", "terminal", with(finished3(okPhase, good), func(s *state.Observed) { s.Job.Finalizer = false }), statemachine.Idle, "", ""},
-		{"Finished", "terminal, somebody else's finalizer on a live job", with(finished3(okPhase, good), func(s *state.Observed) { s.Job.Finalizer = false; s.Job.StockFinalizer = true }), statemachine.Idle, "", ""},
-		{"Discard", "the copy has done its work", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.PreparedKey = "p/x.prepared-1.db" }), statemachine.Do, finish.ActionDiscard.Name, ""},
-		{"Discard", "another object is what the cluster starts from", with(finished3(badPhase, broken), func(s *state.Observed) {
-			s.Checkpoint.PreparedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.db", ""
-		}), statemachine.Do, finish.ActionDiscard.Name, ""},
-		{"LetGo", "a seed may still read the copy", with(finished3(badPhase, broken), func(s *state.Observed) {
-			s.Checkpoint.PreparedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.prepared-1.db", ""
-		}), statemachine.Do, finish.ActionLetGo.Name, ""},
-		{"ForgetSuperseded", "succeeded from an older record", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.Superseded = "restore-x" }), statemachine.Do, finish.ActionForgetSuperseded.Name, ""},
-		{"Forget", "succeeded", finished3(okPhase, good), statemachine.Do, finish.ActionForget.Name, ""},
-		{"Forget", "a failed restore leaves the older record", with(finished3(badPhase, state.OutcomeFacts{Resume: true}), func(s *state.Observed) { s.Checkpoint.Superseded = "restore-x" }), statemachine.Do, finish.ActionForget.Name, ""},
-		{"LetGo", "the record is kept", finished3(badPhase, broken), statemachine.Do, finish.ActionLetGo.Name, ""},
-		{"LetGo", "the record is gone", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint, s.Release = nil, nil }), statemachine.Do, finish.ActionLetGo.Name, ""},
-		{"LetGo", "only the stock driver's finalizer is left", with(finished3(okPhase, good), func(s *state.Observed) {
-			s.Checkpoint, s.Release, s.Job.Finalizer, s.Job.Deleting, s.Job.StockFinalizer = nil, nil, false, true, true
-		}), statemachine.Do, finish.ActionLetGo.Name, ""},
+		{"Finished", "terminal, somebody else's finalizer on a live job", with(finished3(okPhase, good), func(s *state.Observed) { s.Job.Finalizer = false; s.Job.CozystackFinalizer = true }), statemachine.Idle, "", ""},
+		{"DeleteStaged", "the copy has done its work", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.StagedKey = "p/x.prepared-1.db" }), statemachine.Do, actionDeleteStaged.Name, ""},
+		{"DeleteStaged", "another object is what the cluster starts from", with(finished3(badPhase, broken), func(s *state.Observed) {
+			s.Checkpoint.StagedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.db", ""
+		}), statemachine.Do, actionDeleteStaged.Name, ""},
+		{"RemoveFinalizer", "a seed may still read the copy", with(finished3(badPhase, broken), func(s *state.Observed) {
+			s.Checkpoint.StagedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.prepared-1.db", ""
+		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		{"DeleteSuperseded", "succeeded from an older record", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.Superseded = "restore-x" }), statemachine.Do, actionDeleteSuperseded.Name, ""},
+		{"DeleteCheckpoint", "succeeded", finished3(okPhase, good), statemachine.Do, actionDeleteCheckpoint.Name, ""},
+		{"DeleteCheckpoint", "a failed restore leaves the older record", with(finished3(badPhase, state.Outcome{Resume: true}), func(s *state.Observed) { s.Checkpoint.Superseded = "restore-x" }), statemachine.Do, actionDeleteCheckpoint.Name, ""},
+		{"RemoveFinalizer", "the record is kept", finished3(badPhase, broken), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		{"RemoveFinalizer", "the record is gone", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint, s.Release = nil, nil }), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		{"RemoveFinalizer", "only the stock driver's finalizer is left", with(finished3(okPhase, good), func(s *state.Observed) {
+			s.Checkpoint, s.Release, s.Job.Finalizer, s.Job.Deleting, s.Job.CozystackFinalizer = nil, nil, false, true, true
+		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
 		{"Gone", "deleted, and nothing holds it", with(sound(), func(s *state.Observed) { s.Job.Deleting, s.Job.Finalizer, s.Lock.Mine = true, false, false }), statemachine.Idle, "", ""},
-		{"PutBackDeadline", "deadline first", ended3(good), statemachine.Do, finish.ActionPutBackDeadline.Name, ""},
-		{"Disown", "then ownership", with(settled, func(s *state.Observed) { s.Cluster.Owned = false }), statemachine.Do, step.ActionOwn.Name, ""},
-		{"Resume", "then the release", settled, statemachine.Do, finish.ActionResume.Name, backupsv1alpha1.ReasonResuming},
-		{"Resume", "our mark alone", with(settled, func(s *state.Observed) { s.Release.Finalizer = false }), statemachine.Do, finish.ActionResume.Name, ""},
-		{"Resume", "our finalizer alone", with(settled, func(s *state.Observed) { s.Release.Marked = false }), statemachine.Do, finish.ActionResume.Name, ""},
-		{"LeaveSuspended", "somebody deletes the restored cluster", with(ended3(good), func(s *state.Observed) { s.Cluster.Deleting = true }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
-		{"LeaveSuspended", "C26 nothing is live: resuming would bring up an empty cluster", with(settled, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
-		{"LeaveSuspended", "C26 the live cluster never got an ID", with(settled, func(s *state.Observed) { s.Cluster.ClusterID = "" }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
-		{"Resume", "nothing is live, but the release itself goes", with(settled, func(s *state.Observed) { s.Cluster, s.Release.Deleting = nil, true }), statemachine.Do, finish.ActionResume.Name, ""},
-		{"LeaveSuspended", "no cluster with a cluster ID", with(settled, func(s *state.Observed) { s.Checkpoint.Outcome = &broken }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
+		{"ResetProgressDeadline", "deadline first", ended3(good), statemachine.Do, actionResetProgressDeadline.Name, ""},
+		{"ResetFieldOwnersAgain", "then ownership", with(settled, func(s *state.Observed) { s.Cluster.Owned = false }), statemachine.Do, actionResetFieldOwners.Name, ""},
+		{"Resume", "then the release", settled, statemachine.Do, actionResume.Name, backupsv1alpha1.ReasonResuming},
+		{"Resume", "our mark alone", with(settled, func(s *state.Observed) { s.Release.Finalizer = false }), statemachine.Do, actionResume.Name, ""},
+		{"Resume", "our finalizer alone", with(settled, func(s *state.Observed) { s.Release.Marked = false }), statemachine.Do, actionResume.Name, ""},
+		{"LeaveSuspended", "somebody deletes the restored cluster", with(ended3(good), func(s *state.Observed) { s.Cluster.Deleting = true }), statemachine.Do, actionLeaveSuspended.Name, ""},
+		{"LeaveSuspended", "C26 nothing is live: resuming would bring up an empty cluster", with(settled, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, actionLeaveSuspended.Name, ""},
+		{"LeaveSuspended", "C26 the live cluster never got an ID", with(settled, func(s *state.Observed) { s.Cluster.ClusterID = "" }), statemachine.Do, actionLeaveSuspended.Name, ""},
+		{"Resume", "nothing is live, but the release itself goes", with(settled, func(s *state.Observed) { s.Cluster, s.Release.Deleting = nil, true }), statemachine.Do, actionResume.Name, ""},
+		{"LeaveSuspended", "no cluster with a cluster ID", with(settled, func(s *state.Observed) { s.Checkpoint.Outcome = &broken }), statemachine.Do, actionLeaveSuspended.Name, ""},
 		{"Succeeded", "at last", resumed, statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded},
 		{"Succeeded", "without a release", with(resumed, func(s *state.Observed) { s.Release, s.Checkpoint.HasRelease = nil, false }), statemachine.Succeed, "", ""},
 		{"Failed", "or not", with(resumed, func(s *state.Observed) {
@@ -188,7 +184,7 @@ func untouchedCases() []decideCase {
 		return decideCase{row, name, with(sound(), change), statemachine.Fail, "", reason}
 	}
 	return []decideCase{
-		{"DeletedUntouched", "deleted with our finalizer", with(started(), func(s *state.Observed) { s.Job.Deleting, s.Lock.Mine = true, false }), statemachine.Do, finish.ActionLetGo.Name, ""},
+		{"DeletedUntouched", "deleted with our finalizer", with(started(), func(s *state.Observed) { s.Job.Deleting, s.Lock.Mine = true, false }), statemachine.Do, actionRemoveFinalizer.Name, ""},
 		refuse("RefuseOptions", "bad option", "x", func(s *state.Observed) { s.Request.Options = &observed.Problem{Reason: "x", Message: "y"} }),
 		refuse("RefuseNoBackup", "no Backup", backupsv1alpha1.ReasonBackupNotFound, func(s *state.Observed) { s.Request.Backup = nil }),
 		refuse("RefuseDeletingBackup", "Backup goes", backupsv1alpha1.ReasonBackupNotReady, func(s *state.Observed) { s.Request.Backup.Deleting = true }),
@@ -202,14 +198,14 @@ func untouchedCases() []decideCase {
 		refuse("RefuseForeignRelease", "release of another namespace", backupsv1alpha1.ReasonReleaseUnsafe, func(s *state.Observed) { s.Release.Elsewhere = "flux/etcd" }),
 		refuse("RefuseUnsafeRelease", "C57 forced replace", backupsv1alpha1.ReasonReleaseUnsafe, func(s *state.Observed) { s.Release.Unsafe = "force" }),
 		refuse("RefuseNoSpec", "no spec anywhere", backupsv1alpha1.ReasonSpecUnavailable, func(s *state.Observed) { s.Request.SpecFrom, s.Cluster = "", nil }),
-		refuse("RefuseParked", "parked", backupsv1alpha1.ReasonClusterParked, func(s *state.Observed) { s.Request.Replicas = 0 }),
+		refuse("RefuseZeroReplicas", "parked", backupsv1alpha1.ReasonClusterParked, func(s *state.Observed) { s.Request.Replicas = 0 }),
 		refuse("RefuseVersion", "another minor", backupsv1alpha1.ReasonVersionUnsupported, func(s *state.Observed) { s.Request.Version = "3.5.21" }),
 		refuse("RefuseVersion", "a minor that begins alike", backupsv1alpha1.ReasonVersionUnsupported, func(s *state.Observed) { s.Request.Version = "3.60.1" }),
-		{"Start", "sound", sound(), statemachine.Persist, prepare.ActionStart.Name, backupsv1alpha1.ReasonProgressing},
-		{"Start", "sound without release or cluster", with(sound(), func(s *state.Observed) { s.Release, s.Cluster = nil, nil }), statemachine.Persist, prepare.ActionStart.Name, ""},
-		{"Start", "an explicit target that is the same", with(sound(), func(s *state.Observed) { s.Request.Target = s.Request.Backup.Application }), statemachine.Persist, prepare.ActionStart.Name, ""},
+		{"Start", "sound", sound(), statemachine.Persist, actionStart.Name, backupsv1alpha1.ReasonProgressing},
+		{"Start", "sound without release or cluster", with(sound(), func(s *state.Observed) { s.Release, s.Cluster = nil, nil }), statemachine.Persist, actionStart.Name, ""},
+		{"Start", "an explicit target that is the same", with(sound(), func(s *state.Observed) { s.Request.Target = s.Request.Backup.Application }), statemachine.Persist, actionStart.Name, ""},
 		{"ExpiredUntouched", "too late", with(started(), func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }), statemachine.Fail, "", backupsv1alpha1.ReasonDeadlineExceeded},
-		{"Capture", "held", started(), statemachine.Persist, prepare.ActionCapture.Name, backupsv1alpha1.ReasonCapturing},
+		{"Capture", "held", started(), statemachine.Persist, actionCapture.Name, backupsv1alpha1.ReasonCapturing},
 	}
 }
 
@@ -221,37 +217,37 @@ func reversibleCases() []decideCase {
 		s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd"}
 	}
 	return []decideCase{
-		at("Abort", "C26 deleted before the deletion", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Job.Deleting = true }),
-		at("AbortNamespace", "C60 namespace goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("AbortRelease", "release goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Release.Deleting = true }),
-		at("AbortRelease", "release is gone", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Release = nil }),
-		at("AbortCluster", "somebody else deletes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
-		at("ScratchBusy", "clients are stopped", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonWaitingForSlot, func(s *state.Observed) {
-			s.Checkpoint.Unwritten, s.Checkpoint.Waited = true, prepare.MaxUnwrittenWait
+		at("Abort", "C26 deleted before the deletion", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Job.Deleting = true }),
+		at("AbortNamespace", "C60 namespace goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Namespace.Terminating = true }),
+		at("AbortRelease", "release goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Release.Deleting = true }),
+		at("AbortRelease", "release is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Release = nil }),
+		at("AbortCluster", "somebody else deletes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
+		at("ScratchBusy", "clients are stopped", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWaitingForSlot, func(s *state.Observed) {
+			s.Checkpoint.Unwritten, s.Checkpoint.Waited = true, maxUnwrittenWait
 		}),
-		at("ExpiredReversible", "too late", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
-		at("Recapture", "C25 edited since", statemachine.Persist, prepare.ActionCapture.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) { s.Cluster.Captured = false }),
-		at("Recapture", "another cluster", statemachine.Persist, prepare.ActionCapture.Name, "", func(s *state.Observed) { s.Cluster.UID = "other" }),
-		at("Recapture", "the cluster vanished", statemachine.Persist, prepare.ActionCapture.Name, "", func(s *state.Observed) { s.Cluster = nil }),
-		at("Announce", "digest not shown", statemachine.Persist, prepare.ActionAnnounce.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) { s.Job.Announced = "old" }),
-		at("Prove", "proof", statemachine.Do, prepare.ActionProve.Name, "", func(s *state.Observed) { s.Gates.Proven = false }),
-		at("AwaitProof", "proof under way", statemachine.Wait, "", backupsv1alpha1.ReasonProving, func(s *state.Observed) { s.Gates.Proven, s.Working = false, true }),
-		at("Unfit", "C30 it does not fit", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonQuotaTooSmall, func(s *state.Observed) {
-			s.Unfit = &observed.Problem{Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "9 bytes and 8"}
+		at("ExpiredReversible", "too late", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded, func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
+		at("Recapture", "C25 edited since", statemachine.Persist, actionCapture.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) { s.Cluster.Captured = false }),
+		at("Recapture", "another cluster", statemachine.Persist, actionCapture.Name, "", func(s *state.Observed) { s.Cluster.UID = "other" }),
+		at("Recapture", "the cluster vanished", statemachine.Persist, actionCapture.Name, "", func(s *state.Observed) { s.Cluster = nil }),
+		at("ShowCaptured", "digest not shown", statemachine.Persist, actionShowCaptured.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) { s.Job.CapturedDigest = "old" }),
+		at("VerifySnapshot", "proof", statemachine.Do, actionVerifySnapshot.Name, "", func(s *state.Observed) { s.Gates.Verified = false }),
+		at("AwaitVerification", "proof under way", statemachine.Wait, "", backupsv1alpha1.ReasonProving, func(s *state.Observed) { s.Gates.Verified, s.Working = false, true }),
+		at("ChecksFailed", "C30 it does not fit", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonQuotaTooSmall, func(s *state.Observed) {
+			s.Refusal = &observed.Problem{Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "9 bytes and 8"}
 		}),
-		at("IntendPrepare", "no copy is planned", statemachine.Persist, prepare.ActionIntendPrepare.Name, backupsv1alpha1.ReasonPreparing, func(s *state.Observed) { s.Checkpoint.PreparedKey, s.Gates.Prepared = "", false }),
-		at("AwaitPrepared", "preparation under way", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, func(s *state.Observed) { s.Gates.Prepared, s.Working = false, true }),
-		at("Prepare", "preparation", statemachine.Do, prepare.ActionPrepare.Name, "", func(s *state.Observed) { s.Gates.Prepared = false }),
-		at("IntendSuspend", "before the suspension", statemachine.Persist, prepare.ActionIntendSuspend.Name, backupsv1alpha1.ReasonSuspending, fresh),
-		at("Suspend", "suspension lifted", statemachine.Do, step.ActionSuspend.Name, "", func(s *state.Observed) { s.Release.Suspended = false }),
-		at("Suspend", "finalizer lost", statemachine.Do, step.ActionSuspend.Name, "", func(s *state.Observed) { s.Release.Finalizer = false }),
-		at("Suspend", "mark lost", statemachine.Do, step.ActionSuspend.Name, "", func(s *state.Observed) { s.Release.Marked = false }),
+		at("PlanStaging", "no copy is planned", statemachine.Persist, actionPlanStaging.Name, backupsv1alpha1.ReasonPreparing, func(s *state.Observed) { s.Checkpoint.StagedKey, s.Gates.Staged = "", false }),
+		at("AwaitStaging", "preparation under way", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, func(s *state.Observed) { s.Gates.Staged, s.Working = false, true }),
+		at("Stage", "preparation", statemachine.Do, actionStage.Name, "", func(s *state.Observed) { s.Gates.Staged = false }),
+		at("BeginSuspend", "before the suspension", statemachine.Persist, actionBeginSuspend.Name, backupsv1alpha1.ReasonSuspending, fresh),
+		at("Suspend", "suspension lifted", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Suspended = false }),
+		at("Suspend", "finalizer lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Finalizer = false }),
+		at("Suspend", "mark lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Marked = false }),
 		at("WaitIdle", "an action is under way", statemachine.Wait, "", backupsv1alpha1.ReasonSuspending, func(s *state.Observed) { s.Release.Busy = true }),
-		at("Fence", "fence", statemachine.Do, step.ActionFence.Name, "", func(s *state.Observed) { s.Lock.Fenced, s.Gates.Fenced = false, false }),
-		at("IntendDelete", "all is ready", statemachine.Persist, prepare.ActionIntendDelete.Name, backupsv1alpha1.ReasonDeleting, func(*state.Observed) {}),
-		at("IntendDelete", "C26 an administrator's suspension needs no mark", statemachine.Persist, prepare.ActionIntendDelete.Name, "", func(s *state.Observed) { s.Release.Marked = false; s.Checkpoint.WasSuspended = true }),
-		at("IntendDelete", "no release at all", statemachine.Persist, prepare.ActionIntendDelete.Name, "", func(s *state.Observed) { s.Release = nil; s.Checkpoint.HasRelease = false }),
-		at("IntendDelete", "no cluster at all", statemachine.Persist, prepare.ActionIntendDelete.Name, "", func(s *state.Observed) { s.Cluster = nil; s.Checkpoint.OldUID = "" }),
+		at("Fence", "fence", statemachine.Do, actionFence.Name, "", func(s *state.Observed) { s.Lock.Fenced, s.Gates.Fenced = false, false }),
+		at("BeginDelete", "all is ready", statemachine.Persist, actionBeginDelete.Name, backupsv1alpha1.ReasonDeleting, func(*state.Observed) {}),
+		at("BeginDelete", "C26 an administrator's suspension needs no mark", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Release.Marked = false; s.Checkpoint.WasSuspended = true }),
+		at("BeginDelete", "no release at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Release = nil; s.Checkpoint.HasRelease = false }),
+		at("BeginDelete", "no cluster at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Cluster = nil; s.Checkpoint.OldUID = "" }),
 	}
 }
 
@@ -261,36 +257,36 @@ func deletedCases() []decideCase {
 	}
 	late := now.Add(2 * time.Hour)
 	return []decideCase{
-		{"Unread", "neither request nor record", state.Observed{Now: now}, statemachine.Wait, "", ""},
-		at("GiveUp", "C60 namespace goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("GiveUp", "release goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Release.Deleting = true }),
-		at("GiveUp", "release is gone", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Release = nil }),
-		at("SuspendAgain", "somebody resumed it", statemachine.Do, step.ActionSuspend.Name, "", gone(), func(s *state.Observed) { s.Release.Suspended = false }),
-		at("Delete", "now", statemachine.Do, replace.ActionDelete.Name, backupsv1alpha1.ReasonDeleting, deleted(), func(*state.Observed) {}),
-		at("Delete", "C26 deleting the job changes nothing", statemachine.Do, replace.ActionDelete.Name, "", deleted(), func(s *state.Observed) { s.Job.Deleting = true }),
-		at("Foreign", "C28 somebody else's cluster", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonForeignCluster, deleted(), func(s *state.Observed) { s.Cluster.UID = "x" }),
-		at("ExpiredDeleting", "C28 never gone", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, deleted(), func(s *state.Observed) { s.Cluster.Deleting = true; s.Now = late }),
-		at("ExpiredDeleting", "C28 leftovers never gone", statemachine.Persist, step.ActionConclude.Name, "", gone(), func(s *state.Observed) { s.Leftovers = []string{"PVC x"}; s.Now = late }),
+		{"NoCheckpoint", "neither request nor record", state.Observed{Now: now}, statemachine.Wait, "", ""},
+		at("GiveUp", "C60 namespace goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Namespace.Terminating = true }),
+		at("GiveUp", "release goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Release.Deleting = true }),
+		at("GiveUp", "release is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, gone(), func(s *state.Observed) { s.Release = nil }),
+		at("SuspendAgain", "somebody resumed it", statemachine.Do, actionSuspend.Name, "", gone(), func(s *state.Observed) { s.Release.Suspended = false }),
+		at("Delete", "now", statemachine.Do, actionDelete.Name, backupsv1alpha1.ReasonDeleting, deleted(), func(*state.Observed) {}),
+		at("Delete", "C26 deleting the job changes nothing", statemachine.Do, actionDelete.Name, "", deleted(), func(s *state.Observed) { s.Job.Deleting = true }),
+		at("Foreign", "C28 somebody else's cluster", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonForeignCluster, deleted(), func(s *state.Observed) { s.Cluster.UID = "x" }),
+		at("ExpiredDeleting", "C28 never gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded, deleted(), func(s *state.Observed) { s.Cluster.Deleting = true; s.Now = late }),
+		at("ExpiredDeleting", "C28 leftovers never gone", statemachine.Persist, actionRecordOutcome.Name, "", gone(), func(s *state.Observed) { s.Leftovers = []string{"PVC x"}; s.Now = late }),
 		at("WaitGone", "C28 held", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, deleted(), func(s *state.Observed) { s.Cluster.Deleting = true; s.Cluster.Finalizers = []string{"hold"} }),
 		at("WaitGone", "C28 leftovers", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, gone(), func(s *state.Observed) { s.Leftovers = []string{"PersistentVolumeClaim data-x"} }),
 		at("WaitGone", "somebody deletes the recreated one", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { s.Cluster.Deleting = true }),
-		at("AnnounceGone", "gone, but it is not shown yet", statemachine.Persist, replace.ActionAnnounceGone.Name, "", gone(), func(s *state.Observed) { s.Job.Deleted = false }),
-		at("Recreate", "gone", statemachine.Do, replace.ActionRecreate.Name, backupsv1alpha1.ReasonRecreating, gone(), func(*state.Observed) {}),
-		at("Recreate", "C62 however late", statemachine.Do, replace.ActionRecreate.Name, "", gone(), func(s *state.Observed) { s.Now = now.Add(24 * time.Hour) }),
-		at("Own", "recreated", statemachine.Do, step.ActionOwn.Name, "", whole3(), func(s *state.Observed) { s.Cluster.Owned = false }),
-		at("BootstrapFailed", "given up", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonBootstrapFailed, whole3(), func(s *state.Observed) {
+		at("ShowDeleted", "gone, but it is not shown yet", statemachine.Persist, actionShowDeleted.Name, "", gone(), func(s *state.Observed) { s.Job.Deleted = false }),
+		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, backupsv1alpha1.ReasonRecreating, gone(), func(*state.Observed) {}),
+		at("Recreate", "C62 however late", statemachine.Do, actionRecreate.Name, "", gone(), func(s *state.Observed) { s.Now = now.Add(24 * time.Hour) }),
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", whole3(), func(s *state.Observed) { s.Cluster.Owned = false }),
+		at("BootstrapFailed", "given up", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonBootstrapFailed, whole3(), func(s *state.Observed) {
 			s.Cluster.BootstrapFailed, s.Cluster.ClusterID, s.Cluster.Reconciled = "late", "", false
 		}),
-		at("Whole", "whole", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, whole3(), func(*state.Observed) {}),
-		at("Whole", "whole at the last moment", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, whole3(), func(s *state.Observed) { s.Now = late }),
-		at("ExpiredNoQuorum", "no quorum", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, whole3(), func(s *state.Observed) { s.Now = late; s.Cluster.ClusterID = ""; s.Members = nil }),
-		at("ExpiredMismatch", "wrong data", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDataMismatch, whole3(), func(s *state.Observed) { s.Now = late; s.Members[2].Etcd.Hash = 8 }),
-		at("ExpiredIncomplete", "slow", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) { s.Now = late; s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
-		at("ExpiredIncomplete", "no answer is no wrong answer", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) {
+		at("Healthy", "whole", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, whole3(), func(*state.Observed) {}),
+		at("Healthy", "whole at the last moment", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, whole3(), func(s *state.Observed) { s.Now = late }),
+		at("ExpiredNoQuorum", "no quorum", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded, whole3(), func(s *state.Observed) { s.Now = late; s.Cluster.ClusterID = ""; s.Members = nil }),
+		at("ExpiredMismatch", "wrong data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDataMismatch, whole3(), func(s *state.Observed) { s.Now = late; s.Members[2].Etcd.Hash = 8 }),
+		at("ExpiredIncomplete", "slow", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) { s.Now = late; s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
+		at("ExpiredIncomplete", "no answer is no wrong answer", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) {
 			s.Now = late
 			s.Members[1].Etcd = observed.Answer{Asked: true, Error: "refused"}
 		}),
-		at("Verify", "C35 members differ", statemachine.Wait, "", backupsv1alpha1.ReasonVerifying, whole3(), func(s *state.Observed) { s.Members[1].Etcd.Hash = 8 }),
+		at("CheckMembers", "C35 members differ", statemachine.Wait, "", backupsv1alpha1.ReasonVerifying, whole3(), func(s *state.Observed) { s.Members[1].Etcd.Hash = 8 }),
 		at("WaitServing", "first member is up", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
 		at("WaitMembers", "it serves already", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForMembers, whole3(), func(s *state.Observed) {
 			s.Members, s.Cluster.Reconciled, s.Job.Serving = s.Members[:1], false, true
@@ -317,18 +313,18 @@ func memberCases() []decideCase {
 		not("WaitServing", "parked meanwhile", func(s *state.Observed) {
 			s.Cluster.Replicas, s.Cluster.ReadyMembers, s.Members = 0, 0, []observed.Member{member("m1")}
 		}),
-		not("Verify", "a learner by its word", each(func(m *observed.Member) { m.Etcd.Learner = true })),
-		not("Verify", "an older revision", each(func(m *observed.Member) { m.Etcd.Revision = 9 })),
-		not("Verify", "keys missing", each(func(m *observed.Member) { m.Etcd.Keys, m.Etcd.KeysKnown = 3, true })),
-		not("Verify", "an alarm", each(filled)),
-		not("Verify", "two alarms", each(func(m *observed.Member) {
+		not("CheckMembers", "a learner by its word", each(func(m *observed.Member) { m.Etcd.Learner = true })),
+		not("CheckMembers", "an older revision", each(func(m *observed.Member) { m.Etcd.Revision = 9 })),
+		not("CheckMembers", "keys missing", each(func(m *observed.Member) { m.Etcd.Keys, m.Etcd.KeysKnown = 3, true })),
+		not("CheckMembers", "an alarm", each(filled)),
+		not("CheckMembers", "two alarms", each(func(m *observed.Member) {
 			m.Etcd.Alarms, m.Etcd.DBSize = []string{"memberID:1 alarm:NOSPACE ", "memberID:1 alarm:CORRUPT "}, 5
 		})),
-		not("Verify", "another cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "c3" })),
-		not("Verify", "the former cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "a1" })),
-		not("Verify", "hash unknown", each(func(m *observed.Member) { m.Etcd.HashKnown = false })),
-		not("Verify", "not asked", each(func(m *observed.Member) { m.Etcd = observed.Answer{} })),
-		not("Verify", "no answer", each(func(m *observed.Member) { m.Etcd.Error = "refused" })),
+		not("CheckMembers", "another cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "c3" })),
+		not("CheckMembers", "the former cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "a1" })),
+		not("CheckMembers", "hash unknown", each(func(m *observed.Member) { m.Etcd.HashKnown = false })),
+		not("CheckMembers", "not asked", each(func(m *observed.Member) { m.Etcd = observed.Answer{} })),
+		not("CheckMembers", "no answer", each(func(m *observed.Member) { m.Etcd.Error = "refused" })),
 	}
 }
 
@@ -369,62 +365,62 @@ func TestDecideKeepsItsRulesInEveryState(t *testing.T) {
 }
 
 // brokenRule names the rule that a decision breaks.
-func brokenRule(s state.Observed, d step.Decision) string {
+func brokenRule(s state.Observed, d decision) string {
 	held := s.Release == nil || (s.Release.Elsewhere != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended) || (s.Release.Suspended && s.Release.Finalizer)
 	switch d.Action.Name {
-	case step.ActionLock.Name:
+	case actionLock.Name:
 		if s.Lock.Mine || s.Lock.Ahead != "" || state.Terminal(s) || state.Decided(s) {
 			return "the lock is taken by who is next, and only before the end"
 		}
-	case finish.ActionLiftFence.Name:
-		if !s.Latched() && !s.ReleaseGoing() && !s.Namespace.Terminating {
+	case actionRemoveFence.Name:
+		if !s.Bootstrapped() && !s.ReleaseDeleted() && !s.Namespace.Terminating {
 			return "the fence stays while a cluster would be empty"
 		}
 		if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
 			return "the fence of another restore stays"
 		}
-	case step.ActionUnlock.Name:
+	case actionUnlock.Name:
 		if !s.Lock.Mine || (!state.Terminal(s) && s.Checkpoint != nil) {
 			return "the lock goes back at the end"
 		}
-	case replace.ActionDelete.Name:
-		if !s.Lock.Fenced || (!s.RollingBack() && (s.Outdated() || s.Expired() || !s.Cluster.Captured)) {
+	case actionDelete.Name:
+		if !s.Lock.Fenced || (!s.RollingBack() && (deleteIntentExpired(s) || s.Expired() || !s.Cluster.Captured)) {
 			return "nothing is deleted without a fence, or on an intent that is out of date"
 		}
 		known := s.Cluster.UID == s.Checkpoint.OldUID || (s.Cluster.Failed && s.RollingBack())
 		if !s.Checkpoint.DeleteIntended || !known || s.Cluster.Ours || !held {
 			return "only the captured cluster, or one that failed, is deleted, after the intent, under a held release"
 		}
-	case replace.ActionRollBack.Name:
-		if !s.Safety.Prepared || s.RollingBack() || !s.Ours() || s.Cluster.Deleting || (s.Latched() && s.WrongData() == "") {
+	case actionRollBack.Name:
+		if !s.Safety.Staged || s.RollingBack() || !s.Ours() || s.Cluster.Deleting || (s.Bootstrapped() && dataMismatch(s) == "") {
 			return "a cluster is given up only for a safety copy, and never one that has a quorum and the right data"
 		}
-	case prepare.ActionIntendDelete.Name:
-		ready := len(s.Volumes.Loose) == 0 && (s.Volumes.Intended || !s.Volumes.Wanted) && s.Gates == state.Gates{Proven: true, Prepared: true, SafetyCopied: true, Fenced: true} && s.Lock.Mine && s.Lock.Fenced && s.Job.Announced == s.Checkpoint.SHA256 && !s.Stale()
-		if !ready || !s.Reported || s.Checkpoint.DryRun || s.Checkpoint.Parked || (s.Release != nil && s.Release.Unsafe+s.Release.Elsewhere != "") || s.Unfit != nil || s.Checkpoint.PreparedKey == "" || s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
+	case actionBeginDelete.Name:
+		ready := len(s.Volumes.Pending) == 0 && (s.Volumes.Intended || !s.Volumes.Wanted) && s.Gates == state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true} && s.Lock.Mine && s.Lock.Fenced && s.Job.CapturedDigest == s.Checkpoint.SHA256 && !captureIsStale(s)
+		if !ready || !s.Reported || s.Checkpoint.DryRun || s.Checkpoint.ZeroReplicas || (s.Release != nil && s.Release.Unsafe+s.Release.Elsewhere != "") || s.Refusal != nil || s.Checkpoint.StagedKey == "" || s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
 			return "nothing is deleted before all is ready"
 		}
-	case replace.ActionRecreate.Name:
+	case actionRecreate.Name:
 		if s.Cluster != nil || !s.Lock.Fenced || !s.Checkpoint.DeleteIntended || len(s.Leftovers) > 0 || s.Namespace.Terminating {
 			return "nothing is recreated beside what is left"
 		}
-	case finish.ActionDiscard.Name:
-		if s.StartsFrom(s.Checkpoint.PreparedKey) {
+	case actionDeleteStaged.Name:
+		if bootstrapsFrom(s, s.Checkpoint.StagedKey) {
 			return "a copy stays while a seed may read it"
 		}
-	case finish.ActionDiscardSafety.Name:
-		if s.StartsFrom(s.Safety.Key) {
+	case actionDeleteStagedSafety.Name:
+		if bootstrapsFrom(s, s.Safety.Key) {
 			return "a safety copy stays while a seed may read it"
 		}
-	case finish.ActionResume.Name:
-		if !s.Release.Deleting && !s.Namespace.Terminating && ((s.Checkpoint != nil && !s.Checkpoint.Outcome.Resume) || !s.Latched()) {
+	case actionResume.Name:
+		if !s.Release.Deleting && !s.Namespace.Terminating && ((s.Checkpoint != nil && !s.Checkpoint.Outcome.Resume) || !s.Bootstrapped()) {
 			return "a release that stays resumes only by the outcome, and onto a latched cluster"
 		}
-	case step.ActionConclude.Name:
-		if s.Checkpoint.DeleteIntended && d.Detail.Resume && d.Rule != "GiveUp" && !s.Latched() {
+	case actionRecordOutcome.Name:
+		if s.Checkpoint.DeleteIntended && d.Detail.Resume && d.Rule != "GiveUp" && !s.Bootstrapped() {
 			return "a release resumes only onto a cluster that formed a quorum"
 		}
-		if d.Detail.Succeeded && d.Rule != "Written" && (d.Rule != "DryRun" || !state.Reversible(s)) && (!s.Whole() || s.RollingBack()) {
+		if d.Detail.Succeeded && d.Rule != "Written" && (d.Rule != "DryRun" || !state.Reversible(s)) && (!s.Healthy() || s.RollingBack()) {
 			return "only a whole cluster, or a dry run, is a success, and a rollback is none"
 		}
 	}

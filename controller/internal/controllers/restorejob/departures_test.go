@@ -11,8 +11,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 )
@@ -52,9 +50,9 @@ func TestAReleaseThatAFailedRestoreLeftSuspendedIsUninstalled(t *testing.T) {
 	g := newRig(t)
 	require.Zero(t, g.seeOff(), "there is none")
 	g.leftSuspended("some-job")
-	require.Equal(t, finish.RecheckUninstall, g.seeOff())
+	require.Equal(t, recheckUninstall, g.seeOff())
 	require.Nil(t, g.suspended(), "Flux may uninstall")
-	require.Equal(t, finish.RecheckUninstall, g.seeOff(), "it gets its time")
+	require.Equal(t, recheckUninstall, g.seeOff(), "it gets its time")
 	require.Contains(t, g.helmRelease().GetFinalizers(), backupsv1alpha1.UninstallFinalizer)
 	g.history()
 	g.seeOff()
@@ -89,7 +87,7 @@ func TestTheDepartureOfAReleaseThatSomebodyElseHolds(t *testing.T) {
 	hr.Finalizers = []string{backupsv1alpha1.UninstallFinalizer, backupsv1alpha1.RestoreFinalizer}
 	g.create(hr, newJob("again"))
 	require.NoError(t, g.admin.Delete(t.Context(), hr))
-	require.Equal(t, step.Recheck, g.seeOff(), "a restore at work sees to it")
+	require.Equal(t, recheck, g.seeOff(), "a restore at work sees to it")
 	require.Len(t, g.helmRelease().GetFinalizers(), 2)
 	g.patchRelease(`{"metadata":{"finalizers":null}}`)
 }
@@ -114,7 +112,7 @@ func TestAReleaseOfARestoreThatWasForcedAwayIsUninstalled(t *testing.T) {
 	g.forceAway("again")
 	require.NoError(t, g.admin.Delete(t.Context(), g.helmRelease()))
 
-	require.Equal(t, finish.RecheckUninstall, g.seeOff())
+	require.Equal(t, recheckUninstall, g.seeOff())
 	require.Nil(t, g.suspended(), "Flux may uninstall")
 	g.history()
 	g.seeOff()

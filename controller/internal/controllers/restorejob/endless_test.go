@@ -81,7 +81,7 @@ func TestAPodThatIsOvertimeIsEndless(t *testing.T) {
 			at := metav1.NewTime(noon.Add(-c.since))
 			pod.DeletionTimestamp = &at
 		}
-		got, err := pods.StuckTerminating(t.Context(), r.Preflight().Reader, pod, noon)
+		got, err := pods.StuckTerminating(t.Context(), r.preflight().Reader, pod, noon)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, "%+v", c)
 	}

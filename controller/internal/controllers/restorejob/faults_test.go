@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -69,7 +68,7 @@ func TestRefusalsTouchNothing(t *testing.T) {
 		{"release of another namespace", backupsv1alpha1.ReasonReleaseUnsafe, "flux-system/tenants", func(g *rig) {
 			g.patchCluster(`{"metadata":{"labels":{"helm.toolkit.fluxcd.io/name":"tenants","helm.toolkit.fluxcd.io/namespace":"flux-system"}}}`)
 		}},
-		{"C26 the recreated object would be refused", backupsv1alpha1.ReasonRecreateRefused, "would not take the recreated EtcdCluster", func(g *rig) { g.source.Bucket = "" }},
+		{"C26 the recreated object would be refused", backupsv1alpha1.ReasonRecreateRefused, "would refuse the recreated EtcdCluster", func(g *rig) { g.source.Bucket = "" }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -252,7 +251,7 @@ func TestC26DeletedAfterTheDeletionRunsToItsEnd(t *testing.T) {
 	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 	after := g.cluster()
 	require.NotEqual(t, before.GetUID(), after.GetUID())
-	require.NotEmpty(t, world.ClusterOf(after, "").ClusterID)
+	require.NotEmpty(t, clusterState(after, "").ClusterID)
 	require.Nil(t, g.suspended())
 	require.Empty(t, g.records())
 }

@@ -20,8 +20,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
@@ -87,10 +85,10 @@ func (g *rig) requireFenced(stands bool) {
 	g.t.Helper()
 	require.Equal(g.t, stands, g.lease().Labels[lock.LabelFence] == lock.LabelFenceValue)
 	if stands {
-		require.True(g.t, world.RefusedByFence(g.createEmpty()))
+		require.True(g.t, refusedByFence(g.createEmpty()))
 		return
 	}
-	g.await(func() bool { return !world.RefusedByFence(g.createEmpty()) }) // the API server learns of it a moment later
+	g.await(func() bool { return !refusedByFence(g.createEmpty()) }) // the API server learns of it a moment later
 }
 
 func TestTheFenceStandsFromBeforeTheDeletionToTheEnd(t *testing.T) {
@@ -100,18 +98,18 @@ func TestTheFenceStandsFromBeforeTheDeletionToTheEnd(t *testing.T) {
 	g.fail = func(name string, o client.Object) error {
 		switch name {
 		case "delete EtcdCluster":
-			require.True(t, world.RefusedByFence(g.createEmpty()), "at the deletion")
+			require.True(t, refusedByFence(g.createEmpty()), "at the deletion")
 		case "create EtcdCluster":
 			err := g.createEmpty()
-			require.True(t, world.RefusedByFence(err), "before the recreation")
+			require.True(t, refusedByFence(err), "before the recreation")
 			require.ErrorContains(t, err, `RestoreJob "again" of namespace `+g.ns)
 			require.ErrorContains(t, err, "kubectl -n "+g.ns+" delete lease etcd-lock.cozy-etcd.io")
 			other := o.DeepCopyObject().(*unstructured.Unstructured)
 			require.NoError(t, unstructured.SetNestedField(other.Object, "p/x.db", "spec", "bootstrap", "restore", "source", "s3", "key"))
-			require.True(t, world.RefusedByFence(g.admin.Create(t.Context(), other, client.DryRunAll)), "nor from another object")
+			require.True(t, refusedByFence(g.admin.Create(t.Context(), other, client.DryRunAll)), "nor from another object")
 			other = o.DeepCopyObject().(*unstructured.Unstructured)
 			require.NoError(t, unstructured.SetNestedField(other.Object, "http://elsewhere:9000", "spec", "bootstrap", "restore", "source", "s3", "endpoint"))
-			require.True(t, world.RefusedByFence(g.admin.Create(t.Context(), other, client.DryRunAll)), "nor from the same place of another store")
+			require.True(t, refusedByFence(g.admin.Create(t.Context(), other, client.DryRunAll)), "nor from the same place of another store")
 			other = chartCluster(g.ns, true)
 			other.SetName("other")
 			require.NoError(t, g.admin.Create(t.Context(), other, client.DryRunAll), "another cluster is nobody's business")
@@ -245,7 +243,7 @@ func TestAMissingFenceNeedsTheOption(t *testing.T) {
 	}
 	g.late = -5 * time.Minute // the time of grace lasts as long as this machine needs
 	g.when("again", backupsv1alpha1.ReasonFencing)
-	g.late = state.FenceGrace + time.Second
+	g.late = fenceGrace + time.Second
 	job := g.when("again", backupsv1alpha1.ReasonFenceMissing)
 	require.Equal(t, "False/FenceMissing", condition(job, "Fenced"))
 	require.Contains(t, job.Status.Message, "--allow-missing-fence")
@@ -256,7 +254,7 @@ func TestAMissingFenceNeedsTheOption(t *testing.T) {
 	g.missingFence = true
 	job = g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Deleted") == "True/FormerClusterGone" })
 	require.Equal(t, "False/FenceMissing", condition(job, "Fenced"))
-	require.Contains(t, messageOf(job, "Fenced"), "nobody may edit the application")
+	require.Contains(t, messageOf(job, "Fenced"), "do not edit the application")
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 	require.Equal(t, "False/FenceLifted", condition(g.job("again"), "Fenced"))
 }

@@ -10,7 +10,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -41,7 +40,7 @@ func TestAFullDatabaseIsNotGivenUp(t *testing.T) {
 				return s, nil
 			}
 			g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j.Status.StartedAt != nil })
-			g.late = 2 * state.QuorumGrace
+			g.late = 2 * quorumGrace
 			job := g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 				return j.Status.Phase.Terminal() || condition(j, "Deleted") != ""
 			})

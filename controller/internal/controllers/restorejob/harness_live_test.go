@@ -59,14 +59,22 @@ func (g *rig) DialKeys(target etcd.Target) (etcd.Keys, error) {
 	return reader.(*fakeMember), nil
 }
 
-// DialAlarms implements etcd.AlarmDialer.
-func (g *rig) DialAlarms(target etcd.Target) (etcd.Alarms, error) {
+// DialMaintenance returns a member that can only clear the NOSPACE alarm.
+func (g *rig) DialMaintenance(target etcd.Target) (etcd.Maintenance, error) {
 	reader, err := g.Dial(target)
 	if err != nil {
 		return nil, err
 	}
-	return reader.(*fakeMember), nil
+	return fakeMaintenance{member: reader.(*fakeMember)}, nil
 }
+
+type fakeMaintenance struct {
+	etcd.Maintenance
+	member *fakeMember
+}
+
+func (m fakeMaintenance) DisarmNoSpace(ctx context.Context) error { return m.member.DisarmNoSpace(ctx) }
+func (m fakeMaintenance) Close() error                            { return m.member.Close() }
 
 // DialLogin implements etcd.LoginDialer.
 func (g *rig) DialLogin(target etcd.Target) (etcd.Login, error) {

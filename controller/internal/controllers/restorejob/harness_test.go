@@ -33,7 +33,6 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -122,7 +121,7 @@ type rig struct {
 	events      *events.FakeRecorder
 	source      location.Source
 	// sources, where set, answers instead of source.
-	sources world.Sources
+	sources Sources
 	ops     operator
 	// artifacts, where set, changes what the object store answers; revisions has that of each copy by its key.
 	artifacts func(verb string) error
@@ -167,7 +166,7 @@ func newRigIn(t *testing.T, namespace string) *rig {
 		source: location.Source{Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds"},
 	}
 	g.ops = operator{g: g, members: -1}
-	g.background = world.NewBackground()
+	g.background = NewBackground()
 	g.proven = verifier.Verified{SizeBytes: 20512, Checksum: "sha256:5a", InUseBytes: 20480, DatabaseBytes: 20480, Minor: "3.6", Revision: 900, Revisions: 800, Keys: 7}
 	require.NoError(t, g.admin.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: g.ns}}))
 	g.await(func() bool {
@@ -189,7 +188,7 @@ func (g *rig) await(done func() bool) {
 
 func (g *rig) reconciler() *Reconciler {
 	c := g.watched()
-	return &Reconciler{Tools: world.Tools{
+	return &Reconciler{Tools: Tools{
 		Client: c, Reader: g.admin, Records: &checkpoint.Store{Client: c, Reader: g.admin, Namespace: ownNamespace}, Sources: g, Dialer: g, Events: g.events,
 		Artifacts: g, Background: g.background, WriteBacks: g.writeBacks, MissingFence: g.missingFence,
 		Locks:         &lock.Store{Client: c, Leases: g.admin, Live: g.admin, Now: time.Now},
@@ -350,7 +349,7 @@ func (g *rig) once(job string) (res ctrl.Result, err error) {
 			if _, ok := r.(killed); !ok {
 				panic(r)
 			}
-			g.background = world.NewBackground()
+			g.background = NewBackground()
 			res, err = ctrl.Result{RequeueAfter: statemachine.Immediately}, nil
 		}
 	}()
@@ -381,7 +380,7 @@ func (g *rig) run(name string, until func(*backupsv1alpha1.RestoreJob) bool) *ba
 // finish drives a job to its end, cleanup included.
 func (g *rig) finish(name string) *backupsv1alpha1.RestoreJob {
 	g.t.Helper()
-	return g.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return j == nil || world.Over(j) })
+	return g.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return j == nil || finished(j) })
 }
 
 // job returns nil for one that is gone.

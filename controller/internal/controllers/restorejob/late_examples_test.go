@@ -10,13 +10,12 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 )
 
 // One error that may heal, at or after the deadline, costs neither the way back nor a success.
 func TestOvercomeAfterTheDeadline(t *testing.T) {
-	lost := Failure{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
-	never := Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
+	lost := actionError{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
+	never := actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
 	at := func(s state.Observed, after time.Duration) state.Observed {
 		return with(s, func(s *state.Observed) { s.Now = s.Deadline().Add(after) })
 	}
@@ -25,34 +24,34 @@ func TestOvercomeAfterTheDeadline(t *testing.T) {
 		name    string
 		seen    state.Observed
 		row     string
-		failure Failure
+		failure actionError
 		over    bool
 	}{
 		{"the intent to roll back", at(noQuorum, 0), "RollBack", lost, false},
 		{"the intent to roll back, long after", at(noQuorum, 24*time.Hour), "RollBack", lost, false},
-		{"success", at(whole3(), 24*time.Hour), "Whole", lost, false},
+		{"success", at(whole3(), 24*time.Hour), "Healthy", lost, false},
 		{"the end of a restore that deleted nothing", at(captured(), time.Hour), "ExpiredReversible", lost, false},
-		{"the fence", at(with(gone(), func(s *state.Observed) { s.Lock = state.LockFacts{} }), time.Minute), "FenceAgain", lost, false},
+		{"the fence", at(with(gone(), func(s *state.Observed) { s.Lock = state.Lock{} }), time.Minute), "FenceAgain", lost, false},
 		{"the suspension", at(with(gone(), func(s *state.Observed) { s.Release.Suspended = false }), time.Minute), "SuspendAgain", lost, false},
-		{"the recreation", at(gone(), lateTries-time.Second), "Recreate", lost, false},
-		{"the recreation, again and again", at(gone(), lateTries), "Recreate", lost, true},
+		{"the recreation", at(gone(), lateRetryPeriod-time.Second), "Recreate", lost, false},
+		{"the recreation, again and again", at(gone(), lateRetryPeriod), "Recreate", lost, true},
 		{"the recreation, refused", at(gone(), 0), "Recreate", never, true},
-		{"the owners", at(with(whole3(), func(s *state.Observed) { s.Cluster.Owned = false }), time.Minute), "Own", lost, false},
+		{"the owners", at(with(whole3(), func(s *state.Observed) { s.Cluster.Owned = false }), time.Minute), "ResetFieldOwners", lost, false},
 		{"an alarm is no reason to wait", at(with(whole3(), func(s *state.Observed) {
 			for i := range s.Members {
 				s.Members[i].Etcd.Alarms = []string{"memberID:1 alarm:NOSPACE "}
 			}
 			s.Cluster.QuotaBytes = 1 << 30
 		}), 0), "Disarm", lost, true},
-		{"the fence before the deletion", at(with(captured(), func(s *state.Observed) { s.Lock = state.LockFacts{Mine: true} }), 0), "", lost, true},
+		{"the fence before the deletion", at(with(captured(), func(s *state.Observed) { s.Lock = state.Lock{Mine: true} }), 0), "", lost, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := step.Decision{Action: step.ActionFence}
+			d := do(actionFence, "", "")
 			if c.row != "" {
 				d = Decide(c.seen)
 				require.Equal(t, c.row, d.Rule)
 			}
-			_, over := Overcome(c.seen, d, c.failure)
+			_, over := decideOnError(c.seen, d, c.failure)
 			require.Equal(t, c.over, over)
 		})
 	}
@@ -63,7 +62,7 @@ func TestAClockThatRanAheadPutsOffNoDeadline(t *testing.T) {
 	years := now.AddDate(10, 0, 0)
 	begun := with(captured(), func(s *state.Observed) { s.Lock.Limit, s.Job.StartedAt = 24*time.Hour, years })
 	require.False(t, begun.Expired())
-	require.Equal(t, begun.Job.CreatedAt.Add(24*time.Hour+state.Skew+begun.Timeout()), begun.Deadline())
+	require.Equal(t, begun.Job.CreatedAt.Add(24*time.Hour+state.MaxClockSkew+begun.Timeout()), begun.Deadline())
 	right := with(gone(), func(s *state.Observed) { s.Lock.Limit = 24 * time.Hour })
 	wrong := with(right, func(s *state.Observed) { s.Checkpoint.DeleteAt = years })
 	require.False(t, wrong.Deadline().After(right.Deadline()))

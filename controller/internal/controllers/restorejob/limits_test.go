@@ -16,7 +16,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -209,7 +208,7 @@ func TestLimitsAreThoseOfTheAPIServer(t *testing.T) {
 			if c.item.Type != "" {
 				g.limitRange(c.item)
 			}
-			limits, err := g.reconciler().Preflight().LimitsOf(t.Context(), g.ns)
+			limits, err := g.reconciler().preflight().LimitsOf(t.Context(), g.ns)
 			require.NoError(t, err)
 			members := preflight.Members(etcdv1alpha2.EtcdClusterSpec{Resources: chart, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")}}, "gold", "")
 			refusal := limits.Refusal(members, preflight.Objects{}, preflight.Objects{})
@@ -249,5 +248,5 @@ func (withoutRight) List(context.Context, client.ObjectList, ...client.ListOptio
 }
 
 func TestLimitsThatMayNotBeReadAreLeftToTheMembers(t *testing.T) {
-	require.NoError(t, (&Reconciler{Tools: world.Tools{Reader: withoutRight{}}}).Preflight().CheckLimits(t.Context(), &etcdv1alpha2.EtcdCluster{}, true, 0))
+	require.NoError(t, (&Reconciler{Tools: Tools{Reader: withoutRight{}}}).preflight().CheckLimits(t.Context(), &etcdv1alpha2.EtcdCluster{}, true, 0))
 }

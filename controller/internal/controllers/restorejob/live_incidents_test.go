@@ -24,7 +24,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -139,9 +138,9 @@ func (in *incident) startAPIServer() {
 func (in *incident) end() *backupsv1alpha1.RestoreJob {
 	in.t.Helper()
 	job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool {
-		return condition(j, "Ready") == "False/"+backupsv1alpha1.ReasonWaking || world.Over(j)
+		return condition(j, "Ready") == "False/"+backupsv1alpha1.ReasonWaking || finished(j)
 	})
-	if !world.Over(job) {
+	if !finished(job) {
 		in.startAPIServer()
 	}
 	job = in.finish("r")
@@ -352,9 +351,9 @@ func TestAStepThatKeepsKillingTheControllerIsGivenUp(t *testing.T) {
 	in.writeBacks.Openings = opening
 	in.start(`"dryRun":true`)
 	for n := 1; n <= 3; n++ {
-		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || world.Over(j) })
+		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || finished(j) })
 		in.background.Stop(job.UID)
-		in.background = world.NewBackground()
+		in.background = NewBackground()
 	}
 	require.Len(t, opening.started, 2)
 	require.Equal(t, "False/ControllerRestarted", condition(in.job("r"), "Ready"))
@@ -369,10 +368,10 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for n := 1; n <= 3; n++ {
-		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || world.Over(j) })
+		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || finished(j) })
 		in.background.Stop(job.UID)
-		require.NoError(t, in.reconciler().RecordShutdown(stopped))
-		in.background = world.NewBackground()
+		require.NoError(t, in.reconciler().recordShutdown(stopped))
+		in.background = NewBackground()
 	}
 	require.Len(t, opening.started, 3)
 }

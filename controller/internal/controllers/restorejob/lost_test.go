@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
@@ -20,10 +19,10 @@ func lostCases() []decideCase {
 	})
 	deleting := with(started(), func(s *state.Observed) { s.Cluster.Deleting, s.Job.Deleted = true, true })
 	return []decideCase{
-		{"AwaitFormer", "the record was removed after the deletion", deleting, statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion},
+		{"AwaitPreviousCluster", "the record was removed after the deletion", deleting, statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion},
 		{"RefuseDeletingCluster", "and it never ends", with(deleting, func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }), statemachine.Fail, "", backupsv1alpha1.ReasonClusterDeleting},
-		{"ResumeLost", "onto a cluster with data", with(lost, func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "old", ClusterID: "a1"} }), statemachine.Do, finish.ActionResume.Name, ""},
-		{"LeaveLost", "no cluster", with(lost, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, finish.ActionLeaveSuspended.Name, ""},
+		{"ResumeOrphaned", "onto a cluster with data", with(lost, func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "old", ClusterID: "a1"} }), statemachine.Do, actionResume.Name, ""},
+		{"LeaveOrphaned", "no cluster", with(lost, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, actionLeaveSuspended.Name, ""},
 	}
 }
 
@@ -63,7 +62,7 @@ func TestARestoreWhoseRecordIsRemovedLetsGoOfTheRelease(t *testing.T) {
 	g.bereft("again")
 	job := g.finish("again") // neither the Backup nor Helm has the cluster's spec here
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSpecUnavailable, condition(job, "Stalled"))
-	require.Contains(t, job.Status.Message, "was left suspended, as it would have brought up an empty cluster: create a new RestoreJob")
+	require.Contains(t, job.Status.Message, "was left suspended, because it would have created an empty cluster: create a new RestoreJob")
 	require.Equal(t, true, g.suspended())
 	require.Equal(t, []string{"tests/helm", backupsv1alpha1.UninstallFinalizer}, g.helmRelease().GetFinalizers())
 }

@@ -19,8 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
@@ -62,7 +60,7 @@ func grantRole(t *testing.T, g *rig) {
 func unaided(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 		res, err := inner.Reconcile(ctx, req)
-		if res.RequeueAfter >= prepare.RecheckWork {
+		if res.RequeueAfter >= recheckBackground {
 			res.RequeueAfter = 0
 		}
 		return res, err
@@ -93,7 +91,7 @@ func TestManagerRestores(t *testing.T) {
 
 	g.tenant("again")
 	start := time.Now()
-	for job := g.job("again"); !world.Over(job); job = g.job("again") {
+	for job := g.job("again"); !finished(job); job = g.job("again") {
 		require.Less(t, time.Since(start), patience, "%+v", job.Status)
 		g.ops.step()
 		time.Sleep(pause)

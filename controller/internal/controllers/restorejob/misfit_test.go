@@ -8,7 +8,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -35,7 +34,7 @@ func TestMisfit(t *testing.T) {
 				spec["storage"] = map[string]any{"size": c.size}
 			}
 			c.proof.Minor = "3.6"
-			problem, err := world.Misfit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Proof: &c.proof, OldUID: c.live}, []string{"3.6"})
+			problem, err := checkFit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Proof: &c.proof, OldUID: c.live}, []string{"3.6"})
 			require.NoError(t, err)
 			if c.reason == "" {
 				require.Nil(t, problem)

@@ -11,7 +11,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 )
 
@@ -21,7 +20,7 @@ func TestOptions(t *testing.T) {
 	} {
 		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.Nil(t, problem, in)
-		require.Equal(t, want, world.Seconds(o.TimeoutSeconds), in)
+		require.Equal(t, want, seconds(o.TimeoutSeconds), in)
 	}
 	for in, say := range map[string]string{
 		`{"restoreTimeoutSecond":60}`:                        "spec.options.restoreTimeoutSecond is unknown",
@@ -35,7 +34,7 @@ func TestOptions(t *testing.T) {
 		`{"dryRun":null}`:                                    "spec.options.dryRun is null: give true or false",
 		`{"dryRun":"maybe"}`:                                 `is "maybe": give true or false`,
 		`{"safetySnapshot":null}`:                            "is null: give true or false",
-		`[]`:                                                 "no object", `7`: "no object",
+		`[]`:                                                 "not an object", `7`: "not an object",
 	} {
 		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.NotNil(t, problem, in)
@@ -49,7 +48,7 @@ func TestOptions(t *testing.T) {
 	require.Contains(t, problem.Message, "give true or false")
 	o, problem := state.ParseOptions(nil, "")
 	require.Nil(t, problem)
-	require.Equal(t, state.DefaultTimeout, world.Seconds(o.TimeoutSeconds))
+	require.Equal(t, state.DefaultTimeout, seconds(o.TimeoutSeconds))
 }
 
 func TestOptionsInAnotherSpellingGiveTheSameResult(t *testing.T) {

@@ -8,33 +8,34 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func TestOvercome(t *testing.T) {
-	lost := Failure{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
-	never := Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
+	lost := actionError{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
+	never := actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
+	record := statemachine.Action[*reconcileContext]{Name: actionRecordOutcome.Name}
+	resume, keep := detail{Outcome: state.Outcome{Resume: true}}, detail{Outcome: state.Outcome{Keep: true}}
 	late := func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }
 	for _, c := range []struct {
 		name    string
 		seen    state.Observed
-		failure Failure
+		failure actionError
 		over    bool
-		want    step.Decision
+		want    decision
 	}{
-		{"it may heal", captured(), lost, false, step.Decision{}},
-		{"a conflict is no failure", with(captured(), late), Failure{Conflict: true, Terminal: true}, false, step.Decision{}},
-		{"the outcome is carried out without end", with(ended3(good), late), never, false, step.Decision{}},
-		{"what began to write goes on until the deadline", writing(), never, false, step.Decision{}},
-		{"nothing to undo", started(), never, true, step.Decision{Verb: statemachine.Fail}},
-		{"C26 undone", captured(), never, true, step.Decision{Verb: statemachine.Persist, Action: step.ActionConclude, Detail: state.OutcomeFacts{Resume: true}}},
-		{"C26 undone at the deadline", with(captured(), late), lost, true, step.Decision{Verb: statemachine.Persist, Action: step.ActionConclude, Detail: state.OutcomeFacts{Resume: true}}},
-		{"C26 deleted and not recreated", gone(), never, true, step.Decision{Verb: statemachine.Persist, Action: step.ActionConclude, Detail: state.OutcomeFacts{Keep: true}}},
-		{"C26 recreated", whole3(), never, true, step.Decision{Verb: statemachine.Persist, Action: step.ActionConclude, Detail: state.OutcomeFacts{Resume: true}}},
+		{"it may heal", captured(), lost, false, decision{}},
+		{"a conflict is no failure", with(captured(), late), actionError{Conflict: true, Terminal: true}, false, decision{}},
+		{"the outcome is carried out without end", with(ended3(good), late), never, false, decision{}},
+		{"what began to write goes on until the deadline", writing(), never, false, decision{}},
+		{"nothing to undo", started(), never, true, decision{Verb: statemachine.Fail}},
+		{"C26 undone", captured(), never, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
+		{"C26 undone at the deadline", with(captured(), late), lost, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
+		{"C26 deleted and not recreated", gone(), never, true, decision{Verb: statemachine.Persist, Action: record, Detail: keep}},
+		{"C26 recreated", whole3(), never, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, over := Overcome(c.seen, step.Decision{Rule: "Capture"}, c.failure)
+			got, over := decideOnError(c.seen, decision{Rule: "Capture"}, c.failure)
 			require.Equal(t, c.over, over)
 			require.Equal(t, c.want.Verb, got.Verb)
 			require.Equal(t, c.want.Action.Name, got.Action.Name)

@@ -9,33 +9,28 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func overruledCases() []decideCase {
 	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		s := with(from, change)
-		s.Job.Phase, s.Job.Busy = badPhase, true
+		s.Job.Phase, s.Job.Reconciling = badPhase, true
 		return decideCase{row, name, s, verb, action, reason}
 	}
 	none := func(*state.Observed) {}
 	decidedOnly := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised = false })
 	return []decideCase{
-		at("Overruled", "it waits for the lock", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), func(s *state.Observed) { s.Lock = state.LockFacts{Ahead: "somebody"} }),
-		at("Overruled", "it is about to begin", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), none),
-		at("AbortOverruled", "nothing is deleted yet", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, captured(), none),
-		at("Delete", "the deletion is recorded", statemachine.Do, replace.ActionDelete.Name, "", deleted(), none),
-		at("Recreate", "the cluster is gone", statemachine.Do, replace.ActionRecreate.Name, "", gone(), none),
-		at("Whole", "the cluster is back", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSucceeded, whole3(), none),
-		at("Resume", "the outcome is not carried out", statemachine.Do, finish.ActionResume.Name, "", decidedOnly, none),
-		{"Resume", "nor with conditions that somebody else wrote", with(decidedOnly, func(s *state.Observed) { s.Job.Phase, s.Job.Verdict = badPhase, "RestoreFailed" }), statemachine.Do, finish.ActionResume.Name, ""},
-		at("Capture", "the record was removed after the deletion", statemachine.Persist, prepare.ActionCapture.Name, "", started(), func(s *state.Observed) { s.Job.Deleted = true }),
+		at("PhaseOverwritten", "it waits for the lock", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), func(s *state.Observed) { s.Lock = state.Lock{Ahead: "somebody"} }),
+		at("PhaseOverwritten", "it is about to begin", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, sound(), none),
+		at("AbortPhaseOverwritten", "nothing is deleted yet", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, captured(), none),
+		at("Delete", "the deletion is recorded", statemachine.Do, actionDelete.Name, "", deleted(), none),
+		at("Recreate", "the cluster is gone", statemachine.Do, actionRecreate.Name, "", gone(), none),
+		at("Healthy", "the cluster is back", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, whole3(), none),
+		at("Resume", "the outcome is not carried out", statemachine.Do, actionResume.Name, "", decidedOnly, none),
+		{"Resume", "nor with conditions that somebody else wrote", with(decidedOnly, func(s *state.Observed) { s.Job.Phase, s.Job.EndReason = badPhase, "RestoreFailed" }), statemachine.Do, actionResume.Name, ""},
+		at("Capture", "the record was removed after the deletion", statemachine.Persist, actionCapture.Name, "", started(), func(s *state.Observed) { s.Job.Deleted = true }),
 	}
 }
 
@@ -56,7 +51,7 @@ func TestAForeignEndBeforeTheDeletionUndoesTheRestore(t *testing.T) {
 	job := g.finish("again")
 	require.Equal(t, badPhase, job.Status.Phase, "nothing was restored")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonAborted, condition(job, "Stalled"))
-	require.Contains(t, job.Status.Message, "somebody set status.phase to Succeeded")
+	require.Contains(t, job.Status.Message, "another client set status.phase to Succeeded")
 	require.Equal(t, before, g.cluster().GetUID())
 	require.Nil(t, g.suspended())
 	require.Equal(t, []string{"tests/helm"}, g.helmRelease().GetFinalizers())
@@ -77,7 +72,7 @@ func TestAForeignEndAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 		if j.Status.Phase == badPhase && strings.Contains(j.Status.Message, "the restore goes on") {
 			said = j.Status.Message
 		}
-		return world.Over(j)
+		return finished(j)
 	})
 	require.Contains(t, said, "Somebody set status.phase to Failed")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)

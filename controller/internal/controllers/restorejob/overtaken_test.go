@@ -7,7 +7,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -20,8 +19,8 @@ func TestACopyThatTheLiveClusterOvertakesIsMadeAgain(t *testing.T) {
 		live     int64 // what was written while the copy was made
 		prepared []int64
 	}{
-		{"far from it", planned - prepare.SafeDistance, []int64{planned}},
-		{"near it", planned - prepare.SafeDistance + 1, []int64{planned, planned - prepare.SafeDistance + 1 + 1_000_000}},
+		{"far from it", planned - safeRevisionDistance, []int64{planned}},
+		{"near it", planned - safeRevisionDistance + 1, []int64{planned, planned - safeRevisionDistance + 1 + 1_000_000}},
 		{"past it", planned + 7, []int64{planned, planned + 7 + 1_000_000}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

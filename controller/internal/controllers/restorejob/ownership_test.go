@@ -226,8 +226,8 @@ func TestANewClusterMayHaveWhatNobodyCanChange(t *testing.T) {
 
 	for in, say := range map[string]string{
 		`{"storageClassName":""}`: "spec.options.storageClassName is \"\": give the name",
-		`{"tls":{}}`:              "spec.options.tls is {}: give what spec.tls",
-		`{"method":"Live","storageClassName":"fast"}`: "spec.options.storageClassName is about a cluster that is replaced",
+		`{"tls":{}}`:              "spec.options.tls is {}: give the new spec.tls",
+		`{"method":"Live","storageClassName":"fast"}`: "spec.options.storageClassName applies only to a cluster that is replaced",
 	} {
 		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.NotNil(t, problem, in)

@@ -3,8 +3,10 @@ package restorejob
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -14,14 +16,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Planner answers for a RestoreJob that an EtcdOpsRequest is going to create, with the restore's own checks.
+// Planner runs the checks of a restore for a RestoreJob that an EtcdOpsRequest is going to create.
 type Planner struct {
-	Tools  world.Tools
+	Tools  Tools
 	Prover *verifier.Prover
 	// Guard reports why this controller begins no new job; empty if it does.
 	Guard func(context.Context) string
@@ -34,14 +38,14 @@ func (p *Planner) Blocked(ctx context.Context) string { return p.Guard(ctx) }
 func (p *Planner) Precheck(
 	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source, expected verifier.Verified,
 ) error {
-	w, err := p.Tools.ObservePlanned(ctx, cluster, options)
+	rc, err := p.Tools.observePlanned(ctx, cluster, options)
 	if err != nil {
 		return err
 	}
-	if d := Decide(w.Seen); d.Verb == statemachine.Fail {
+	if d := Decide(rc.State); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
-	problem, err := w.UnfitFor(ctx, source, expected)
+	problem, err := rc.checkPlanned(ctx, source, expected)
 	if err != nil {
 		return err
 	}
@@ -52,7 +56,7 @@ func (p *Planner) Precheck(
 		return err
 	}
 	if expected.AuthEnabled {
-		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, prepare.LoginOf(clusterspec.Changed(w.Checkpoint))); err != nil {
+		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, loginOf(clusterspec.Changed(rc.Checkpoint))); err != nil {
 			return err
 		}
 	}
@@ -67,13 +71,53 @@ func (p *Planner) Precheck(
 	return nil
 }
 
+// precheckName is the name and UID of the RestoreJob that a precheck assumes.
+const precheckName = "precheck"
+
+// observePlanned reads the state as a new Replace restore of a running cluster would see it, from a Backup that does not exist yet.
+func (t *Tools) observePlanned(ctx context.Context, cluster types.NamespacedName, raw *runtime.RawExtension) (*reconcileContext, error) {
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: precheckName, UID: precheckName}}
+	backup := &backupsv1alpha1.Backup{ObjectMeta: job.ObjectMeta}
+	backup.Spec.ApplicationRef.Name = cluster.Name
+	options, problem := state.ParseOptions(raw, "")
+	options.DryRun = true
+	f := &state.Request{Options: problem, Backup: &state.Backup{Phase: backupsv1alpha1.BackupReady, Etcd: true}}
+	rc := &reconcileContext{
+		Tools: t, Job: job, Request: &request{Backup: backup, Options: options}, State: state.Observed{Now: t.Now(), Request: f},
+	}
+	var err error
+	if f.Restorable, err = t.RestoreMinors(ctx); err != nil {
+		return nil, err
+	}
+	for _, observe := range []func(context.Context) error{rc.observeNamespace, rc.observeCluster, rc.observeRelease, rc.observeSpec} {
+		if err := observe(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if rc.Cluster == nil {
+		return nil, fmt.Errorf("EtcdCluster %s was deleted meanwhile", cluster)
+	}
+	return rc, nil
+}
+
+// checkPlanned returns why a planned restore would be refused once its snapshot is verified, or nil.
+func (rc *reconcileContext) checkPlanned(
+	ctx context.Context, source location.Source, expected verifier.Verified,
+) (*observed.Problem, error) {
+	rc.Checkpoint = &checkpoint.Checkpoint{
+		Job: checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID}, Application: rc.application(),
+		Options: rc.Request.Options, Source: source, Proof: &expected, OldUID: rc.liveUID(), Cluster: rc.Request.Spec,
+	}
+	return rc.checkReplace(ctx)
+}
+
 // readyTimeout bounds each check of Ready, which runs inside a reconcile.
 const readyTimeout = 10 * time.Second
 
 // Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch folder has a
 // free slot and enough space.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
-	if err := p.Prover.Credentials.Refresh(ctx, namespace, world.DestinationBeside(source)); err != nil {
+	if err := p.Prover.Credentials.Refresh(ctx, namespace, prepare.DestinationBeside(source)); err != nil {
 		return err
 	}
 	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)

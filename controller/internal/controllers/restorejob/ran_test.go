@@ -15,15 +15,15 @@ import (
 
 func ranCases() []decideCase {
 	ran := func(name, verdict string, well bool, verb statemachine.Verb, reason string) decideCase {
-		s := state.Observed{Now: now, Job: state.JobFacts{Ran: true, Verdict: verdict, Well: well, Told: "as it was"}}
-		return decideCase{"PutPhaseBack", name, s, verb, "", reason}
+		s := state.Observed{Now: now, Job: state.Job{Ran: true, EndReason: verdict, Succeeded: well, EndMessage: "as it was"}}
+		return decideCase{"ResetPhase", name, s, verb, "", reason}
 	}
 	return []decideCase{
 		ran("it had succeeded", "Succeeded", true, statemachine.Succeed, "Succeeded"),
 		ran("it had failed", "Incomplete", false, statemachine.Fail, "Incomplete"),
 		ran("nobody knows", "", false, statemachine.Fail, backupsv1alpha1.ReasonRunsOnce),
-		{"PutPhaseBack", "a version that took somebody else's phase for its own end let go of it", state.Observed{Now: now, Job: state.JobFacts{Ran: true, Phase: badPhase, Busy: true, Deleted: true}}, statemachine.Fail, "", backupsv1alpha1.ReasonRunsOnce},
-		{"Gone", "it is being deleted", state.Observed{Now: now, Job: state.JobFacts{Ran: true, Deleting: true}}, statemachine.Idle, "", ""},
+		{"ResetPhase", "a version that took somebody else's phase for its own end let go of it", state.Observed{Now: now, Job: state.Job{Ran: true, Phase: badPhase, Reconciling: true, Deleted: true}}, statemachine.Fail, "", backupsv1alpha1.ReasonRunsOnce},
+		{"Gone", "it is being deleted", state.Observed{Now: now, Job: state.Job{Ran: true, Deleting: true}}, statemachine.Idle, "", ""},
 	}
 }
 
@@ -70,6 +70,6 @@ func TestASafetySnapshotOfAnEarlierAttemptIsNone(t *testing.T) {
 	require.NoError(t, store.Delete(t.Context(), checkpoint.Name(g.job("again").UID)))
 	job := g.finish("again")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"), job.Status.Message)
-	require.Contains(t, job.Status.Message, "was there before this restore asked for one")
+	require.Contains(t, job.Status.Message, "existed before this restore requested one")
 	require.Equal(t, before, g.cluster().GetUID())
 }

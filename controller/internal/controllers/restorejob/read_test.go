@@ -47,9 +47,9 @@ var kamajiPair = sync.OnceValue(func() map[string][]byte {
 func TestC31NotWholeUntilAClientCanRead(t *testing.T) {
 	refused := with(whole3(), func(s *state.Observed) { s.Read.Error = "the client of DataStore t cannot read" })
 	d := Decide(refused)
-	require.Equal(t, "Verify", d.Rule)
+	require.Equal(t, "CheckMembers", d.Rule)
 	require.Contains(t, d.Message, "the client of DataStore t cannot read")
-	require.Equal(t, "Verify", Decide(with(whole3(), func(s *state.Observed) { s.Read = state.ReadFacts{} })).Rule, "nothing was read")
+	require.Equal(t, "CheckMembers", Decide(with(whole3(), func(s *state.Observed) { s.Read = state.ReadCheck{} })).Rule, "nothing was read")
 	d = Decide(with(refused, func(s *state.Observed) { s.Now = s.Deadline() }))
 	require.Equal(t, "ExpiredIncomplete", d.Rule)
 	require.Contains(t, d.Detail.Message, "the client of DataStore t cannot read")

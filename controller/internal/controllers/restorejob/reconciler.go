@@ -1,65 +1,77 @@
-// Package restorejob restores an etcd cluster in place from a Backup: it captures the live EtcdCluster, deletes it, and recreates it with the snapshot as
-// the source of its data. STATES.md lists the states.
+// Package restorejob reconciles RestoreJobs. The method Replace deletes the EtcdCluster and recreates it from a snapshot; the method Live
+// writes keys back into the running etcd.
+//
+// rules.go lists the rules in order. Each step_*.go file has the rules of one step, with their conditions, decisions and actions. The
+// observe*.go files read the state that the rules decide on. STATES.md describes every rule.
 package restorejob
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Reconciler runs RestoreJobs.
+// Reconciler reconciles RestoreJobs.
 type Reconciler struct {
-	world.Tools
-	// Leases, where set, is the cache whose Leases wake the jobs that wait.
+	Tools
+	// Leases is an optional cache whose Lease events requeue waiting jobs.
 	Leases cache.Cache
-	// Wrap, where set, goes around every reconcile: the guard against Cozystack's own driver.
+	// Wrap optionally wraps every reconcile, to guard against Cozystack's built-in driver.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
-	// Concurrency is the number of RestoreJobs that are looked at at once; 0 means 1.
+	// Concurrency is the number of concurrent reconciles. The default is 1.
 	Concurrency int
 
 	once      sync.Once
-	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]
+	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]
 }
 
-// Reconcile makes one pass over one RestoreJob.
+// Reconcile observes one RestoreJob, runs at most one action and updates the status.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.assemble)
+	r.once.Do(r.buildOperation)
 	if others, err := r.ofOtherKind(ctx, req.NamespacedName); err != nil || others {
 		return ctrl.Result{}, err
 	}
 	return r.operation.Reconcile(ctx, req)
 }
 
-func (r *Reconciler) assemble() {
-	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]{
-		Client: r.Client, Now: r.Now, Table: Table,
+func (r *Reconciler) buildOperation() {
+	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]{
+		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeOrPartial,
 		New: func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
 		Status: func(job *backupsv1alpha1.RestoreJob) statemachine.Status {
 			s := &job.Status
-			return statemachine.Status{Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions}
+			return statemachine.Status{
+				Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt,
+				Message: &s.Message, Conditions: &s.Conditions,
+			}
 		},
-		Observe: r.look,
-		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *world.World, state.OutcomeFacts]{
-			APIReader: r.Reader, Skip: world.Over, Ended: state.Terminal, RetryForever: true,
+		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]{
+			APIReader: r.Reader, Skip: finished, Ended: state.Terminal, RetryForever: true,
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			BeforeAction: r.lookAgain, OnActionError: overcome, UpdateStatus: show, Message: r.text, AfterStatusPatch: r.tell,
-			OnObserveError: unread, ObserveDeadline: unreadDeadline, Abandon: abandon,
+			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError,
+			UpdateStatus: updateStatus, Message: r.statusMessage, AfterStatusPatch: r.emitEvents,
+			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
 			Deadline: func(s state.Observed) time.Time {
 				if s.Job.StartedAt.IsZero() {
 					return time.Time{}
@@ -70,26 +82,92 @@ func (r *Reconciler) assemble() {
 	}
 }
 
-// look observes, and keeps the record as it was: where a step fails, only what is saved counts.
-func (r *Reconciler) look(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *world.World, error) {
-	w, err := r.Observe(ctx, job)
+// observeOrPartial observes the state, or at least the job's checkpoint and lock.
+func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *reconcileContext, error) {
+	rc, err := r.observe(ctx, job)
 	if err != nil {
-		w = r.ObservePartial(ctx, job)
+		rc = r.observePartial(ctx, job)
 	}
-	w.Saved = w.KeepRecord()
-	return w.Seen, w, err
+	rc.Saved = rc.copyCheckpoint()
+	return rc.State, rc, err
 }
 
-func overcome(_ state.Observed, w *world.World, d step.Decision, err error) (step.Decision, bool) {
-	w.Checkpoint = w.Saved
-	return Overcome(w.Seen, d, failureOf(err))
+// refreshBeforePatch reads the EtcdCluster and the HelmRelease again before an action patches them, and checks that the same rule
+// still applies. A reconcile may wait long for members, while the operator and Flux write these objects often, so a patch of the first
+// read could conflict every time.
+func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContext, d decision) error {
+	if !d.Detail.refresh {
+		return nil
+	}
+	fresh := *rc
+	fresh.Cluster, fresh.State.Cluster, fresh.Release, fresh.State.Release = nil, nil, nil, nil
+	if err := fresh.observeCluster(ctx); err != nil {
+		return err
+	}
+	if err := fresh.observeRelease(ctx); err != nil {
+		return err
+	}
+	if now := Decide(fresh.State); now.Rule != d.Rule {
+		return fault.Conflictf(d.Reason, "the state changed after rule %s was chosen: rule %s applies now", d.Rule, now.Rule)
+	}
+	*rc = fresh
+	return nil
 }
 
-func failureOf(err error) Failure {
-	return Failure{
-		Terminal: fault.ClassOf(err) == fault.Terminal,
-		Conflict: fault.ClassOf(err) == fault.Conflict,
-		Reason:   fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded),
-		Message:  err.Error(),
+// finished reports whether a job needs no more reconciles.
+func finished(job *backupsv1alpha1.RestoreJob) bool {
+	s := state.Observed{Job: observeJob(job)}
+	return state.Terminal(s) && !s.HasFinalizer()
+}
+
+// Begun returns a job and the driver that started it. A restore that this controller started runs to its end even if Cozystack's built-in
+// driver appears, because only this controller can recreate a cluster that it deleted.
+func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
+	job := &backupsv1alpha1.RestoreJob{}
+	if r.Client.Get(ctx, key, job) != nil {
+		return nil, cozystack.Nobody
 	}
+	by := cozystack.RestoreJobBy(job)
+	if by == cozystack.Nobody || by == cozystack.Other {
+		if others, err := r.ofOtherKind(ctx, key); others || err != nil {
+			return nil, cozystack.Nobody
+		}
+	}
+	return job, by
+}
+
+// ofOtherKind reports whether a RestoreJob is for an application other than etcd, as its Backup or else its target shows. If neither does,
+// the job fails with BackupNotFound, unless it is being deleted: its finalizers may be another driver's.
+func (r *Reconciler) ofOtherKind(ctx context.Context, key types.NamespacedName) (bool, error) {
+	job := &backupsv1alpha1.RestoreJob{}
+	if r.Client.Get(ctx, key, job) != nil || finished(job) || claimed(job) {
+		return false, nil //nolint:nilerr // the reconcile reports the same error
+	}
+	if name := job.Spec.BackupRef.Name; backupsv1alpha1.PossibleName(name) {
+		backup := &backupsv1alpha1.Backup{}
+		err := r.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: name}, backup)
+		if err == nil {
+			return otherKind(backup.Spec.ApplicationRef), nil
+		}
+		if !apierrors.IsNotFound(err) {
+			return false, fmt.Errorf("read Backup %q, to find the kind of the application: %w", name, err)
+		}
+	}
+	if target := job.Spec.TargetApplicationRef; target != nil {
+		return otherKind(*target), nil
+	}
+	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+	reported := ready != nil && ready.Reason == backupsv1alpha1.ReasonBackupNotFound // by this controller, which then keeps the job
+	return !job.DeletionTimestamp.IsZero() && !reported, nil
+}
+
+// otherKind excludes misspelled references to an etcd, which no other driver would report.
+func otherKind(ref corev1.TypedLocalObjectReference) bool {
+	return !backupstrategy.IsEtcdApplication(ref) && !backupstrategy.Misnamed(ref)
+}
+
+// claimed reports whether this controller has started work on a RestoreJob.
+func claimed(job *backupsv1alpha1.RestoreJob) bool {
+	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) ||
+		job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID)
 }

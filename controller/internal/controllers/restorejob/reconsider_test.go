@@ -11,10 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -26,31 +23,31 @@ func reconsiderCases() []decideCase {
 	at := func(row, name string, verb statemachine.Verb, action string, reason string, from state.Observed, change func(*state.Observed)) decideCase {
 		return decideCase{row, name, with(from, change), verb, action, reason}
 	}
-	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-state.FreshIntent) }
+	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-deleteIntentTTL) }
 	late := now.Add(2 * time.Hour)
 	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true} }
 	leftovers := func(s *state.Observed) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
 	return []decideCase{
-		at("Reconsider", "the controller was away", statemachine.Persist, replace.ActionReconsider.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
-		at("Reconsider", "for hours", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Now, s.Awake = late, late }),
-		at("Reconsider", "edited just before", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Captured = false }),
-		at("Reconsider", "a short deadline", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) {
+		at("CancelDelete", "the controller was away", statemachine.Persist, actionCancelDelete.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
+		at("CancelDelete", "for hours", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Now, s.ActiveSince = late, late }),
+		at("CancelDelete", "edited just before", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Captured = false }),
+		at("CancelDelete", "a short deadline", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) {
 			s.Checkpoint.Timeout, s.Checkpoint.DeleteAt = 10*time.Second, now.Add(-11*time.Second)
 		}),
-		at("Reconsider", "C60 namespace goes, and nothing was deleted", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("Reconsider", "release goes, and nothing was deleted", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Release.Deleting = true }),
-		at("Reconsider", "before anything is suspended or fenced again", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) {
+		at("CancelDelete", "C60 namespace goes, and nothing was deleted", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Namespace.Terminating = true }),
+		at("CancelDelete", "release goes, and nothing was deleted", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Release.Deleting = true }),
+		at("CancelDelete", "before anything is suspended or fenced again", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) {
 			old(s)
-			s.Lock, s.Release.Suspended = state.LockFacts{}, false
+			s.Lock, s.Release.Suspended = state.Lock{}, false
 		}),
-		at("Delete", "the intent is fresh, although the deadline has just passed", statemachine.Do, replace.ActionDelete.Name, "", deleted(), func(s *state.Observed) {
+		at("Delete", "the intent is fresh, although the deadline has just passed", statemachine.Do, actionDelete.Name, "", deleted(), func(s *state.Observed) {
 			s.Job.StartedAt = now.Add(-time.Hour)
 		}),
 		at("WaitGone", "the deletion is under way, and cannot be taken back", statemachine.Wait, "", "", deleted(), func(s *state.Observed) {
 			old(s)
 			s.Cluster.Deleting = true
 		}),
-		at("Foreign", "somebody else's cluster, whatever the intent's age", statemachine.Persist, step.ActionConclude.Name, "", deleted(), func(s *state.Observed) {
+		at("Foreign", "somebody else's cluster, whatever the intent's age", statemachine.Persist, actionRecordOutcome.Name, "", deleted(), func(s *state.Observed) {
 			old(s)
 			s.Cluster.UID = "x"
 		}),
@@ -58,36 +55,36 @@ func reconsiderCases() []decideCase {
 			leftovers(s)
 			s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
 		}),
-		at("ExpiredDeleting", "ten minutes later", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDeadlineExceeded, gone(), func(s *state.Observed) {
+		at("ExpiredDeleting", "ten minutes later", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded, gone(), func(s *state.Observed) {
 			leftovers(s)
 			s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate)
 		}),
-		at("Extend", "a controller that takes over gives it time", statemachine.Persist, replace.ActionExtend.Name, "", gone(), func(s *state.Observed) {
+		at("ExtendDeadline", "a controller that takes over gives it time", statemachine.Persist, actionExtendDeadline.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Awake = late.Add(-time.Minute)
+			s.ActiveSince = late.Add(-time.Minute)
 		}),
 		at("WaitGone", "which is recorded", statemachine.Wait, "", "", gone(), func(s *state.Observed) {
 			leftovers(s)
 			s.Checkpoint.GraceUntil = late.Add(time.Minute)
 		}),
-		at("ExpiredDeleting", "and over for one that died and took over again", statemachine.Persist, step.ActionConclude.Name, "", gone(), func(s *state.Observed) {
+		at("ExpiredDeleting", "and over for one that died and took over again", statemachine.Persist, actionRecordOutcome.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Awake, s.Checkpoint.GraceUntil = late, late
+			s.ActiveSince, s.Checkpoint.GraceUntil = late, late
 		}),
-		at("ExpiredDeleting", "a controller that was there all the time gives none", statemachine.Persist, step.ActionConclude.Name, "", gone(), func(s *state.Observed) {
+		at("ExpiredDeleting", "a controller that was there all the time gives none", statemachine.Persist, actionRecordOutcome.Name, "", gone(), func(s *state.Observed) {
 			leftovers(s)
-			s.Awake = late.Add(-state.GraceAfterRecreate)
+			s.ActiveSince = late.Add(-state.GraceAfterRecreate)
 		}),
-		at("Extend", "a rollback that nobody carried out for hours", statemachine.Persist, replace.ActionExtend.Name, "", returning(), func(s *state.Observed) {
+		at("ExtendDeadline", "a rollback that nobody carried out for hours", statemachine.Persist, actionExtendDeadline.Name, "", returning(), func(s *state.Observed) {
 			failed(s)
-			s.Now, s.Awake = late, late
+			s.Now, s.ActiveSince = late, late
 		}),
 		at("WaitGone", "and then the failed one has time to go", statemachine.Wait, "", "", returning(), func(s *state.Observed) {
 			failed(s)
 			s.Now, s.Checkpoint.GraceUntil, s.Cluster.Deleting = late, late.Add(9*time.Minute), true
 		}),
-		at("ExpiredReversible", "before the intent, taking over gives no time", statemachine.Persist, step.ActionConclude.Name, "", captured(), func(s *state.Observed) {
-			s.Now, s.Awake = late, late
+		at("ExpiredReversible", "before the intent, taking over gives no time", statemachine.Persist, actionRecordOutcome.Name, "", captured(), func(s *state.Observed) {
+			s.Now, s.ActiveSince = late, late
 		}),
 	}
 }
@@ -99,7 +96,7 @@ func (g *rig) away(d time.Duration, meanwhile func()) {
 		if name != "delete EtcdCluster" || died {
 			return nil
 		}
-		died, g.late, g.background = true, d, world.NewBackground()
+		died, g.late, g.background = true, d, NewBackground()
 		meanwhile()
 		return errors.New("killed")
 	}
@@ -113,7 +110,7 @@ func TestAControllerThatComesBackAfterTheDeadlineDeletesNothing(t *testing.T) {
 	g.away(time.Hour, func() {})
 	job := g.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonDeadlineExceeded, condition(job, "Stalled"))
-	require.Contains(t, job.Status.Message, "the cluster was left as it is")
+	require.Contains(t, job.Status.Message, "the cluster was not changed")
 	require.Empty(t, condition(job, "Deleted"))
 	require.Nil(t, g.suspended())
 	require.NotContains(t, g.writes, "delete EtcdCluster")
@@ -140,7 +137,7 @@ func TestAControllerThatComesBackLooksAtEverythingAgain(t *testing.T) {
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	count, _ := clusterspec.Number(g.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
-	revision, _ := g.revisions.Load(world.ClusterOf(g.cluster(), "").StartsFrom)
+	revision, _ := g.revisions.Load(clusterState(g.cluster(), "").StartsFrom)
 	require.Greater(t, revision, live)
 }
 
@@ -215,7 +212,7 @@ func TestRollbackGoesOnHoweverLateTheControllerComesBack(t *testing.T) {
 	g.tenant("again")
 	g.seedFails(false)
 	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "RolledBack") != "" })
-	g.late, g.background = 5*time.Hour, world.NewBackground()
+	g.late, g.background = 5*time.Hour, NewBackground()
 	job := g.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonRolledBack, condition(job, "Stalled"))
 	require.True(t, g.startsFromSafety())
@@ -229,9 +226,9 @@ func TestAControllerThatDiesAgainAndAgainDoesNotPutOffTheEnd(t *testing.T) {
 	g.tenant("again")
 	g.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	g.when("again", backupsv1alpha1.ReasonWaitingForDeletion)
-	g.late, g.background = 20*time.Minute, world.NewBackground() // of 15
+	g.late, g.background = 20*time.Minute, NewBackground() // of 15
 	job := g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
-		g.late, g.background = g.late+time.Minute, world.NewBackground()
+		g.late, g.background = g.late+time.Minute, NewBackground()
 		require.Less(t, g.late, 40*time.Minute)
 		return j.Status.Phase.Terminal()
 	})

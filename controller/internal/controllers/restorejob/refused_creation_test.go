@@ -9,7 +9,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -17,10 +16,10 @@ import (
 func TestNotFoundIsNoConflictForACreation(t *testing.T) {
 	clusters := schema.GroupResource{Group: "etcd-operator.cozystack.io", Resource: "etcdclusters"}
 	gone := apierrors.NewNotFound(clusters, "etcd")
-	require.Equal(t, fault.Transient, fault.ClassOf(world.RefusedCreation(gone, "recreate")))
-	require.True(t, apierrors.IsNotFound(world.RefusedCreation(gone, "recreate")))
+	require.Equal(t, fault.Transient, fault.ClassOf(classifyCreateError(gone, "recreate")))
+	require.True(t, apierrors.IsNotFound(classifyCreateError(gone, "recreate")))
 	require.Equal(t, fault.Conflict, fault.ClassOf(statemachine.ClassifyAPIError(gone, backupsv1alpha1.ReasonInternalError, "patch")))
-	require.Equal(t, fault.Conflict, fault.ClassOf(world.RefusedCreation(apierrors.NewAlreadyExists(clusters, "etcd"), "recreate")))
-	require.Equal(t, fault.Terminal, fault.ClassOf(world.RefusedCreation(apierrors.NewBadRequest("no"), "recreate")))
-	require.NoError(t, world.RefusedCreation(nil, "recreate"))
+	require.Equal(t, fault.Conflict, fault.ClassOf(classifyCreateError(apierrors.NewAlreadyExists(clusters, "etcd"), "recreate")))
+	require.Equal(t, fault.Terminal, fault.ClassOf(classifyCreateError(apierrors.NewBadRequest("no"), "recreate")))
+	require.NoError(t, classifyCreateError(nil, "recreate"))
 }

@@ -7,10 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -22,14 +19,14 @@ func refusedLateCases() []decideCase {
 	}
 	return []decideCase{
 		at("RefuseCopy", "it has run under another UID", statemachine.Fail, "", backupsv1alpha1.ReasonJobCopied, sound(), func(s *state.Observed) { s.Job.CopyOf = "u" }),
-		at("AbortParked", "parked meanwhile", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonClusterParked, captured(), func(s *state.Observed) { s.Checkpoint.Parked = true }),
-		at("Recapture", "parked just now: it is captured first", statemachine.Persist, prepare.ActionCapture.Name, "", captured(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("Reconsider", "parked just before the deletion", statemachine.Persist, replace.ActionReconsider.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("AbortUnsafeRelease", "C57 forced replace, meanwhile", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) { s.Release.Unsafe = "force" }),
-		at("AbortForeignRelease", "given to a release of another namespace", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) {
+		at("AbortZeroReplicas", "parked meanwhile", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonClusterParked, captured(), func(s *state.Observed) { s.Checkpoint.ZeroReplicas = true }),
+		at("Recapture", "parked just now: it is captured first", statemachine.Persist, actionCapture.Name, "", captured(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
+		at("CancelDelete", "parked just before the deletion", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
+		at("AbortUnsafeRelease", "C57 forced replace, meanwhile", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) { s.Release.Unsafe = "force" }),
+		at("AbortForeignRelease", "given to a release of another namespace", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) {
 			s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
 		}),
-		at("Delete", "a failed cluster's labels are nobody's release", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) {
+		at("Delete", "a failed cluster's labels are nobody's release", statemachine.Do, actionDelete.Name, "", returning(), func(s *state.Observed) {
 			s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true}
 			s.Checkpoint.HasRelease, s.Release = false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
 		}),
@@ -66,7 +63,7 @@ func TestWhatWouldBeRefusedIsRefusedUntilTheDeletion(t *testing.T) {
 			require.True(t, changed)
 			require.Equal(t, "True/"+c.reason, condition(job, "Stalled"))
 			require.Contains(t, job.Status.Message, c.message)
-			require.Contains(t, job.Status.Message, "The cluster was left as it is")
+			require.Contains(t, job.Status.Message, "The cluster was not changed")
 			require.Equal(t, before.GetUID(), g.cluster().GetUID())
 			require.Nil(t, g.suspended())
 			require.NotContains(t, g.writes, "delete EtcdCluster")

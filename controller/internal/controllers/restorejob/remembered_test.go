@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -23,10 +22,10 @@ import (
 func rememberedCases() []decideCase {
 	succeeded := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Cluster.Remembers = false, false })
 	return []decideCase{
-		{"Remember", "succeeded", succeeded, statemachine.Do, finish.ActionRemember.Name, ""},
+		{"RecordHistory", "succeeded", succeeded, statemachine.Do, actionRecordHistory.Name, ""},
 		{"Resume", "a failed restore may come again", with(succeeded, func(s *state.Observed) {
-			s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Reason: "Incomplete"}
-		}), statemachine.Do, finish.ActionResume.Name, ""},
+			s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: "Incomplete"}
+		}), statemachine.Do, actionResume.Name, ""},
 		{"RefuseRestored", "made anew", with(sound(), func(s *state.Observed) { s.Request.RestoredAt = now }), statemachine.Fail, "", backupsv1alpha1.ReasonAlreadyRestored},
 	}
 }

@@ -13,7 +13,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -55,7 +54,7 @@ func TestASafetyCopyThatWaitedForFluxIsTakenAgain(t *testing.T) {
 			g.when("again", backupsv1alpha1.ReasonSuspending)
 			require.Len(t, g.snapshots(), 1)
 			first := g.snapshots()[0].Name
-			g.late = 2 * prepare.MaxIdle
+			g.late = 2 * maxSafetyAge
 			g.acting(false)
 			job := g.finish("again")
 			require.Equal(t, "True/RolledBack", condition(job, "RolledBack"), job.Status.Message)
@@ -79,11 +78,11 @@ func TestASafetyCopyThatWaitedForFluxIsTakenAgain(t *testing.T) {
 func TestASafetyCopyIsOutOfDateOnlyAfterAWait(t *testing.T) {
 	at := metav1.NewTime(now)
 	s := &checkpoint.Safety{Proof: &verifier.Verified{Revision: 900}, Prepared: &verifier.Prepared{Revision: 5000}, ReadyAt: &at}
-	require.False(t, prepare.Lacks(s, 901, now.Add(prepare.MaxIdle)))
-	require.True(t, prepare.Lacks(s, 901, now.Add(prepare.MaxIdle+time.Second)))
-	require.False(t, prepare.Lacks(s, 900, now.Add(time.Hour)), "nothing was written")
+	require.False(t, safetyOutdated(s, 901, now.Add(maxSafetyAge)))
+	require.True(t, safetyOutdated(s, 901, now.Add(maxSafetyAge+time.Second)))
+	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
 	s.ReadyAt = nil
-	require.True(t, prepare.Lacks(s, 901, now), "an older controller did not say when")
-	require.False(t, prepare.Lacks(nil, 901, now))
-	require.False(t, prepare.Lacks(&checkpoint.Safety{Skipped: "no quorum"}, 901, now))
+	require.True(t, safetyOutdated(s, 901, now), "an older controller did not say when")
+	require.False(t, safetyOutdated(nil, 901, now))
+	require.False(t, safetyOutdated(&checkpoint.Safety{Skipped: "no quorum"}, 901, now))
 }

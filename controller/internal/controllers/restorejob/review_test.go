@@ -23,7 +23,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -115,7 +114,7 @@ func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, re
 		for {
 			res, err := reconciler.Reconcile(r.t.Context(), ctrl.Request{NamespacedName: key})
 			if job = r.job(key.Name); err != nil || res.RequeueAfter != statemachine.Immediately {
-				return world.Over(job)
+				return finished(job)
 			}
 		}
 	})

@@ -24,9 +24,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -125,7 +122,7 @@ func TestSafetyCopyIsFarAheadOfTheMainCopy(t *testing.T) {
 	g.when("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	rec := g.records()[0]
 	require.EqualValues(t, 1_000+1_000_000, rec.Prepared.Revision)
-	require.Equal(t, rec.Prepared.Revision+prepare.RollbackDistance, rec.Safety.Prepared.Revision)
+	require.Equal(t, rec.Prepared.Revision+rollbackDistance, rec.Safety.Prepared.Revision)
 	require.Len(t, g.left(), 2, "both are there before anything is deleted")
 	require.Equal(t, rec.Prepared.Revision, rec.Highest(), "no cluster was to start from the safety copy yet")
 	g.patchCluster(`{"metadata":{"finalizers":null}}`)
@@ -134,15 +131,15 @@ func TestSafetyCopyIsFarAheadOfTheMainCopy(t *testing.T) {
 
 func TestPlanSafetyKeepsItsDistance(t *testing.T) {
 	rec := &checkpoint.Checkpoint{Prepared: &verifier.Prepared{Revision: 2000}, Safety: &checkpoint.Safety{
-		Source: location.Source{Key: "p/s.db"}, Proof: &verifier.Verified{Revision: 1500}, Prepared: &verifier.Prepared{Key: "x", Bump: prepare.RollbackDistance, Revision: prepare.RollbackDistance + 1500},
+		Source: location.Source{Key: "p/s.db"}, Proof: &verifier.Verified{Revision: 1500}, Prepared: &verifier.Prepared{Key: "x", Bump: rollbackDistance, Revision: rollbackDistance + 1500},
 	}}
 	rec.Job.UID = "u"
-	prepare.PlanSafety(rec)
+	planSafetyStaging(rec)
 	require.Equal(t, "x", rec.Safety.Prepared.Key, "far enough")
-	rec.Prepared.Revision = prepare.RollbackDistance
-	prepare.PlanSafety(rec)
-	require.Equal(t, &verifier.Prepared{Key: "x", Bump: 2*prepare.RollbackDistance - 1500}, rec.Safety.Prepared, "planned anew, so it is made anew")
-	prepare.PlanSafety(&checkpoint.Checkpoint{})
+	rec.Prepared.Revision = rollbackDistance
+	planSafetyStaging(rec)
+	require.Equal(t, &verifier.Prepared{Key: "x", Bump: 2*rollbackDistance - 1500}, rec.Safety.Prepared, "planned anew, so it is made anew")
+	planSafetyStaging(&checkpoint.Checkpoint{})
 }
 
 func TestRestoreWithoutAnyWayBack(t *testing.T) {
@@ -154,7 +151,7 @@ func TestRestoreWithoutAnyWayBack(t *testing.T) {
 			require.NoError(g.t, g.admin.Status().Update(g.t.Context(), &list.Items[i]))
 		}
 		g.ops.off = true
-		g.late = state.QuorumGrace
+		g.late = quorumGrace
 		g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Deleted") != "" })
 		g.ops.off, g.late = false, 0
 	}
@@ -166,7 +163,7 @@ func TestRestoreWithoutAnyWayBack(t *testing.T) {
 		"no quorum": {func(g *rig) {
 			g.tenant("again")
 			job := g.job("again")
-			job.Status.StartedAt = &metav1.Time{Time: time.Now().Add(-state.QuorumGrace)}
+			job.Status.StartedAt = &metav1.Time{Time: time.Now().Add(-quorumGrace)}
 			job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 			require.NoError(g.t, g.admin.Status().Update(g.t.Context(), job))
 			ill(g)
@@ -329,7 +326,7 @@ func etcdBroken() error {
 // startsFromSafety tells that the cluster starts from the safety copy.
 func (g *rig) startsFromSafety() bool {
 	u := g.cluster()
-	return u != nil && strings.Contains(world.ClusterOf(u, "").StartsFrom, "p/again-")
+	return u != nil && strings.Contains(clusterState(u, "").StartsFrom, "p/again-")
 }
 
 // seedFails lets the first member fail for good: always, or only where the cluster starts from the Backup.
@@ -393,7 +390,7 @@ func TestRollbackOfWrongData(t *testing.T) {
 	g := newRig(t)
 	g.tenant("again")
 	g.answers = func(_ string, s etcd.Status) (etcd.Status, error) {
-		if s.Revision < prepare.RollbackDistance {
+		if s.Revision < rollbackDistance {
 			s.Revision = 899
 		}
 		return s, nil
@@ -458,7 +455,7 @@ func TestRollbackMeetsDeletions(t *testing.T) {
 			case "":
 				g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 				require.True(t, g.startsFromSafety())
-				require.NotEmpty(t, world.ClusterOf(g.cluster(), "").ClusterID)
+				require.NotEmpty(t, clusterState(g.cluster(), "").ClusterID)
 				require.Nil(t, g.suspended())
 			case backupsv1alpha1.ReasonAborted:
 				require.Equal(t, "True/"+c.reason, condition(g.finish("again"), "Stalled"))

@@ -8,16 +8,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 func TestASafetyCopyOfAnotherClusterIsNone(t *testing.T) {
-	f := state.SafetyFacts{Decided: true, Prepared: true}
+	f := state.Safety{Decided: true, Staged: true}
 	require.True(t, f.SafetyCopied())
-	world.ReconsiderSafety(&f, &checkpoint.Safety{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
+	revalidateSafety(&f, &checkpoint.Safety{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
 	require.NotEmpty(t, f.Problem)
 	require.False(t, f.SafetyCopied())
 }

@@ -25,7 +25,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -44,14 +43,14 @@ import (
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 
-// Objects move a restore on, beside the RestoreJob itself, when they change. Of those whose content a pass reads uncached anyway, only the metadata is
-// cached.
+// Kinds whose events requeue restores. Only metadata is cached for those that a reconcile reads uncached anyway.
 var (
-	watched         = []client.Object{etcdv1alpha2.WholeCluster(), &etcdv1alpha2.EtcdMember{}, &etcdv1alpha2.EtcdSnapshot{}, fluxv2.WholeRelease()}
+	watched = []client.Object{etcdv1alpha2.WholeCluster(), &etcdv1alpha2.EtcdMember{}, &etcdv1alpha2.EtcdSnapshot{},
+		fluxv2.WholeRelease()}
 	watchedMetadata = []client.Object{&corev1.Pod{}, &corev1.PersistentVolumeClaim{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}}
 )
 
-// CacheSelectors keep the manager's cache from holding the metadata of every Pod, claim and Service there is: only what the etcd operator makes counts.
+// CacheSelectors limits the cached Pods, claims, Services and PodDisruptionBudgets to those of the etcd operator.
 func CacheSelectors() map[client.Object]cache.ByObject {
 	selector := labels.SelectorFromSet(labels.Set{etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator})
 	selectors := map[client.Object]cache.ByObject{}
@@ -61,36 +60,37 @@ func CacheSelectors() map[client.Object]cache.ByObject {
 	return selectors
 }
 
-// SetupWithManager starts the watches. Kinds that the API server does not serve, such as Flux's where Helm is used by hand, are left out.
+// SetupWithManager starts the watches. It skips kinds that are not served, such as Flux's in a cluster without Flux.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("restorejob").
 		For(&backupsv1alpha1.RestoreJob{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.runningIn), builder.WithPredicates(ended()))
-	enqueue := handler.EnqueueRequestsFromMapFunc(r.runningIn)
+		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn),
+			builder.WithPredicates(restoreJobEnded()))
+	enqueue := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
 	for _, o := range watched {
-		there, err := served(mgr, o)
+		served, err := kindServed(mgr, o)
 		if err != nil {
 			return err
 		}
-		if there {
+		if served {
 			b = b.Watches(o, enqueue)
 		}
 	}
 	for _, o := range watchedMetadata {
 		b = b.WatchesMetadata(o, enqueue)
 	}
-	b = b.Watches(&backupsv1alpha1.BackupJob{}, enqueue, builder.WithPredicates(over()))
+	b = b.Watches(&backupsv1alpha1.BackupJob{}, enqueue, builder.WithPredicates(backupJobEnded()))
 	if r.Leases != nil {
 		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
 			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
-				return r.runningIn(ctx, lease)
+				return r.unfinishedJobsIn(ctx, lease)
 			})))
 	}
 	b = b.WatchesRawSource(source.Channel(r.Background.Wake, &handler.EnqueueRequestForObject{}))
 	if err := mgr.Add(r.Background); err != nil {
 		return err
 	}
-	if err := mgr.Add(manager.RunnableFunc(r.RecordShutdown)); err != nil {
+	if err := mgr.Add(manager.RunnableFunc(r.recordShutdown)); err != nil {
 		return err
 	}
 	var inner reconcile.Reconciler = r
@@ -100,8 +100,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, inner)
 }
 
-// served tells whether the API server has an object's kind.
-func served(mgr ctrl.Manager, o client.Object) (bool, error) {
+func kindServed(mgr ctrl.Manager, o client.Object) (bool, error) {
 	kind, err := mgr.GetClient().GroupVersionKindFor(o)
 	if err != nil {
 		return false, err
@@ -116,8 +115,8 @@ func served(mgr ctrl.Manager, o client.Object) (bool, error) {
 	return true, nil
 }
 
-// ended lets through what frees the way for the next RestoreJob.
-func ended() predicate.Predicate {
+// restoreJobEnded selects the events that unblock the next RestoreJob.
+func restoreJobEnded() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc: func(event.CreateEvent) bool { return false },
 		UpdateFunc: func(e event.UpdateEvent) bool {
@@ -130,8 +129,8 @@ func ended() predicate.Predicate {
 	}
 }
 
-// over lets the ends of BackupJobs through: a holder of the lock that is over keeps nobody.
-func over() predicate.Predicate {
+// backupJobEnded selects the events after which a BackupJob no longer holds the lock.
+func backupJobEnded() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		UpdateFunc:  lock.Ends,
@@ -139,15 +138,15 @@ func over() predicate.Predicate {
 	}
 }
 
-// runningIn finds the jobs that an object's change may move on: those of its namespace that have not ended.
-func (r *Reconciler) runningIn(ctx context.Context, o client.Object) []reconcile.Request {
+// unfinishedJobsIn returns the unfinished jobs in an object's namespace.
+func (r *Reconciler) unfinishedJobsIn(ctx context.Context, o client.Object) []reconcile.Request {
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := r.Client.List(ctx, jobs, client.InNamespace(o.GetNamespace())); err != nil {
 		return nil
 	}
 	var requests []reconcile.Request
 	for i := range jobs.Items {
-		if job := &jobs.Items[i]; !world.Over(job) {
+		if job := &jobs.Items[i]; !finished(job) {
 			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: job.Namespace, Name: job.Name}})
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -91,8 +90,8 @@ func ofClass(name string) *etcdv1alpha2.EtcdCluster {
 
 // An error here would keep the restore asking for ever, and the lock with it.
 func TestAClassThatMayNotBeReadIsLeftToTheMembers(t *testing.T) {
-	r := &Reconciler{Tools: world.Tools{Reader: withoutRight{}}}
-	require.NoError(t, r.Preflight().CheckStorageClass(t.Context(), ofClass("fast"), false))
+	r := &Reconciler{Tools: Tools{Reader: withoutRight{}}}
+	require.NoError(t, r.preflight().CheckStorageClass(t.Context(), ofClass("fast"), false))
 }
 
 func TestAClassOrAFreeVolumeOfItWillDo(t *testing.T) {
@@ -101,9 +100,9 @@ func TestAClassOrAFreeVolumeOfItWillDo(t *testing.T) {
 	check := func(class string, medium etcdv1alpha2.StorageMedium) error {
 		cluster := ofClass(class)
 		cluster.Spec.Storage.Medium = medium
-		return g.reconciler().Preflight().CheckStorageClass(t.Context(), cluster, false)
+		return g.reconciler().preflight().CheckStorageClass(t.Context(), cluster, false)
 	}
-	require.NoError(t, g.reconciler().Preflight().CheckStorageClass(t.Context(), &etcdv1alpha2.EtcdCluster{}, false), "the default class is the API server's to choose")
+	require.NoError(t, g.reconciler().preflight().CheckStorageClass(t.Context(), &etcdv1alpha2.EtcdCluster{}, false), "the default class is the API server's to choose")
 	require.NoError(t, check(g.ns, "Memory"))
 	require.ErrorContains(t, check(g.ns, ""), "create the class again")
 
@@ -158,7 +157,7 @@ func volumeOf(class, name string, phase corev1.PersistentVolumePhase, policy cor
 }
 
 func readerOf(there ...client.Object) *Reconciler {
-	return &Reconciler{Tools: world.Tools{Reader: fake.NewClientBuilder().WithObjects(there...).Build()}}
+	return &Reconciler{Tools: Tools{Reader: fake.NewClientBuilder().WithObjects(there...).Build()}}
 }
 
 func TestADefaultClassWillDo(t *testing.T) {
@@ -166,7 +165,7 @@ func TestADefaultClassWillDo(t *testing.T) {
 		return &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "c", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": mark}}}
 	}
 	check := func(cluster *etcdv1alpha2.EtcdCluster, there ...client.Object) error {
-		return readerOf(there...).Preflight().CheckDefaultClass(t.Context(), cluster, false)
+		return readerOf(there...).preflight().CheckDefaultClass(t.Context(), cluster, false)
 	}
 	none, claim := ofClass(""), memberClaim("former", "a")
 	none.Spec.Storage.StorageClassName = nil
@@ -188,7 +187,7 @@ func TestVolumesThatNobodyMakesMustBeThere(t *testing.T) {
 		cluster, two := ofClass(class), int32(2)
 		cluster.Spec.Replicas = &two
 		check := func(keep bool, there ...client.Object) error {
-			return readerOf(append(there, local)...).Preflight().CheckStorageClass(t.Context(), cluster, keep)
+			return readerOf(append(there, local)...).preflight().CheckStorageClass(t.Context(), cluster, keep)
 		}
 		bound := func(name string, policy corev1.PersistentVolumeReclaimPolicy) *corev1.PersistentVolume {
 			return volumeOf(class, name, corev1.VolumeBound, policy)

@@ -55,7 +55,7 @@ func TestC17AJobThatCannotBeReadEndsUnlessItHasBegun(t *testing.T) {
 	job := g.job("other")
 	require.Equal(t, backupsv1alpha1.RestoreJobFailed, job.Status.Phase)
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonDeadlineExceeded, condition(job, "Ready"))
-	require.Contains(t, job.Status.Message, "the API server has no answer; nothing was touched")
+	require.Contains(t, job.Status.Message, "the API server has no answer; nothing was changed")
 	g.untouched(before)
 }
 

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -41,7 +40,7 @@ func TestSuccessWaitsForRoom(t *testing.T) {
 	g.compacting = func(string) bool { return true }
 	job := g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 		c := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
-		return c != nil && c.Reason == backupsv1alpha1.ReasonVerifying && strings.Contains(c.Message, "still deletes")
+		return c != nil && c.Reason == backupsv1alpha1.ReasonVerifying && strings.Contains(c.Message, "still compacting")
 	})
 	require.False(t, job.Status.Phase.Terminal())
 	require.Empty(t, g.defragmented, "a file that still grows is left alone")
@@ -57,14 +56,16 @@ func TestACompactionThatNeverEnds(t *testing.T) {
 	g := newRig(t)
 	g.tenant("again")
 	g.compacting = func(string) bool { return true }
-	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return strings.Contains(j.Status.Message, "still deletes") })
+	g.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
+		return strings.Contains(j.Status.Message, "still compacting")
+	})
 	g.late = time.Hour
-	g.background = world.NewBackground()
+	g.background = NewBackground()
 	g.background.ActiveSince(time.Now())
 	job := g.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonIncomplete, condition(job, "Stalled"))
-	require.Contains(t, job.Status.Message, "serves but is not whole")
-	require.Contains(t, job.Status.Message, "still deletes")
+	require.Contains(t, job.Status.Message, "serves, but not all members are healthy")
+	require.Contains(t, job.Status.Message, "still compacting")
 	require.Nil(t, g.suspended())
 	require.False(t, g.startsFromSafety())
 }

@@ -13,9 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -23,13 +21,13 @@ import (
 
 func waitingCases() []decideCase {
 	waited := with(captured(), func(s *state.Observed) {
-		s.Gates.Proven, s.Working, s.Checkpoint.Unnoted = false, true, state.WorthNoting
+		s.Gates.Verified, s.Working, s.Checkpoint.UnsavedWait = false, true, minRecordedWait
 	})
 	return []decideCase{
-		{"NoteWaiting", "it has waited for a while", waited, statemachine.Persist, prepare.ActionNoteWaiting.Name, ""},
-		{"AwaitProof", "it has waited for a moment", with(waited, func(s *state.Observed) { s.Checkpoint.Unnoted-- }), statemachine.Wait, "", ""},
-		{"AwaitProof", "it has waited past the deadline", with(waited, func(s *state.Observed) {
-			s.Checkpoint.Unnoted, s.Checkpoint.Waited, s.Now = 0, 24*time.Hour, now.Add(24*time.Hour)
+		{"RecordWait", "it has waited for a while", waited, statemachine.Persist, actionRecordWait.Name, ""},
+		{"AwaitVerification", "it has waited for a moment", with(waited, func(s *state.Observed) { s.Checkpoint.UnsavedWait-- }), statemachine.Wait, "", ""},
+		{"AwaitVerification", "it has waited past the deadline", with(waited, func(s *state.Observed) {
+			s.Checkpoint.UnsavedWait, s.Checkpoint.Waited, s.Now = 0, 24*time.Hour, now.Add(24*time.Hour)
 		}), statemachine.Wait, "", ""},
 	}
 }
@@ -48,7 +46,7 @@ func TestWaitingForATurnTakesNoTimeFromAStep(t *testing.T) {
 		require.NoError(t, err)
 		other, err := scratch.Open(t.Context(), 0)
 		require.NoError(t, err)
-		b, job := world.NewBackground(), &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
+		b, job := NewBackground(), &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
 		step := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 			w, err := scratch.Open(ctx, 0)
 			if err != nil {
@@ -62,7 +60,7 @@ func TestWaitingForATurnTakesNoTimeFromAStep(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		}
-		b.Begin(t.Context(), job, prepare.ActionProve.Name, time.Hour, step)
+		b.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour, step)
 		time.Sleep(5 * time.Hour)
 		waits, unnoted := b.Waiting(job.UID)
 		require.True(t, waits)
@@ -74,13 +72,13 @@ func TestWaitingForATurnTakesNoTimeFromAStep(t *testing.T) {
 		require.False(t, waits)
 		require.Equal(t, time.Hour, unnoted)
 		time.Sleep(31 * time.Minute)
-		_, err, ended := b.Collect(job.UID, prepare.ActionProve.Name)
+		_, err, ended := b.Collect(job.UID, actionVerifySnapshot.Name)
 		require.True(t, ended)
 		require.NoError(t, err)
 
-		b.Begin(t.Context(), job, prepare.ActionPrepare.Name, 10*time.Minute, step)
+		b.Begin(t.Context(), job, actionStage.Name, 10*time.Minute, step)
 		time.Sleep(11 * time.Minute)
-		_, err, ended = b.Collect(job.UID, prepare.ActionPrepare.Name)
+		_, err, ended = b.Collect(job.UID, actionStage.Name)
 		require.True(t, ended)
 		require.Error(t, err, "its own time still counts")
 	})
@@ -100,8 +98,8 @@ func TestTheTimeOfWaitingOutlastsTheController(t *testing.T) {
 		require.NoError(t, rec.SetCluster(map[string]any{}))
 		require.NoError(t, records.Save(t.Context(), rec))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
-			r := &Reconciler{Tools: world.Tools{Records: records, Background: world.NewBackground()}}
-			r.Background.Begin(t.Context(), job, prepare.ActionProve.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+			r := &Reconciler{Tools: Tools{Records: records, Background: NewBackground()}}
+			r.Background.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 				w, err := scratch.Open(ctx, 0)
 				if err == nil {
 					err = w.Close()
@@ -111,14 +109,14 @@ func TestTheTimeOfWaitingOutlastsTheController(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 			rec, err = records.Get(t.Context(), job.UID)
 			require.NoError(t, err)
-			w := &world.World{Tools: &r.Tools, Job: job, Checkpoint: rec}
-			require.NoError(t, w.ObserveRecord(t.Context()))
-			require.Equal(t, total, w.Seen.Checkpoint.Waited)
-			require.Contains(t, r.lastTry(w, prepare.AwaitProof(w.Seen)), "does not count against the deadline")
-			require.NoError(t, prepare.Preparing{World: w}.NoteWaiting(t.Context()))
-			require.NoError(t, w.ObserveRecord(t.Context()))
-			require.Equal(t, total, w.Seen.Checkpoint.Waited, "it is not counted twice")
-			require.Zero(t, w.Seen.Checkpoint.Unnoted)
+			w := &reconcileContext{Tools: &r.Tools, Job: job, Checkpoint: rec}
+			require.NoError(t, w.observeCheckpoint(t.Context()))
+			require.Equal(t, total, w.State.Checkpoint.Waited)
+			require.Contains(t, r.backgroundNote(w, decision{Reason: backupsv1alpha1.ReasonProving}), "does not count against the deadline")
+			require.NoError(t, w.recordWait(t.Context()))
+			require.NoError(t, w.observeCheckpoint(t.Context()))
+			require.Equal(t, total, w.State.Checkpoint.Waited, "it is not counted twice")
+			require.Zero(t, w.State.Checkpoint.UnsavedWait)
 			r.Background.Stop(job.UID)
 		}
 		require.NoError(t, other.Close())
@@ -137,7 +135,7 @@ func (silent) List(ctx context.Context) iter.Seq2[[]byte, error] {
 
 func TestALiveClusterThatDoesNotAnswerKeepsNobodyFromUnpacking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &prepare.Listing{Keys: silent{}}
+		l := &keyListing{Keys: silent{}}
 		for range l.All(t.Context()) {
 			t.Error("there are no keys")
 		}

@@ -13,12 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/finish"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/step"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/world"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -40,7 +35,7 @@ func uncovered() state.Observed {
 
 func asked() state.Observed {
 	s := uncovered()
-	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again"}
+	s.Safety = state.Safety{Decided: true, Name: "again-1", Backup: "again"}
 	return s
 }
 
@@ -63,36 +58,36 @@ func safetyCases() []decideCase {
 			s.Quorum = ill
 			s.Quorum.LostAt = now.Add(-time.Second)
 		}),
-		at("SkipSafety", "no quorum, by an operator whose clock runs ahead", statemachine.Persist, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
+		at("SkipSafety", "no quorum, by an operator whose clock runs ahead", statemachine.Persist, actionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
 			s.Quorum = ill
 			s.Quorum.LostAt = now.Add(time.Hour)
 		}),
-		at("SkipSafety", "no quorum", statemachine.Persist, prepare.ActionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped, uncovered(), func(s *state.Observed) { s.Quorum = ill }),
-		at("SkipSafety", "no cluster", statemachine.Persist, prepare.ActionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
+		at("SkipSafety", "no quorum", statemachine.Persist, actionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped, uncovered(), func(s *state.Observed) { s.Quorum = ill }),
+		at("SkipSafety", "no cluster", statemachine.Persist, actionSkipSafety.Name, "", uncovered(), func(s *state.Observed) {
 			s.Cluster, s.Checkpoint.OldUID, s.Job.StartedAt = nil, "", now.Add(-time.Second)
 		}),
-		at("IntendSafety", "healthy", statemachine.Persist, prepare.ActionIntendSafety.Name, "", uncovered(), func(*state.Observed) {}),
-		at("IntendSafety", "healthy at once", statemachine.Persist, prepare.ActionIntendSafety.Name, "", uncovered(), func(s *state.Observed) { s.Job.StartedAt = now.Add(-time.Second) }),
-		at("SafetyFailed", "the operator says so", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonSafetySnapshotFailed, asked(), func(s *state.Observed) { s.Safety.Problem = "it failed" }),
-		at("RequestSafety", "asked for", statemachine.Do, prepare.ActionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, asked(), func(*state.Observed) {}),
+		at("PlanSafety", "healthy", statemachine.Persist, actionPlanSafety.Name, "", uncovered(), func(*state.Observed) {}),
+		at("PlanSafety", "healthy at once", statemachine.Persist, actionPlanSafety.Name, "", uncovered(), func(s *state.Observed) { s.Job.StartedAt = now.Add(-time.Second) }),
+		at("SafetyFailed", "the operator says so", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSafetySnapshotFailed, asked(), func(s *state.Observed) { s.Safety.Problem = "it failed" }),
+		at("RequestSafety", "asked for", statemachine.Do, actionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, asked(), func(*state.Observed) {}),
 		at("AwaitSafety", "under way", statemachine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, asked(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Detail = true, "JobRunning" }),
-		at("StoreSafety", "complete", statemachine.Do, prepare.ActionStoreSafety.Name, "", asked(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = true, true }),
-		at("ProveSafety", "stored", statemachine.Do, prepare.ActionProveSafety.Name, backupsv1alpha1.ReasonProving, stored(), func(*state.Observed) {}),
-		at("ProveSafety", "stored, and the snapshot is gone", statemachine.Do, prepare.ActionProveSafety.Name, "", stored(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = false, false }),
-		at("AwaitSafetyProof", "proof under way", statemachine.Wait, "", backupsv1alpha1.ReasonProving, stored(), func(s *state.Observed) { s.Working = true }),
-		at("PrepareSafety", "proven", statemachine.Do, prepare.ActionPrepareSafety.Name, backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Proven = true }),
-		at("AwaitSafetyCopy", "preparation under way", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Proven, s.Working = true, true }),
-		at("Abort", "deleted while the snapshot runs", statemachine.Persist, step.ActionConclude.Name, "", asked(), func(s *state.Observed) { s.Job.Deleting = true }),
-		at("ExpiredReversible", "never a hang", statemachine.Persist, step.ActionConclude.Name, "", asked(), func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
-		at("DiscardSafety", "it was not needed", statemachine.Do, finish.ActionDiscardSafety.Name, "", finished3(okPhase, good), kept),
-		at("Forget", "a seed may still read it", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) {
+		at("StoreSafety", "complete", statemachine.Do, actionStoreSafety.Name, "", asked(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = true, true }),
+		at("VerifySafety", "stored", statemachine.Do, actionVerifySafety.Name, backupsv1alpha1.ReasonProving, stored(), func(*state.Observed) {}),
+		at("VerifySafety", "stored, and the snapshot is gone", statemachine.Do, actionVerifySafety.Name, "", stored(), func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = false, false }),
+		at("AwaitSafetyVerification", "proof under way", statemachine.Wait, "", backupsv1alpha1.ReasonProving, stored(), func(s *state.Observed) { s.Working = true }),
+		at("StageSafety", "proven", statemachine.Do, actionStageSafety.Name, backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Verified = true }),
+		at("AwaitSafetyStaging", "preparation under way", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, stored(), func(s *state.Observed) { s.Safety.Verified, s.Working = true, true }),
+		at("Abort", "deleted while the snapshot runs", statemachine.Persist, actionRecordOutcome.Name, "", asked(), func(s *state.Observed) { s.Job.Deleting = true }),
+		at("ExpiredReversible", "never a hang", statemachine.Persist, actionRecordOutcome.Name, "", asked(), func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
+		at("DeleteStagedSafety", "it was not needed", statemachine.Do, actionDeleteStagedSafety.Name, "", finished3(okPhase, good), kept),
+		at("DeleteCheckpoint", "a seed may still read it", statemachine.Do, actionDeleteCheckpoint.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) {
 			kept(s)
 			s.Cluster.StartsFrom, s.Cluster.ClusterID = s.Safety.Key, ""
 		}),
-		at("DropSnapshot", "aborted while it ran", statemachine.Do, finish.ActionDropSnapshot.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) { s.Safety = state.SafetyFacts{Name: "again-1", Exists: true} }),
-		at("Forget", "complete: it stays with the job", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) { s.Safety = state.SafetyFacts{Exists: true, Complete: true} }),
-		at("Forget", "not ours, or failed: it stays to be looked at", statemachine.Do, finish.ActionForget.Name, "", finished3(badPhase, state.OutcomeFacts{}), func(s *state.Observed) {
-			s.Safety = state.SafetyFacts{Exists: true, Problem: "failed"}
+		at("CancelSafety", "aborted while it ran", statemachine.Do, actionCancelSafety.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) { s.Safety = state.Safety{Name: "again-1", Exists: true} }),
+		at("DeleteCheckpoint", "complete: it stays with the job", statemachine.Do, actionDeleteCheckpoint.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) { s.Safety = state.Safety{Exists: true, Complete: true} }),
+		at("DeleteCheckpoint", "not ours, or failed: it stays to be looked at", statemachine.Do, actionDeleteCheckpoint.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) {
+			s.Safety = state.Safety{Exists: true, Problem: "failed"}
 		}),
 	}
 }
@@ -102,24 +97,24 @@ func volumeCases() []decideCase {
 		return decideCase{row, name, with(from, change), verb, action, ""}
 	}
 	return []decideCase{
-		at("IntendKeepVolumes", "wanted", statemachine.Persist, prepare.ActionIntendKeep.Name, captured(), func(s *state.Observed) { s.Volumes.Wanted = true }),
-		at("KeepVolume", "one after the other", statemachine.Do, prepare.ActionKeepVolume.Name, captured(), func(s *state.Observed) {
-			s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Loose: []string{"a"}}
+		at("ListVolumes", "wanted", statemachine.Persist, actionListVolumes.Name, captured(), func(s *state.Observed) { s.Volumes.Wanted = true }),
+		at("KeepVolume", "one after the other", statemachine.Do, actionKeepVolume.Name, captured(), func(s *state.Observed) {
+			s.Volumes = state.Volumes{Wanted: true, Intended: true, Pending: []string{"a"}}
 		}),
-		at("IntendDelete", "all are kept", statemachine.Persist, prepare.ActionIntendDelete.Name, captured(), func(s *state.Observed) {
-			s.Volumes = state.VolumeFacts{Wanted: true, Intended: true, Kept: []string{"a"}}
+		at("BeginDelete", "all are kept", statemachine.Persist, actionBeginDelete.Name, captured(), func(s *state.Observed) {
+			s.Volumes = state.Volumes{Wanted: true, Intended: true, Kept: []string{"a"}}
 		}),
-		at("GiveVolumesBack", "not deleted after all", statemachine.Do, finish.ActionGiveVolumesBack.Name, captured(), func(s *state.Observed) {
-			s.Checkpoint.Outcome, s.Volumes.Kept = &state.OutcomeFacts{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
+		at("ReleaseVolumes", "not deleted after all", statemachine.Do, actionReleaseVolumes.Name, captured(), func(s *state.Observed) {
+			s.Checkpoint.Outcome, s.Volumes.Kept = &state.Outcome{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
 		}),
-		at("Resume", "the cluster is gone, so its volumes stay", statemachine.Do, finish.ActionResume.Name, ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
+		at("Resume", "the cluster is gone, so its volumes stay", statemachine.Do, actionResume.Name, ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
 	}
 }
 
 // covered is a restored cluster with a way back.
 func covered() state.Observed {
 	s := whole3()
-	s.Safety = state.SafetyFacts{Decided: true, Name: "again-1", Backup: "again", Key: "p/s.prepared-1.db", Exists: true, Complete: true, Stored: true, Proven: true, Prepared: true}
+	s.Safety = state.Safety{Decided: true, Name: "again-1", Backup: "again", Key: "p/s.prepared-1.db", Exists: true, Complete: true, Stored: true, Verified: true, Staged: true}
 	return s
 }
 
@@ -150,54 +145,54 @@ func rollbackCases() []decideCase {
 		}
 	}
 	return []decideCase{
-		at("RollBack", "given up", statemachine.Persist, replace.ActionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
-		at("RollBack", "no quorum", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), noQuorum),
-		at("RollBack", "wrong data", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), wrong),
-		at("RollBack", "another snapshot's data, at once", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
-		at("RollBack", "other keys, at once", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
-		at("Verify", "one member is behind", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Revision = 9 }),
-		at("Verify", "one member does not answer", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
+		at("RollBack", "given up", statemachine.Persist, actionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
+		at("RollBack", "no quorum", statemachine.Persist, actionRollBack.Name, "", covered(), noQuorum),
+		at("RollBack", "wrong data", statemachine.Persist, actionRollBack.Name, "", covered(), wrong),
+		at("RollBack", "another snapshot's data, at once", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "other keys, at once", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
+		at("CheckMembers", "one member is behind", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Revision = 9 }),
+		at("CheckMembers", "one member does not answer", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
 			all(s, func(e *observed.Answer) { e.Revision = 9 })
 			s.Members[1].Etcd.Error = "refused"
 		}),
-		at("Verify", "another cluster answers", statemachine.Wait, "", "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
+		at("CheckMembers", "another cluster answers", statemachine.Wait, "", "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
 		at("WaitServing", "not every member is there", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
 			all(s, func(e *observed.Answer) { e.Revision = 9 })
 			s.Cluster.Reconciled = false
 		}),
-		at("Verify", "without a way back", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
-		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, step.ActionConclude.Name, "", returning(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
-		at("RollBack", "corrupt data", statemachine.Persist, replace.ActionRollBack.Name, "", covered(), func(s *state.Observed) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
-		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Observed) {
+		at("CheckMembers", "without a way back", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, actionRecordOutcome.Name, "", returning(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "corrupt data", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
+		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Observed) {
 			s.Now = late
 			s.Members[0].Etcd.Alarms, s.Members[0].Etcd.DBSize = []string{"memberID:1 alarm:NOSPACE"}, 1000
 		}),
-		at("BootstrapFailed", "it had formed a quorum", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonBootstrapFailed, covered(), func(s *state.Observed) {
+		at("BootstrapFailed", "it had formed a quorum", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonBootstrapFailed, covered(), func(s *state.Observed) {
 			s.Cluster.BootstrapFailed, s.Cluster.Reconciled = "late", false
 		}),
-		at("ExpiredIncomplete", "slow, with the right data", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonIncomplete, covered(), func(s *state.Observed) {
+		at("ExpiredIncomplete", "slow, with the right data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, covered(), func(s *state.Observed) {
 			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 		}),
-		at("Verify", "wrong, but not for long", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[2].Etcd.Hash = 8 }),
-		at("AnnounceRollback", "first it is said", statemachine.Persist, replace.ActionAnnounceRollback.Name, backupsv1alpha1.ReasonRollingBack, returning(), func(s *state.Observed) { failed(s); s.Job.RollbackShown = false }),
-		at("GiveUp", "the namespace goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonAborted, returning(), func(s *state.Observed) { failed(s); s.Namespace.Terminating = true }),
-		at("Delete", "the failed one", statemachine.Do, replace.ActionDelete.Name, "", returning(), failed),
-		at("Delete", "one that an older controller still made", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Cluster.UID = "other" }),
-		at("Delete", "deleting the job changes nothing", statemachine.Do, replace.ActionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Job.Deleting = true }),
-		at("Foreign", "somebody else's", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonForeignCluster, returning(), func(s *state.Observed) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
+		at("CheckMembers", "wrong, but not for long", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[2].Etcd.Hash = 8 }),
+		at("ShowRollback", "first it is said", statemachine.Persist, actionShowRollback.Name, backupsv1alpha1.ReasonRollingBack, returning(), func(s *state.Observed) { failed(s); s.Job.RollbackShown = false }),
+		at("GiveUp", "the namespace goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, returning(), func(s *state.Observed) { failed(s); s.Namespace.Terminating = true }),
+		at("Delete", "the failed one", statemachine.Do, actionDelete.Name, "", returning(), failed),
+		at("Delete", "one that an older controller still made", statemachine.Do, actionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Cluster.UID = "other" }),
+		at("Delete", "deleting the job changes nothing", statemachine.Do, actionDelete.Name, "", returning(), func(s *state.Observed) { failed(s); s.Job.Deleting = true }),
+		at("Foreign", "somebody else's", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonForeignCluster, returning(), func(s *state.Observed) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
 		at("WaitGone", "it goes", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting = true }),
-		at("RollbackStuck", "it never goes", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
-		at("Recreate", "gone", statemachine.Do, replace.ActionRecreate.Name, "", returning(), func(s *state.Observed) { s.Cluster, s.Members = nil, nil }),
-		at("Own", "recreated", statemachine.Do, step.ActionOwn.Name, "", returning(), func(s *state.Observed) { s.Cluster.Owned = false }),
-		at("RolledBack", "whole", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Observed) {}),
-		at("RollbackFailed", "given up again", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
-		at("RollbackFailed", "no quorum again", statemachine.Persist, step.ActionConclude.Name, "", returning(), noQuorum),
-		at("RollbackFailed", "wrong data again", statemachine.Persist, step.ActionConclude.Name, "", returning(), wrong),
-		at("RolledBackIncomplete", "slow", statemachine.Persist, step.ActionConclude.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(s *state.Observed) {
+		at("RollbackStuck", "it never goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
+		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, "", returning(), func(s *state.Observed) { s.Cluster, s.Members = nil, nil }),
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", returning(), func(s *state.Observed) { s.Cluster.Owned = false }),
+		at("RolledBack", "whole", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Observed) {}),
+		at("RollbackFailed", "given up again", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
+		at("RollbackFailed", "no quorum again", statemachine.Persist, actionRecordOutcome.Name, "", returning(), noQuorum),
+		at("RollbackFailed", "wrong data again", statemachine.Persist, actionRecordOutcome.Name, "", returning(), wrong),
+		at("RolledBackIncomplete", "slow", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(s *state.Observed) {
 			s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 		}),
-		at("ListConsumers", "its clients have not followed its revisions either", statemachine.Persist, finish.ActionListConsumers.Name, "", returning(), func(s *state.Observed) {
-			s.Checkpoint.Outcome = &state.OutcomeFacts{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
+		at("ListAPIServers", "its clients have not followed its revisions either", statemachine.Persist, actionListAPIServers.Name, "", returning(), func(s *state.Observed) {
+			s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
 			s.Cluster.DeadlineRaised, s.Release, s.Lock.Fence = false, nil, false
 		}),
 		at("WaitMembers", "it starts, long after the first deadline", statemachine.Wait, "", "", returning(), func(s *state.Observed) {
@@ -216,7 +211,7 @@ func TestARollbackThatFailsSaysWhatRemains(t *testing.T) {
 	for _, text := range []string{`Backup "good"`, `Backup "again"`, "it failed", "late", "create a new RestoreJob", `HelmRelease "etcd" was left suspended`} {
 		require.Contains(t, o.Message, text)
 	}
-	d, over := Overcome(s, step.Decision{Rule: "Recreate"}, Failure{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
+	d, over := decideOnError(s, decision{Rule: "Recreate"}, actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
 	require.True(t, over)
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, d.Reason)
 	require.Contains(t, d.Message, "invalid")
@@ -326,8 +321,8 @@ func TestWhatRanIsNotGoneBackToWhereARangeForbidsIt(t *testing.T) {
 	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
 		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
 		limits.Spec.Limits = []corev1.LimitRangeItem{{Type: corev1.LimitTypeContainer, Max: amounts("memory", most), Default: amounts("memory", most)}} // as the API server fills it in
-		r := &Reconciler{Tools: world.Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}}
-		ran, err := prepare.Preparing{World: &world.World{Tools: &r.Tools}}.RanWith(t.Context(), cluster)
+		r := &Reconciler{Tools: Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}}
+		ran, err := (&reconcileContext{Tools: &r.Tools}).runningSettings(t.Context(), cluster)
 		require.NoError(t, err)
 		require.Equal(t, "3.6.11", ran.Version)
 		require.Len(t, ran.Resources.Limits, want, "a range up to %s", most)

@@ -1,27 +1,34 @@
 package state
 
 import (
-	"fmt"
 	"time"
 )
 
-// DefaultTimeout of a whole restore.
-const DefaultTimeout = 30 * time.Minute
+const (
+	// DefaultTimeout applies to the whole restore.
+	DefaultTimeout = 30 * time.Minute
+	// GraceAfterRecreate is the minimum time for the deletion, the recreation and the write, and for a controller that takes over after
+	// the deadline. A shorter timeout takes precedence.
+	GraceAfterRecreate = 10 * time.Minute
+	// MaxClockSkew is the tolerated difference between the clocks of the controller and the API server.
+	MaxClockSkew = 5 * time.Minute
+)
 
-// Expired tells whether the one deadline has passed. It counts from the start of the job, or of the rollback. What was begun late, or while nobody ran for a while, still gets a
-// fair time.
-func (s Observed) Expired() bool {
-	if s.Job.StartedAt.IsZero() {
-		return false
+// Timeout returns how long the whole restore may take.
+func (s Observed) Timeout() time.Duration {
+	if s.Checkpoint != nil {
+		return s.Checkpoint.Timeout
 	}
-	return !s.Now.Before(s.Deadline())
+	if s.Request != nil && s.Request.Timeout > 0 {
+		return s.Request.Timeout
+	}
+	return DefaultTimeout
 }
 
-// GraceAfterRecreate is the least time that a recreated cluster gets, unless the whole restore gets less. So does the former one to go, and, once, whatever is
-// under way after the deletion when a controller takes over.
-const GraceAfterRecreate = 10 * time.Minute
+// Expired reports whether the job has started and its deadline has passed.
+func (s Observed) Expired() bool { return !s.Job.StartedAt.IsZero() && !s.Now.Before(s.Deadline()) }
 
-// Deadline is when the waiting ends.
+// Deadline returns the start of the job or of its rollback plus the timeout, extended for steps that began late.
 func (s Observed) Deadline() time.Time {
 	timeout := s.Timeout()
 	deadline := s.startedAt().Add(timeout)
@@ -48,63 +55,35 @@ func (s Observed) Deadline() time.Time {
 		}
 	}
 	for _, at := range begun {
-		if at.After(s.Now.Add(Skew)) {
-			continue // by a clock that ran ahead, ours or the API server's
+		if at.After(s.Now.Add(MaxClockSkew)) {
+			continue // written by a clock that was ahead
 		}
-		if fair := at.Add(s.fairTime()); fair.After(deadline) {
+		if fair := at.Add(s.gracePeriod()); fair.After(deadline) {
 			deadline = fair
 		}
 	}
 	return deadline
 }
 
-// Skew is how far the clocks of the controller and of the API server may be apart without a word.
-const Skew = 5 * time.Minute
-
-// startedAt is status.startedAt, as far as the API server's clock bears it out: a restore starts before the end of its queue. A controller whose clock ran
-// ahead when it wrote that does not keep it for ever.
+// startedAt returns status.startedAt, but no later than the end of the queue, in case a controller's clock was ahead when it wrote it.
 func (s Observed) startedAt() time.Time {
 	at := s.Job.StartedAt
-	if end := s.QueueEnd().Add(Skew); s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero() && at.After(end) {
+	if end := s.QueueEnd().Add(MaxClockSkew); s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero() && at.After(end) {
 		return end
 	}
 	return at
 }
 
-func (s Observed) fairTime() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
+// QueueEnd returns when a job that could not start fails.
+func (s Observed) QueueEnd() time.Time { return s.Job.CreatedAt.Add(s.Lock.Limit) }
 
-// Overdue tells that the deadline passed while no controller looked. The time that a new one gets is recorded, and given once: a controller that dies again and
-// again must not put off the end.
-func (s Observed) Overdue() bool {
+func (s Observed) gracePeriod() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
+
+// NeedsGrace reports whether the deadline passed while no controller was running. The extension is granted once, so that a crash-looping
+// controller cannot postpone the end.
+func (s Observed) NeedsGrace() bool {
 	return s.Expired() && s.Checkpoint.GraceUntil.IsZero() && s.Now.Before(s.GraceUntil())
 }
 
-// GraceUntil is the deadline for a controller that took over late.
-func (s Observed) GraceUntil() time.Time { return s.Awake.Add(s.fairTime()) }
-
-// Timeout is how long the whole restore may take.
-func (s Observed) Timeout() time.Duration {
-	if s.Checkpoint != nil {
-		return s.Checkpoint.Timeout
-	}
-	if s.Request != nil && s.Request.Timeout > 0 {
-		return s.Request.Timeout
-	}
-	return DefaultTimeout
-}
-
-// What a restore waits for others to unpack their snapshots is not its fault, and does not count against its deadline.
-const (
-	// WorthNoting is the time that is recorded at once. A controller that dies forgets no more than that.
-	WorthNoting = 30 * time.Second
-	// NotCounted is said while it waits.
-	NotCounted = "; another restore unpacks its snapshot first. This wait does not count against the deadline"
-)
-
-// WaitedNote explains an end that comes later than the timeout says.
-func (s Observed) WaitedNote() string {
-	if s.Checkpoint.Waited < WorthNoting {
-		return ""
-	}
-	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots", s.Checkpoint.Waited.Round(time.Second))
-}
+// GraceUntil returns the deadline for a controller that took over late.
+func (s Observed) GraceUntil() time.Time { return s.ActiveSince.Add(s.gracePeriod()) }

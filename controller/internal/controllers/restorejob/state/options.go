@@ -2,163 +2,308 @@ package state
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// optionTimeout is spec.options.restoreTimeoutSeconds: how long the whole restore may take, in whole seconds.
-const optionTimeout = "restoreTimeoutSeconds"
+// methods says which restore methods an option applies to.
+type methods int
 
-// optionAllowOtherMinor is spec.options.allowOtherMinor: true accepts a snapshot of the etcd minor before the cluster's, or of an unknown one.
-const optionAllowOtherMinor = "allowOtherMinor"
+const (
+	bothMethods methods = iota
+	replaceOnly
+	liveOnly
+)
 
-// optionDryRun is spec.options.dryRun: true stops after the report, with nothing changed.
-const optionDryRun = "dryRun"
-
-// OptionRestartConsumers is spec.options.restartConsumers: false leaves the API servers of TenantControlPlanes alone after the restore.
-const OptionRestartConsumers = "restartConsumers"
-
-// optionSafetySnapshot is spec.options.safetySnapshot: false restores without a copy of the live cluster.
-const optionSafetySnapshot = "safetySnapshot"
-
-// optionKeepVolumes is spec.options.keepOldVolumes: how long the volumes of the live cluster outlive it, such as 72h.
-const optionKeepVolumes = "keepOldVolumes"
-
-// optionUnwritten is spec.options.unwritten: true deletes nothing if something was written since the Backup.
-const optionUnwritten = "unwritten"
-
-// optionStorageClass is spec.options.storageClassName: the class of the new volumes.
-const optionStorageClass = "storageClassName"
-
-// optionStorageSize is spec.options.storageSize: the size of the new volumes.
-const optionStorageSize = "storageSize"
-
-// optionTLS is spec.options.tls: what the new cluster has as spec.tls.
-const optionTLS = "tls"
-
-// OptionAllowUnknownEncryptionKeys restores values that the API servers may be unable to decrypt.
-const OptionAllowUnknownEncryptionKeys = "allowUnknownEncryptionKeys"
-
-// OptionIncludeControlPlanes names recreated or deleted control planes that are restored too.
-const OptionIncludeControlPlanes = "includeControlPlanes"
-
-var knownOptions = []string{
-	optionAllowOtherMinor, optionControlPlane, optionDryRun, optionKeepVolumes, optionMethod, optionPause, optionPrefix, OptionRestartConsumers, optionTimeout, optionSafetySnapshot,
-	optionStorageClass, optionStorageSize, optionTLS, optionUnwritten, OptionAllowUnknownEncryptionKeys, OptionIncludeControlPlanes,
+// option declares one field of spec.options.
+type option struct {
+	name    string
+	methods methods
+	// decode stores the value. Its error completes the sentence "spec.options.NAME …".
+	decode func(o *decoded, value json.RawMessage) error
 }
 
-// optionMethod is spec.options.method: Replace makes the cluster anew, Live writes into the running one.
-const optionMethod = "method"
+// decoded is the result of decoding. The method, control plane and prefix enter Options once they are validated together.
+type decoded struct {
+	checkpoint.Options
+	method, controlPlane, prefix string
+}
 
-// optionControlPlane is spec.options.controlPlane: namespace/name of the one TenantControlPlane that is restored.
-const optionControlPlane = "controlPlane"
+// options declares all options, in the order in which they are validated.
+var options = []option{
+	{"dryRun", bothMethods, boolean(func(o *decoded, v bool) { o.DryRun = v })},
+	{"safetySnapshot", bothMethods, boolean(func(o *decoded, v bool) { o.NoSafety = !v })},
+	{"allowUnknownEncryptionKeys", bothMethods, boolean(func(o *decoded, v bool) { o.AllowUnknownEncryptionKeys = v })},
+	{"allowOtherMinor", replaceOnly, boolean(func(o *decoded, v bool) { o.AllowOtherMinor = v })},
+	{"restartConsumers", replaceOnly, boolean(func(o *decoded, v bool) { o.KeepConsumers = !v })},
+	{"unwritten", replaceOnly, boolean(func(o *decoded, v bool) { o.Unwritten = v })},
+	{"pauseControlPlane", liveOnly, boolean(func(o *decoded, v bool) { o.Awake = !v })},
+	{"keepOldVolumes", replaceOnly, decodeKeepOldVolumes},
+	{"restoreTimeoutSeconds", bothMethods, decodeTimeout},
+	{"includeControlPlanes", bothMethods, decodeIncludeControlPlanes},
+	{"storageClassName", replaceOnly, decodeStorageClass},
+	{"storageSize", replaceOnly, decodeStorageSize},
+	{"tls", replaceOnly, decodeTLS},
+	{"method", bothMethods, nonEmpty(func(o *decoded, v string) { o.method = v })},
+	{"controlPlane", liveOnly, nonEmpty(func(o *decoded, v string) { o.controlPlane = v })},
+	{"prefix", liveOnly, nonEmpty(func(o *decoded, v string) { o.prefix = v })},
+}
 
-// optionPrefix is spec.options.prefix: that of the API servers whose keys are restored.
-const optionPrefix = "prefix"
-
-// optionPause is spec.options.pauseControlPlane: false leaves the control plane running while it is restored.
-const optionPause = "pauseControlPlane"
-
-// Limits of optionTimeout. The upper one fits into the operator's own deadline field by far.
-const (
-	minTimeoutSeconds = 10
-	maxTimeoutSeconds = 7 * 24 * 60 * 60
-)
-
-// fieldsOf takes spec.options apart. An option that nobody reads is refused: whoever wrote it relies on it.
-func fieldsOf(raw *runtime.RawExtension) (map[string]json.RawMessage, *observed.Problem) {
-	if raw == nil || len(raw.Raw) == 0 {
-		return nil, nil
+// ParseOptions decodes and validates spec.options. The default method applies if they imply none; "" means Replace.
+// The timeout in the result is usable even if there is a problem.
+func ParseOptions(raw *runtime.RawExtension, defaultMethod string) (checkpoint.Options, *observed.Problem) {
+	o := decoded{Options: checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}}
+	err := o.decode(raw, defaultMethod)
+	if err != nil {
+		return o.Options, &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: err.Error()}
 	}
+	return o.Options, nil
+}
+
+func (o *decoded) decode(raw *runtime.RawExtension, defaultMethod string) error {
+	fields, err := knownFields(raw)
+	if err != nil {
+		return err
+	}
+	given := map[methods][]string{}
+	for _, opt := range options {
+		if value, ok := fields[opt.name]; ok {
+			if err := opt.decode(o, value); err != nil {
+				return fmt.Errorf("spec.options.%s %w", opt.name, err)
+			}
+			given[opt.methods] = append(given[opt.methods], opt.name)
+		}
+	}
+	live, err := o.isLive(defaultMethod)
+	switch {
+	case err != nil:
+		return err
+	case live && len(given[replaceOnly]) > 0:
+		return fmt.Errorf("spec.options.%s applies only to a cluster that is replaced, and this restore writes into the running etcd: "+
+			"leave it out, or set method to Replace, without controlPlane and prefix", slices.Min(given[replaceOnly]))
+	case live:
+		return o.setScope()
+	case len(given[liveOnly]) > 0:
+		return fmt.Errorf("spec.options.%s applies only to a single control plane: name it in spec.options.controlPlane, or leave it out",
+			slices.Min(given[liveOnly]))
+	}
+	return nil
+}
+
+// knownFields splits spec.options into fields. It refuses unknown ones, since their author relies on them.
+// Names must match exactly, because an admission policy checks some of them.
+func knownFields(raw *runtime.RawExtension) (map[string]json.RawMessage, error) {
 	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(raw.Raw, &fields); err != nil {
-		return nil, optionProblem("spec.options is no object of named options")
+	if raw != nil && len(raw.Raw) > 0 && json.Unmarshal(raw.Raw, &fields) != nil {
+		return nil, errors.New("spec.options is not an object of named options")
 	}
+	known := make([]string, len(options))
+	for i, opt := range options {
+		known[i] = opt.name
+	}
+	slices.Sort(known)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		// Names must be exact: an admission policy looks for some of them.
-		if slices.Contains(knownOptions, name) {
+		if slices.Contains(known, name) {
 			continue
 		}
-		if meant := spelling.Closest(name, knownOptions); meant != "" {
-			return nil, optionProblem("spec.options.%s is unknown: write %s", name, meant)
+		if meant := spelling.Closest(name, known); meant != "" {
+			return nil, fmt.Errorf("spec.options.%s is unknown: write %s", name, meant)
 		}
-		return nil, optionProblem("spec.options.%s is unknown: remove it; the known options are: %s", name, strings.Join(knownOptions, ", "))
+		return nil, fmt.Errorf("spec.options.%s is unknown: remove it; the known options are: %s", name, strings.Join(known, ", "))
 	}
 	return fields, nil
 }
 
-// ParseOptions reads spec.options. The method counts where they name none; empty is Replace.
-func ParseOptions(raw *runtime.RawExtension, method string) (checkpoint.Options, *observed.Problem) {
-	o := checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}
-	fields, problem := fieldsOf(raw)
-	if problem != nil {
-		return o, problem
+// isLive reports whether the method is Live. A control plane or prefix implies it, since Replace would restore all others too.
+func (o *decoded) isLive(defaultMethod string) (bool, error) {
+	method, from, partial := o.method, "spec.options.method", o.controlPlane != "" || o.prefix != ""
+	if method == "" && !partial {
+		method, from = defaultMethod, "spec.options has no method, and that of the BackupClass"
 	}
-	restart, copied, pause := true, true, true
-	for name, to := range map[string]*bool{
-		optionAllowOtherMinor: &o.AllowOtherMinor, optionDryRun: &o.DryRun, OptionRestartConsumers: &restart, optionSafetySnapshot: &copied, optionPause: &pause, optionUnwritten: &o.Unwritten,
-		OptionAllowUnknownEncryptionKeys: &o.AllowUnknownEncryptionKeys,
-	} {
-		if value, ok := fields[name]; ok {
-			if *to, ok = spelling.Bool(scalar(value)); !ok { // a dry run that somebody forgot to spell out must not delete anything
-				return o, optionProblem("spec.options.%s is %s: give true or false", name, shorten(string(value)))
-			}
-		}
+	live, replace := strings.EqualFold(method, "Live"), strings.EqualFold(method, "Replace")
+	switch {
+	case method != "" && !live && !replace:
+		return false, fmt.Errorf("%s is %q: give Replace or Live", from, text.Truncate(method, maxQuoted))
+	case o.controlPlane != "" && o.prefix != "":
+		return false, errors.New("spec.options has both controlPlane and prefix: give one of them")
+	case replace && partial:
+		return false, errors.New("spec.options.method is Replace, which restores all control planes on this etcd: " +
+			"leave it out to restore only one of them, or leave out controlPlane and prefix")
 	}
-	o.KeepConsumers, o.NoSafety, o.Awake = !restart, !copied, !pause
-	if value, ok := fields[optionKeepVolumes]; ok {
-		keep, problem := keepVolumes(value)
-		if problem != nil {
-			return o, problem
-		}
-		o.KeepVolumesSeconds = int64(keep / time.Second)
-	}
-	if value, ok := fields[optionTimeout]; ok {
-		seconds := secondsOf(scalar(value))
-		if seconds < minTimeoutSeconds || seconds > maxTimeoutSeconds {
-			return o, optionProblem("spec.options.%s is %s: give a whole number of seconds from %d to %d", optionTimeout, shorten(string(value)), minTimeoutSeconds, maxTimeoutSeconds)
-		}
-		o.TimeoutSeconds = seconds
-	}
-	if problem := ParseIncludedControlPlanes(&o.Overrides, fields); problem != nil {
-		return o, problem
-	}
-	if problem := changesOf(&o, fields); problem != nil {
-		return o, problem
-	}
-	return o, liveOptions(&o, fields, method)
+	return live || partial, nil
 }
 
-// secondsOf reads a whole number of seconds, or a duration with a unit. It returns 0 for anything else.
-func secondsOf(text string) int64 {
-	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return seconds
+// setScope sets the control plane or the prefix of a live restore.
+func (o *decoded) setScope() error {
+	if o.controlPlane != "" {
+		if o.ControlPlane = controlPlaneName(o.controlPlane); o.ControlPlane == "" {
+			return fmt.Errorf("spec.options.controlPlane is %q: give namespace/name of a TenantControlPlane",
+				text.Truncate(o.controlPlane, maxQuoted))
+		}
+		return nil
 	}
-	if d, ok := spelling.Duration(text); ok && d%time.Second == 0 {
-		return int64(d / time.Second)
+	o.Prefix = checkpoint.WholePrefix
+	for _, part := range splitPath(o.prefix) {
+		o.Prefix += part + "/" // without the trailing slash, /a would also match /ab
 	}
-	return 0
+	if o.Whole() && o.Awake {
+		return errors.New("spec.options.pauseControlPlane is false, and all control planes are restored: " +
+			"name one in spec.options.controlPlane, or leave it out")
+	}
+	return nil
 }
 
-func optionProblem(format string, args ...any) *observed.Problem {
-	return &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
+// controlPlaneName normalizes namespace/name or a bare name. It returns "" for anything else.
+func controlPlaneName(s string) string {
+	if parts := splitPath(s); len(parts) <= 2 {
+		return strings.Join(parts, "/")
+	}
+	return ""
 }
 
-func shorten(s string) string {
-	const most = 64
-	if runes := []rune(s); len(runes) > most {
-		return string(runes[:most]) + "…"
+func splitPath(s string) []string {
+	return strings.FieldsFunc(s, func(r rune) bool { return r == '/' })
+}
+
+// maxQuoted is how many bytes of an invalid value a message repeats.
+const maxQuoted = 67
+
+func invalid(value json.RawMessage, want string) error {
+	return fmt.Errorf("is %s: give %s", text.Truncate(string(value), maxQuoted), want)
+}
+
+// boolean refuses null and empty values: an incomplete dryRun must not delete anything.
+func boolean(set func(*decoded, bool)) func(*decoded, json.RawMessage) error {
+	return func(o *decoded, value json.RawMessage) error {
+		v, ok := spelling.Bool(scalar(value))
+		if !ok {
+			return invalid(value, "true or false")
+		}
+		set(o, v)
+		return nil
 	}
-	return s
+}
+
+func nonEmpty(set func(*decoded, string)) func(*decoded, json.RawMessage) error {
+	return func(o *decoded, value json.RawMessage) error {
+		var v string
+		if json.Unmarshal(value, &v) != nil || strings.TrimSpace(v) == "" {
+			return invalid(value, "a string, or leave it out")
+		}
+		set(o, strings.TrimSpace(v))
+		return nil
+	}
+}
+
+// decodeKeepOldVolumes requires at least an hour, since a shorter time could expire during the restore.
+func decodeKeepOldVolumes(o *decoded, value json.RawMessage) error {
+	keep, ok := spelling.Duration(scalar(value))
+	if !ok || keep < time.Hour || keep > 90*24*time.Hour {
+		return invalid(value, `a duration from 1h to 90d, such as "72h" or "30d"`)
+	}
+	o.KeepVolumesSeconds = int64(keep / time.Second)
+	return nil
+}
+
+// decodeTimeout accepts whole seconds, as a number or as a duration with a unit. The maximum fits the operator's deadline field.
+func decodeTimeout(o *decoded, value json.RawMessage) error {
+	const minSeconds, maxSeconds = 10, 7 * 24 * 60 * 60
+	seconds, err := strconv.ParseInt(scalar(value), 10, 64)
+	if d, ok := spelling.Duration(scalar(value)); err != nil && ok && d%time.Second == 0 {
+		seconds = int64(d / time.Second)
+	}
+	if seconds < minSeconds || seconds > maxSeconds {
+		return invalid(value, fmt.Sprintf("a whole number of seconds from %d to %d", minSeconds, maxSeconds))
+	}
+	o.TimeoutSeconds = seconds
+	return nil
+}
+
+// decodeIncludeControlPlanes accepts a list of names, or one string of names separated by commas.
+func decodeIncludeControlPlanes(o *decoded, value json.RawMessage) error {
+	const want = "a list of TenantControlPlanes as namespace/name"
+	var names []string
+	if json.Unmarshal(value, &names) != nil {
+		var joined string
+		if json.Unmarshal(value, &joined) != nil {
+			return invalid(value, want)
+		}
+		names = strings.Split(joined, ",")
+	}
+	for _, name := range names {
+		if name = controlPlaneName(strings.TrimSpace(name)); name == "" {
+			return invalid(value, want)
+		}
+		o.IncludeControlPlanes = append(o.IncludeControlPlanes, name)
+	}
+	return nil
+}
+
+func decodeStorageClass(o *decoded, value json.RawMessage) error {
+	if o.StorageClassName = scalar(value); len(validation.IsDNS1123Subdomain(o.StorageClassName)) > 0 {
+		return invalid(value, "the name of a StorageClass, or leave it out")
+	}
+	return nil
+}
+
+func decodeStorageSize(o *decoded, value json.RawMessage) error {
+	if o.StorageSize = strings.ReplaceAll(scalar(value), " ", ""); !validSize(o.StorageSize) {
+		return invalid(value, "a Kubernetes quantity such as 2Gi or 2G, without a B")
+	}
+	return nil
+}
+
+// plainSize rules out huge exponents, which take a quantity parser very long.
+var plainSize = regexp.MustCompile(`^[0-9.]{1,20}([a-zA-Z]{0,2}|[eE][0-9]{1,2})$`)
+
+func validSize(s string) bool {
+	if !plainSize.MatchString(s) {
+		return false
+	}
+	size, err := resource.ParseQuantity(s)
+	return err == nil && size.CmpInt64(1<<20) >= 0
+}
+
+func decodeTLS(o *decoded, value json.RawMessage) error {
+	var fields map[string]any
+	if json.Unmarshal(value, &fields) != nil || len(fields) == 0 {
+		return invalid(value, "the new spec.tls of the EtcdCluster, or leave it out")
+	}
+	if err := json.Unmarshal(value, &etcdv1alpha2.TLSSpec{}); err != nil {
+		return fmt.Errorf("does not have the form of an EtcdCluster's spec.tls: %w", err)
+	}
+	o.TLS = string(value)
+	return nil
+}
+
+// scalar returns a JSON string, number or boolean as trimmed text, and "" for anything else.
+func scalar(raw json.RawMessage) string {
+	var value any
+	if json.Unmarshal(raw, &value) != nil {
+		return ""
+	}
+	switch value := value.(type) {
+	case string:
+		return strings.TrimSpace(value)
+	case float64, bool:
+		return string(raw)
+	}
+	return ""
 }

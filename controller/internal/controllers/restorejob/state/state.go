@@ -1,7 +1,8 @@
-// Package state is what a restore decides from: facts, and what follows from them. It reads nothing and knows no client.
+// Package state defines the observed state of a restore, and the predicates that several steps share. It uses no clients.
 package state
 
 import (
+	"strings"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -10,239 +11,245 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-// Observed is everything that a decision is made from. It holds facts; time is one of them.
+// Observed is the only input of the rules. It includes the time.
 type Observed struct {
 	Now time.Time
-	// Awake is when this controller made its first pass.
-	Awake     time.Time
-	Job       JobFacts
-	Namespace NamespaceFacts
-	Lock      LockFacts
-	// Request is read until the record exists: from then on the record says what was asked for.
-	Request    *RequestFacts
-	Checkpoint *RecordFacts
+	// ActiveSince is the time of this controller's first reconcile.
+	ActiveSince time.Time
+	Job         Job
+	Namespace   Namespace
+	Lock        Lock
+	// Request is set until the checkpoint exists.
+	Request    *Request
+	Checkpoint *Checkpoint
 	Gates      Gates
-	// Safety is the copy of the live cluster, and Quorum whether that one can serve.
-	Safety SafetyFacts
-	Quorum quorum.Verdict
-	// Volumes of the live cluster that are to outlive it.
-	Volumes VolumeFacts
+	Safety     Safety
+	// Quorum is that of the cluster to be replaced.
+	Quorum  quorum.Verdict
+	Volumes Volumes
 	// Partial reports that only the job, its checkpoint and its lock could be read.
 	Partial bool
-	// Working tells that a step of the job is under way in the background.
+	// Working reports that a step of the job runs in the background.
 	Working bool
-	// Unfit tells why the proven snapshot cannot be restored into the captured cluster, or why members of it could not start.
-	Unfit *observed.Problem
-	// Release is nil where no HelmRelease is there.
-	Release *observed.Release
-	// Cluster is nil where no EtcdCluster of that name is there.
-	Cluster *observed.Cluster
-	// Leftovers names what is left of a former cluster, with what holds it.
+	// Refusal is the result of the checks that need a verified snapshot.
+	Refusal *observed.Problem
+	Release *observed.Release // nil if it does not exist
+	Cluster *observed.Cluster // nil if it does not exist
+	// Leftovers names the remaining objects of a deleted cluster, with their finalizers.
 	Leftovers []string
-	// Members of the recreated cluster.
-	Members []observed.Member
-	// Read is whether a client can read from the recreated cluster.
-	Read ReadFacts
-	// Reported tells that the report is written, or that it cannot be.
-	Reported bool
-	// Consumers are the tenants' API servers, while they are being restarted.
-	Consumers ConsumersFacts
-	// Live is about a restore into the running etcd.
-	Live LiveFacts
-	// SeedTrouble is what the Pods of the recreated cluster complain about, or else the operator.
-	SeedTrouble string
+	// Members, MemberProblems and Read describe the recreated cluster.
+	Members        []observed.Member
+	MemberProblems string // as the Pods report them, or else the operator
+	Read           ReadCheck
+	// Reported reports that the report is written, or cannot be.
+	Reported   bool
+	APIServers APIServers
+	Live       Live
 }
 
-// JobFacts is the RestoreJob itself.
-type JobFacts struct {
+// Job is the state of the RestoreJob itself.
+type Job struct {
 	Deleting  bool
 	Finalizer bool // ours
-	// CopyOf is the UID of the job that this one is a copy of, which has run; empty for an original.
+	// CozystackFinalizer is one of the built-in driver. This controller removes it, since that driver is off.
+	CozystackFinalizer bool
+	// CopyOf is the UID of a job that has run and that this one was copied from.
 	CopyOf string
-	// StockFinalizer is one of Cozystack's own driver. It is ours to remove, as that driver is off while this one runs.
-	StockFinalizer bool
-	// Phase may be somebody else's word: see terminal.
-	Phase backupsv1alpha1.RestoreJobPhase
-	// Busy tells that the conditions show work under way, and Verdict is the reason that they give for an end; empty while there is none.
-	Busy    bool
-	Verdict string
-	// Well tells that this is a success, and Told is its message.
-	Well bool
-	Told string
-	// Ran tells that the restore had begun, and has let go of the job since: it has ended, whatever the status says.
+	// Phase may have been set by another client: see Terminal.
+	Phase       backupsv1alpha1.RestoreJobPhase
+	Reconciling bool
+	// LastMessage is the message of the Ready condition while Reconciling is true.
+	LastMessage string
+	// Succeeded, EndReason and EndMessage are the Ready condition of a job that has ended.
+	Succeeded             bool
+	EndReason, EndMessage string
+	// Ran reports that the restore began and has since removed its finalizer. It has ended, whatever the status says.
 	Ran       bool
 	CreatedAt time.Time
 	StartedAt time.Time // zero before the start
-	// Announced is the digest of the captured cluster that the Captured condition shows.
-	Announced string
-	// Deleted tells that the Deleted condition is there: the job has begun to delete the former cluster.
-	Deleted bool
-	// Reported tells that the Reported condition is true already.
-	Reported bool
-	// Serving tells that the Serving condition is true already.
-	Serving bool
-	// RollbackShown tells that the RolledBack condition is there already.
-	RollbackShown bool
-	// Trouble is what the job waited for at last, or the error that the last pass ended with.
-	Trouble string
+	// CapturedDigest is the digest in the Captured condition.
+	CapturedDigest string
+	// Deleted and RollbackShown report that the conditions Deleted and RolledBack exist.
+	Deleted, RollbackShown bool
+	// Reported and Serving report that these conditions are true.
+	Reported, Serving bool
 }
 
-// NamespaceFacts is the job's namespace.
-type NamespaceFacts struct{ Terminating bool }
+// Namespace is the state of the job's namespace.
+type Namespace struct{ Terminating bool }
 
-// RequestFacts is what the job asks for.
-type RequestFacts struct {
+// Request is the resolved spec of the job.
+type Request struct {
 	BackupName string
 	Timeout    time.Duration
-	Live       bool              // into the running etcd
-	Options    *observed.Problem // an option that is unknown or out of range
-	Backup     *BackupFacts
-	Target     string // spec.targetApplicationRef as group/kind/name; empty when absent
+	Live       bool              // the method
+	Options    *observed.Problem // why the options are invalid
+	Backup     *Backup
+	Target     string // spec.targetApplicationRef as group/kind/name, if set
 	Source     *observed.Problem
-	// Unmarked reports that the job still lacks the annotation by which a copy of it is recognized.
-	Unmarked bool
-	// RestoredAt is when the live cluster was restored for a job of this name from the same Backup; zero where it was not.
+	// LacksRunAs reports that the job still lacks the annotation by which a copy of it is recognized.
+	LacksRunAs bool
+	// RestoredAt is when a job of this name restored the same Backup into the live cluster, if one did.
 	RestoredAt time.Time
-	// SpecFrom tells where the spec to recreate comes from; empty when it was found nowhere.
+	// SpecFrom is where the spec to recreate comes from; empty if none was found.
 	SpecFrom string
 	Replicas int64
 	Version  string
-	// Restorable lists the etcd minors that the running operator can restore.
+	// Restorable lists the etcd minor versions that the running operator can restore.
 	Restorable []string
 }
 
-// BackupFacts is the Backup that is asked for.
-type BackupFacts struct {
-	Deleting    bool
-	Phase       backupsv1alpha1.BackupPhase
-	Application string // group/kind/name
-	Etcd        bool   // the application is an Etcd of Cozystack's group
-	Proof       string // how far it is proven
+// Backup is the state of the Backup to restore.
+type Backup struct {
+	Deleting     bool
+	Phase        backupsv1alpha1.BackupPhase
+	Application  string // group/kind/name
+	Etcd         bool   // the application is a Cozystack Etcd
+	Verification string // the value of the label cozy-etcd.io/proof
 	// Retryable reports that the Backup failed only checks that a restore repeats before it changes anything.
 	Retryable bool
 }
 
-// RecordFacts is what the record says.
-type RecordFacts struct {
+// Usable reports whether a restore may read the Backup.
+func (f *Backup) Usable() bool { return f.Phase == backupsv1alpha1.BackupReady || f.Retryable }
+
+// Checkpoint is the content of the restore's checkpoint. An intent is saved before the change that it announces.
+type Checkpoint struct {
 	checkpoint.Options
-	Timeout         time.Duration
-	Waited          time.Duration // for others, which does not count against the deadline
-	Unnoted         time.Duration // the part of it that is not recorded yet
-	SHA256          string
-	OldUID          string
-	OldClusterID    string
-	Revision        int64  // that the restored cluster has at least; 0 where nobody knows
-	Keys            int64  // live ones in the snapshot; meaningful where a member's count is known
-	PreparedKey     string // of the copy that was planned or made; empty where there is none, or no longer
-	SuspendIntended bool
-	DeleteIntended  bool
-	SleepIntended   bool      // control planes are, or were, put to sleep by this restore
-	SleepAt         time.Time // of that intent
-	WriteIntended   bool      // into the running etcd
-	WriteAt         time.Time // of that intent
+	Backup      string // the name of the restored Backup
+	Timeout     time.Duration
+	Waited      time.Duration // for other restores, which extends the deadline
+	UnsavedWait time.Duration // the part of Waited that is not saved yet
+	GraceUntil  time.Time     // the deadline set by a controller that took over late
+
+	SHA256       string // of the captured cluster
+	OldUID       string
+	OldClusterID string
+	ZeroReplicas bool // spec.replicas of the captured cluster is 0
+	FromLive     bool // the captured cluster existed when the restore began
+	HasRelease   bool
+	WasSuspended bool // by a user, before the restore
+
+	Revision  int64    // the lowest that the restored cluster may have; 0 if unknown
+	Keys      int64    // in the snapshot
+	StagedKey string   // of the planned or stored staged snapshot, until it is deleted
+	Warnings  []string // of the report
+
+	SuspendIntended, DeleteIntended, ScaleDownIntended, WriteIntended bool
+	// DeleteAt, ScaleDownAt, WriteAt and RollbackAt are the times of the intents.
+	DeleteAt, ScaleDownAt, WriteAt, RollbackAt time.Time
+	Cause                                      string // of the rollback
+
 	Written         *checkpoint.Written
-	SleptSeconds    int64         // that the control plane had no API server; 0 until it has one again
-	AsleepAt        time.Time     // when all of them had stopped; zero where nobody has noted it
-	Kept            time.Duration // how long they were kept from starting again; 0 until they may
-	DecidedAt       time.Time     // when the outcome was recorded
-	DeleteAt        time.Time     // of that intent
-	GraceUntil      time.Time     // the deadline of a controller that took over after it; zero without one
-	Backup          string        // that is restored
-	RollbackAt      time.Time     // of the intent to roll back; zero without one
-	Cause           string        // of the rollback
-	HasRelease      bool
-	WasSuspended    bool // by somebody else
-	Parked          bool // spec.replicas of the captured cluster is 0
-	FromLive        bool // the captured cluster was there when the restore began
-	// Warnings are those of the report.
-	Warnings []string
-	// Superseded names a record that an earlier restore kept, and that this one's success has made out of date.
+	StoppedAt       time.Time     // when all API servers had stopped
+	StoppedFor      time.Duration // how long they were kept from starting; 0 until they may
+	DowntimeSeconds int64         // 0 until they serve again
+
+	Outcome   *Outcome
+	DecidedAt time.Time // when the outcome was recorded
+	// Superseded names the checkpoint of an earlier restore that this one's success has made obsolete.
 	Superseded string
-	Outcome    *OutcomeFacts
-	// Left names what an uninstall left behind that was waited for in vain.
-	Left string
-	// CopiesOnly tells that the record only waits for its prepared copies to be removed.
-	CopiesOnly bool
+	// UninstallNote says what is left after an uninstall timed out.
+	UninstallNote string
+	// CleanupOnly reports that the checkpoint only remains until its staged snapshots are deleted.
+	CleanupOnly bool
 }
 
-// OutcomeFacts is how the restore ends.
-type OutcomeFacts struct {
-	Succeeded, Resume, Keep bool
-	Reason, Message         string
+// WarningsNote returns the report's warnings as sentences to append to a message.
+func (f *Checkpoint) WarningsNote() string {
+	if len(f.Warnings) == 0 {
+		return ""
+	}
+	return ". Warning: " + strings.Join(f.Warnings, ". Warning: ")
 }
 
-// Returned tells that a cluster is back whose revisions its clients have not followed.
-func (o *OutcomeFacts) Returned() bool {
+// Outcome is how the restore ends.
+type Outcome struct {
+	Succeeded       bool
+	Resume          bool // the HelmRelease
+	Keep            bool // the checkpoint
+	Reason, Message string
+}
+
+// ClusterRecreated reports whether the restore ends with a cluster whose revisions its clients have not followed.
+func (o *Outcome) ClusterRecreated() bool {
 	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
 }
 
 // Gates are the conditions that must hold before the deletion.
-type Gates struct{ Proven, Prepared, SafetyCopied, Fenced bool }
+type Gates struct{ Verified, Staged, SafetyCopied, Fenced bool }
 
-// ReadFacts is the outcome of reading a key as the DataStores' clients do, once the members agree.
-type ReadFacts struct {
+// ReadCheck is the result of reading a key as the DataStores' clients do, once the members agree.
+type ReadCheck struct {
 	Asked bool
 	Error string
 }
 
-// LockFacts is the lock of the application, and the fence on it.
-type LockFacts struct {
+// Lock is the state of the application's lock and fence.
+type Lock struct {
 	Namespace, Name string // of the Lease
 	Limit           time.Duration
 	Mine            bool   // this job holds it
-	Ahead           string // who holds it, or goes first; empty if this job may take it
-	Fence           bool   // something is fenced, by whichever restore
-	FenceMine       bool   // by this one
-	Fenced          bool   // all but the object that this restore starts from is fenced off
+	Ahead           string // describes the holder or the next in the queue; empty if this job may take it
+	Fence           bool   // any restore has set a fence
+	FenceMine       bool   // this restore has
+	Fenced          bool   // the fence admits exactly the snapshot that this restore's cluster starts from
 	FencedAt        time.Time
-	// Trouble is why the fence could not be tried; empty where it was, or need not be.
-	Trouble string
+	FenceError      string // why the fence could not be probed
 }
 
-// VolumeFacts are the volumes of the live cluster that are to outlive it, by name.
-type VolumeFacts struct {
+// Volumes is the state of the option keepOldVolumes.
+type Volumes struct {
 	Wanted   bool
 	Intended bool
-	Loose    []string // not kept yet
-	Kept     []string // by this restore
+	Pending  []string // not retained yet
+	Kept     []string // retained by this restore
 }
 
-// ConsumersFacts are the Pods of tenants' API servers on the restored etcd.
-type ConsumersFacts struct {
-	// Listed tells that the record holds them.
-	Listed bool
-	// Changed tells that the record is behind what the Pods show.
-	Changed bool
-	// Told tells that the report shows what the record holds, or that there is none.
-	Told bool
-	// Next is the Pod that is to be evicted now, as namespace/name; empty where it is not the time, or where none is left.
-	Next string
-	// Waiting says what is waited for before the next one; empty where all is done.
-	Waiting string
+// APIServers is the state of the restart of tenant API servers.
+type APIServers struct {
+	Listed   bool   // the checkpoint lists their Pods
+	Changed  bool   // the Pods have changed since the checkpoint was saved
+	Reported bool   // the report matches the checkpoint, or there is no report
+	Next     string // namespace/name of the Pod to evict now, if any
+	Waiting  string // what the next eviction waits for; empty when all are done
 }
 
-// SafetyFacts is the copy of the live cluster: what the record says of it, and the objects that are there.
-type SafetyFacts struct {
-	Off     bool   // it is not wanted
-	Decided bool   // whether there is one
+// Live is the state of the control planes and keys of a live restore.
+type Live struct {
+	// Loaded reports that the snapshot is downloaded and compared, and Writing that the write has begun.
+	Loaded, Writing bool
+	// ControlPlanes are the existing ones whose keys are restored.
+	ControlPlanes []observed.ControlPlane
+	// LastError is the etcd error that is being retried.
+	LastError string
+	// FinalSafety reports that the safety snapshot of the stopped control planes is planned or taken.
+	FinalSafety bool
+	// ScaledBy is a field manager that has set the replicas of a control plane back.
+	ScaledBy string
+	// HalfInBackup names the control planes that are half restored in the Backup.
+	HalfInBackup []string
+}
+
+// Safety is the state of the safety snapshot.
+type Safety struct {
+	Off     bool   // by option
+	Decided bool   // it is planned or skipped
 	Skipped string // why there is none
 	Name    string // of the EtcdSnapshot
-	Backup  string // of the Backup
-	Key     string // of the prepared copy; empty where there is none, or no longer
+	Backup  string // the name of its Backup
+	Key     string // of the staged safety snapshot, until it is deleted
 
-	Problem  string // why it cannot come about
-	Exists   bool   // the EtcdSnapshot
+	Problem  string // why it has failed
+	Exists   bool   // the EtcdSnapshot exists
 	Complete bool
-	Detail   string // the operator's words
-	Stored   bool   // the Backup is there and Ready
-	Proven   bool
-	Prepared bool
+	Detail   string // the operator's message
+	Stored   bool   // the Backup is Ready
+	Verified bool
+	Staged   bool
 }
 
-// SafetyCopied is the gate: a copy is prepared, or there is a reason why there is none that still holds.
-func (f SafetyFacts) SafetyCopied() bool {
-	return f.Off || (f.Decided && (f.Skipped != "" || f.Prepared && f.Problem == ""))
+// SafetyCopied reports whether a safety snapshot is staged, or is omitted for a reason that still holds.
+func (f Safety) SafetyCopied() bool {
+	return f.Off || (f.Decided && (f.Skipped != "" || f.Staged && f.Problem == ""))
 }
-
-// Usable reports whether a restore may read the Backup.
-func (f *BackupFacts) Usable() bool { return f.Phase == backupsv1alpha1.BackupReady || f.Retryable }

@@ -1,0 +1,105 @@
+package restorejob
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// recheckBackground is a fallback: the end of a background step requeues its job.
+const recheckBackground = 10 * time.Second
+
+// A step is given up once the controller was killed during it this often. One kill may have another cause, such as a node failure.
+// A restore that has begun to change data gets more attempts, because giving up leaves it unfinished.
+const (
+	maxInterruptions             = 2
+	maxInterruptionsIrreversible = 5
+)
+
+// backgroundStep names a long step. The values are stored in checkpoints.
+type backgroundStep string
+
+const (
+	stepVerify       backgroundStep = "Prove"
+	stepStage        backgroundStep = "Prepare"
+	stepVerifySafety backgroundStep = "ProveSafety"
+	stepStageSafety  backgroundStep = "PrepareSafety"
+	stepSyncKeys     backgroundStep = "WriteBack"
+)
+
+type backgroundWork = statemachine.Work[*checkpoint.Checkpoint]
+
+// runUntilDeadline is runInBackground with the time that the restore has left.
+func (rc *reconcileContext) runUntilDeadline(ctx context.Context, step backgroundStep, work backgroundWork) error {
+	return rc.runInBackground(ctx, step, rc.State.Deadline().Sub(rc.State.Now), work)
+}
+
+// runInBackground starts a long step, or saves the result of one that has ended. It records the start first: a step that exhausts the
+// controller's memory would otherwise kill every replica in turn, and with them the work of all other tenants.
+func (rc *reconcileContext) runInBackground(ctx context.Context, step backgroundStep, limit time.Duration, work backgroundWork) error {
+	if err := rc.recordAttempt(ctx, string(step)); err != nil {
+		return err
+	}
+	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, work)
+	if err != nil || apply == nil {
+		return err
+	}
+	apply(rc.Checkpoint)
+	rc.Checkpoint.Attempt = checkpoint.Attempt{}
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) recordAttempt(ctx context.Context, step string) error {
+	last, attempt := rc.Checkpoint.Attempt, checkpoint.Attempt{Step: step, Process: rc.State.ActiveSince.UnixNano()}
+	if last.Step == step {
+		if last.Process == attempt.Process {
+			return nil
+		}
+		if attempt.Interruptions = last.Interruptions; last.Process != 0 {
+			attempt.Interruptions++
+		}
+	}
+	limit := maxInterruptions
+	if !state.Reversible(rc.State) {
+		limit = maxInterruptionsIrreversible
+	}
+	if attempt.Interruptions >= limit {
+		return fault.Terminalf(backupsv1alpha1.ReasonControllerRestarted,
+			"the controller was killed %d times during step %s of this restore, "+
+				"which is therefore not retried. If its Pods were OOMKilled, raise its memory limit before you create a new RestoreJob",
+			attempt.Interruptions, step)
+	}
+	rc.Checkpoint.Attempt = attempt
+	return rc.saveCheckpoint(ctx)
+}
+
+const shutdownTimeout = 5 * time.Second
+
+// recordShutdown waits until the controller shuts down, and then records that it was not killed during its steps: a rollout or a node
+// drain must not count against a restore. It is a runnable of the manager.
+func (t *Tools) recordShutdown(ctx context.Context) error {
+	<-ctx.Done()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	process := t.Background.ActiveSince(t.Now()).UnixNano()
+	records, err := t.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	for _, cp := range records {
+		if cp.Attempt.Process == process && cp.Outcome == nil {
+			cp.Attempt.Process = 0
+			err = errors.Join(err, t.Records.Save(ctx, cp))
+		}
+	}
+	if err != nil {
+		log.FromContext(ctx).Error(err, "the shutdown counts as an interruption of running restores")
+	}
+	return nil
+}

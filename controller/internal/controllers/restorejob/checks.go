@@ -1,0 +1,248 @@
+package restorejob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=create
+
+// stuckPodGrace is how long after its start a restore waits for a member's node to come back, before it is refused.
+const stuckPodGrace = time.Minute
+
+// checkReplace returns why the verified snapshot cannot replace the captured cluster. Restores, dry runs and prechecks share these checks.
+func (rc *reconcileContext) checkReplace(ctx context.Context) (*observed.Problem, error) {
+	if problem, err := rc.checkTLSChange(ctx, rc.Checkpoint.Cluster, rc.Checkpoint.Options); problem != nil || err != nil {
+		return problem, err
+	}
+	minors, err := rc.RestoreMinors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if problem, err := checkFit(rc.Checkpoint, minors); problem != nil || err != nil {
+		return problem, err
+	}
+	if problem, err := rc.checkMembersCanStart(ctx); problem != nil || err != nil {
+		return problem, err
+	}
+	switch {
+	case rc.Checkpoint.DryRun:
+		return blockerAsRefusal(rc.dryRunRecreate(ctx))
+	case rc.State.Now.Sub(rc.State.Job.StartedAt) >= stuckPodGrace:
+		return blockerAsRefusal(rc.checkPodsCanTerminate(ctx))
+	}
+	return nil, nil
+}
+
+// checkLive returns why the verified snapshot cannot be written into the running etcd.
+func checkLive(cp *checkpoint.Checkpoint) *observed.Problem {
+	if f := cp.Findings; f != nil && f.Scope != nil && f.Scope.Reason != "" {
+		return &observed.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}
+	}
+	return nil
+}
+
+// checkReview returns why the review of the snapshot refuses the restore, or nil. A live restore repeats the review until its first write,
+// because a control plane may be recreated or start to migrate while the safety snapshot is taken.
+func (rc *reconcileContext) checkReview(ctx context.Context) (*observed.Problem, error) {
+	found := rc.Checkpoint.Findings
+	switch {
+	case found == nil:
+		return nil, nil
+	case found.Refusal != nil:
+		return &observed.Problem{Reason: found.Refusal.Reason, Message: found.Refusal.Message}, nil
+	case !rc.Checkpoint.Live():
+		return nil, nil
+	}
+	survey, err := report.ReadSurvey(ctx, rc.finder(), rc.Checkpoint, found)
+	if err != nil {
+		return nil, err
+	}
+	if r := survey.Refusal(); r != nil {
+		return &observed.Problem{Reason: r.Reason, Message: r.Message}, nil
+	}
+	uid := survey.NamedUID()
+	recreated := uid != "" && found.ControlPlaneUID != "" && uid != found.ControlPlaneUID
+	if recreated || slices.ContainsFunc(survey.Skipped(), func(prefix string) bool { return !found.Skips(prefix) }) {
+		return &observed.Problem{
+			Reason:  backupsv1alpha1.ReasonAborted,
+			Message: "a control plane was deleted, recreated or moved after the restore had checked it. Create another RestoreJob",
+		}, nil
+	}
+	return nil, nil
+}
+
+// The admission policy that checks the author of a TLS change, and the name of the RestoreJob that it always refuses in a dry run.
+const (
+	tlsChangePolicy = "etcd-authority.cozy-etcd.io"
+	tlsChangeProbe  = "authority-probe"
+)
+
+// checkTLSChange returns why the options may not change spec.tls of a cluster; nil if they may, or leave it unchanged.
+func (rc *reconcileContext) checkTLSChange(
+	ctx context.Context, cluster map[string]any, options checkpoint.Options,
+) (*observed.Problem, error) {
+	if options.TLS == "" {
+		return nil, nil
+	}
+	dropped := clusterspec.DroppedTLS(cluster, clusterspec.Changed(&checkpoint.Checkpoint{Cluster: cluster, Options: options}))
+	confirmation, _, _ := unstructured.NestedString(cluster, "metadata", "annotations", backupsv1alpha1.AnnotationAllowTLSDowngrade)
+	if len(dropped) > 0 && !strings.EqualFold(confirmation, "true") {
+		return &observed.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: fmt.Sprintf(
+			"the new tls replaces spec.tls as a whole, and would turn off %s. Nothing was changed. Add what is missing, "+
+				"or confirm the downgrade and try again: kubectl -n %s annotate etcdcluster %s %s=true",
+			strings.Join(dropped, " and "), rc.Job.Namespace, rc.application(), backupsv1alpha1.AnnotationAllowTLSDowngrade)}, nil
+	}
+	probe := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: rc.Job.Namespace, Name: tlsChangeProbe}}
+	probe.Spec.BackupRef.Name = tlsChangeProbe
+	switch err := rc.Client.Create(ctx, probe, client.DryRunAll); {
+	case cozystack.RefusedBy(err, tlsChangePolicy):
+		return nil, nil
+	case err != nil && !apierrors.IsAlreadyExists(err):
+		return nil, fmt.Errorf("check ValidatingAdmissionPolicy %s: %w", tlsChangePolicy, err)
+	}
+	return &observed.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: fmt.Sprintf(
+		"spec.tls cannot be changed, because the API server does not check who asks for it. Nothing was changed. "+
+			"Install ValidatingAdmissionPolicy and ValidatingAdmissionPolicyBinding %s of the chart etcd-controller", tlsChangePolicy)}, nil
+}
+
+// checkFit returns why the verified snapshot does not fit the captured cluster, given the minor versions that the operator can restore.
+func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, error) {
+	t, err := fitTarget(cp, minors)
+	if err != nil {
+		return refusalOf(err)
+	}
+	p := cp.Proof
+	facts := artifact.Facts{InUseBytes: p.InUseBytes, StorageVersion: p.Minor, Auth: artifact.Auth{Enabled: p.AuthEnabled}}
+	if p.CorruptMember != "" && cp.OldUID != "" { // without a live cluster, such data are better than none
+		facts.Alarms = []artifact.Alarm{{MemberID: p.CorruptMember, Type: artifact.AlarmCorrupt}}
+	}
+	if err := artifact.Fit(facts, artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), t); err != nil {
+		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonVersionUnsupported), Message: err.Error()}, nil
+	}
+	return nil, nil
+}
+
+// fitTarget returns the properties of the recreated cluster that a snapshot has to fit.
+func fitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, error) {
+	t, cluster := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}, clusterspec.Changed(cp)
+	t.Version, _, _ = unstructured.NestedString(cluster, "spec", "version")
+	t.AuthEnabled, _, _ = unstructured.NestedBool(cluster, "spec", "auth", "enabled")
+	t.QuotaBytes, _ = clusterspec.Number(cluster, "spec", "options", "quotaBackendBytes")
+	size, found, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "storage", "size")
+	if !found {
+		return t, nil
+	}
+	volume, err := resource.ParseQuantity(fmt.Sprint(size)) // it may be an unquoted number of bytes
+	if err != nil {
+		return t, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid, "the storage size %v is not a quantity such as 2Gi: %w", size, err)
+	}
+	t.VolumeBytes = volume.Value()
+	return t, nil
+}
+
+// largestStagedSize returns the size of the larger of the staged snapshot and the staged safety snapshot, as far as known.
+func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
+	size := artifact.PreparedBytes(cp.Proof.DatabaseBytes, cp.Proof.InUseBytes)
+	if s := cp.Safety; s != nil && s.Proof != nil {
+		size = max(size, artifact.PreparedBytes(s.Proof.DatabaseBytes, s.Proof.InUseBytes))
+	}
+	return size
+}
+
+// checkMembersCanStart returns why new members could not start. Running members have already read their Secrets and bound their volumes,
+// so they do not notice what is missing, and a rollback would fail in the same way.
+func (rc *reconcileContext) checkMembersCanStart(ctx context.Context) (*observed.Problem, error) {
+	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.Changed(rc.Checkpoint)})
+	if err != nil {
+		// returned as the problem
+		return &observed.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil //nolint:nilerr
+	}
+	cluster.Namespace = rc.Job.Namespace
+	err = etcd.CheckMemberSecrets(ctx, rc.Reader, cluster, rc.State.Now)
+	if err == nil {
+		err = rc.preflight().CheckStorageClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
+	}
+	if err == nil {
+		err = rc.preflight().CheckDefaultClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
+	}
+	if err == nil {
+		err = rc.preflight().CheckLimits(ctx, cluster, rc.Cluster != nil, largestStagedSize(rc.Checkpoint))
+	}
+	// A Pod that would not terminate is reported first, and its node may still come back.
+	if err == nil && rc.Cluster != nil && rc.checkPodsCanTerminate(ctx) == nil {
+		err = rc.preflight().CheckNodes(ctx, cluster, rc.State.Cluster.ReadyMembers)
+	}
+	return refusalOf(err)
+}
+
+// dryRunRecreate checks that the cluster can be deleted and recreated now. It changes nothing.
+func (rc *reconcileContext) dryRunRecreate(ctx context.Context) error {
+	if rc.OperatorRuns != nil {
+		if err := rc.OperatorRuns(ctx); err != nil {
+			return err
+		}
+	}
+	if err := rc.checkPodsCanTerminate(ctx); err != nil {
+		return err
+	}
+	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint), client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
+	switch {
+	case apierrors.IsAlreadyExists(err): // admission and validation come first
+		return nil
+	case refusedByFence(err) && !rc.State.Lock.Fenced: // the fence of an earlier restore, which this one replaces
+		return nil
+	case rc.Cluster != nil && preflight.RefusedByQuota(err): // quotas are checked last, and the deletion frees one cluster
+		return nil
+	case apierrors.IsForbidden(err):
+		return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the API server would refuse the recreated EtcdCluster: %w", err)
+	}
+	return classifyCreateError(err, "the API server would refuse the recreated EtcdCluster")
+}
+
+func (rc *reconcileContext) checkPodsCanTerminate(ctx context.Context) error {
+	if rc.Cluster == nil {
+		return nil
+	}
+	return rc.preflight().CheckEnds(ctx, rc.Job.Namespace, rc.application(), rc.State.Now)
+}
+
+// refusalOf turns a terminal error into a refusal. Any other stays an error.
+func refusalOf(err error) (*observed.Problem, error) {
+	if fault.ClassOf(err) == fault.Terminal {
+		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonInternalError), Message: err.Error()}, nil
+	}
+	return nil, err
+}
+
+// blockerAsRefusal turns what a restore would wait for into a refusal. A failed read stays an error.
+func blockerAsRefusal(err error) (*observed.Problem, error) {
+	var known *fault.Error
+	if errors.As(err, &known) && known.Class != fault.Conflict {
+		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonRecreateRefused), Message: err.Error()}, nil
+	}
+	return nil, err
+}

@@ -1,0 +1,202 @@
+package restorejob
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// Sources resolves Backups against the administrator's configuration, since tenants can write Backups.
+type Sources interface {
+	// Source returns the S3 object of a Backup. A terminal error says why it must not be read.
+	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
+	// Method returns the default restore method of the BackupClass, or "".
+	Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
+}
+
+// Tools are the dependencies of a restore.
+type Tools struct {
+	Client  client.Client
+	Reader  client.Reader // uncached
+	Records *checkpoint.Store
+	Sources Sources
+	Locks   *lock.Store // uncached
+	// QueueLimit is how long a job waits for the lock. The default is 24 hours.
+	QueueLimit time.Duration
+	// MissingFence lets a restore delete a cluster although the API server does not refuse an empty one.
+	MissingFence bool
+	// RepairCertificates lets safety snapshots add a missing name to a server certificate.
+	MendCertificates bool
+	// Artifacts verifies and stages snapshots. Background runs that work outside the reconciles.
+	Artifacts  staging.Artifacts
+	Background *statemachine.Background[*checkpoint.Checkpoint]
+	Dialer     etcd.Dialer
+	// KeySync writes the keys of live restores.
+	WriteBacks *keysync.Desk
+	TLS        members.TLSConfig
+	Events     events.EventRecorder
+	Now        func() time.Time
+	// RestoreMinors returns the etcd minor versions that the running operator can restore, such as 3.6.
+	RestoreMinors func(context.Context) ([]string, error)
+	// OperatorRuns, if set, returns an error if no operator would recreate a deleted cluster.
+	OperatorRuns func(context.Context) error
+}
+
+// NewBackground returns the runner for the long steps of restores.
+func NewBackground() *statemachine.Background[*checkpoint.Checkpoint] {
+	return statemachine.NewBackground[*checkpoint.Checkpoint](artifact.OnWaiting)
+}
+
+func (t *Tools) members() *members.Asker {
+	return &members.Asker{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
+}
+
+func (t *Tools) preflight() *preflight.Checks { return &preflight.Checks{Reader: t.Reader} }
+
+func (t *Tools) finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
+
+// Staging returns the manager of staged snapshots and their credentials.
+func (t *Tools) Copies() *staging.Copies {
+	return &staging.Copies{
+		Records: t.Records, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Over: finished, Events: t.Events,
+		Now: t.Now,
+	}
+}
+
+func (t *Tools) snapshots() snapshots.Maker {
+	return snapshots.Maker{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, MendCertificates: t.MendCertificates}
+}
+
+func (t *Tools) queueLimit() time.Duration { return cmp.Or(t.QueueLimit, lock.DefaultQueueLimit) }
+
+// reconcileContext holds what one reconcile has read: the state for the rules, and the objects behind it for the actions.
+type reconcileContext struct {
+	*Tools
+	State state.Observed
+
+	Job        *backupsv1alpha1.RestoreJob
+	Checkpoint *checkpoint.Checkpoint
+	// Saved is the checkpoint as it was read. It replaces Checkpoint if an action fails.
+	Saved   *checkpoint.Checkpoint
+	Request *request
+	Cluster *unstructured.Unstructured
+	Release *flux.Release
+	// Report is the job's report ConfigMap, if it exists and was read.
+	Report *metav1.PartialObjectMetadata
+	// APIServers is the checkpoint's list of Pods, updated with their current state.
+	APIServers *kamaji.Consumers
+	Lock       *lock.Lock
+	Safety     safetyObjects
+	Volumes    []corev1.PersistentVolume
+	// ControlPlanes are those that the restore scales down or up.
+	ControlPlanes []*kamaji.Plane
+}
+
+// application returns the name of the application, its EtcdCluster and usually its HelmRelease; "" if it is not known to be an etcd.
+func (rc *reconcileContext) application() string {
+	switch {
+	case rc.Checkpoint != nil:
+		return rc.Checkpoint.Application
+	case rc.Request.Backup != nil && rc.State.Request.Backup.Etcd:
+		return rc.Request.Backup.Spec.ApplicationRef.Name
+	}
+	return ""
+}
+
+// liveUID returns the UID of the existing EtcdCluster, or "".
+func (rc *reconcileContext) liveUID() types.UID {
+	if rc.Cluster == nil {
+		return ""
+	}
+	return rc.Cluster.GetUID()
+}
+
+// key returns the key of an object in the job's namespace.
+func (rc *reconcileContext) key(name string) types.NamespacedName {
+	return types.NamespacedName{Namespace: rc.Job.Namespace, Name: name}
+}
+
+// listOfCluster lists the objects that have the label of the application's EtcdCluster.
+func (rc *reconcileContext) listOfCluster(ctx context.Context, list client.ObjectList) error {
+	return rc.Reader.List(ctx, list, client.InNamespace(rc.Job.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: rc.application()})
+}
+
+func (rc *reconcileContext) saveCheckpoint(ctx context.Context) error {
+	return rc.Records.Save(ctx, rc.Checkpoint)
+}
+
+// warn emits a Warning event for the job.
+func (rc *reconcileContext) warn(reason, format string, args ...any) {
+	rc.Events.Eventf(rc.Job, nil, corev1.EventTypeWarning, reason, "Restore", format, args...)
+}
+
+// copyCheckpoint copies the parts of the checkpoint that an action may change before it saves.
+func (rc *reconcileContext) copyCheckpoint() *checkpoint.Checkpoint {
+	if rc.Checkpoint == nil {
+		return nil
+	}
+	kept := *rc.Checkpoint
+	kept.Steps = maps.Clone(kept.Steps)
+	kept.Safety = copyOf(kept.Safety)
+	kept.Prepared = copyOf(kept.Prepared)
+	return &kept
+}
+
+func copyOf[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	c := *p
+	return &c
+}
+
+// patchJob saves changes to the RestoreJob's metadata.
+func (rc *reconcileContext) patchJob(ctx context.Context, before *backupsv1alpha1.RestoreJob) error {
+	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
+	if err := rc.Client.Patch(ctx, rc.Job, patch, client.FieldOwner(fieldmanager.Restore)); err != nil {
+		return fmt.Errorf("save the RestoreJob's finalizers: %w", err)
+	}
+	return nil
+}
+
+// patchCluster patches the EtcdCluster, unless it has changed since it was read.
+func (rc *reconcileContext) patchCluster(ctx context.Context, after *unstructured.Unstructured, what string) error {
+	patch := client.MergeFromWithOptions(rc.Cluster, client.MergeFromWithOptimisticLock{})
+	return statemachine.ClassifyAPIError(rc.Client.Patch(ctx, after, patch, client.FieldOwner(fieldmanager.Restore)),
+		backupsv1alpha1.ReasonInternalError, what)
+}
+
+// patchRelease patches the HelmRelease, unless it has changed since it was read.
+func (rc *reconcileContext) patchRelease(ctx context.Context, patch map[string]any, verb string) error {
+	return flux.PatchRelease(ctx, rc.Client, rc.Release.Object, patch, verb)
+}
+
+func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }

@@ -1,0 +1,133 @@
+package restorejob
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// retryPolicy says how long the transient errors of an action are retried.
+type retryPolicy int
+
+const (
+	retryUntilDeadline retryPolicy = iota
+	// retryLate is for actions that protect or recreate a deleted cluster. They may first run at or after the deadline, and a single
+	// error must not lose the data.
+	retryLate
+	// retryForever is for saving the outcome, a rollback or a new deadline. Their error would prevent saving a failure too.
+	retryForever
+)
+
+// lateRetryPeriod is how long after the deadline retryLate applies.
+const lateRetryPeriod = 10 * time.Minute
+
+// actionError is the classified error of an action.
+type actionError struct {
+	Terminal bool // retrying cannot help
+	Conflict bool // the state has changed
+	Reason   string
+	Message  string
+}
+
+func classifyActionError(err error) actionError {
+	return actionError{
+		Terminal: fault.ClassOf(err) == fault.Terminal,
+		Conflict: fault.ClassOf(err) == fault.Conflict,
+		Reason:   fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded),
+		Message:  err.Error(),
+	}
+}
+
+func onActionError(_ state.Observed, rc *reconcileContext, d decision, err error) (decision, bool) {
+	rc.Checkpoint = rc.Saved
+	return decideOnError(rc.State, d, classifyActionError(err))
+}
+
+// decideOnError returns the decision that ends the restore after a failed action, or false to retry. Actions after the outcome is recorded
+// are retried forever, since giving up could leave the release suspended. Once a live restore has begun to write, only the deadline ends
+// it: the cause may still be fixed, and a half restored state is worse than the old or the new one.
+func decideOnError(s state.Observed, d decision, f actionError) (decision, bool) {
+	if f.Conflict || state.Decided(s) || state.Terminal(s) || state.Writing(s) || (!f.Terminal && !retriesExhausted(s, d.Detail.retry)) {
+		return decision{}, false
+	}
+	var end decision
+	switch {
+	case s.Checkpoint == nil:
+		end = decide.Fail(f.Reason, "%s", f.Message)
+	case state.Reversible(s):
+		end = abortWith(f.Reason, "%s: %s", f.Message, unchangedNote(s))
+	case s.RollingBack():
+		end = recordOutcome(rollbackFailedOutcome(s, f.Message))
+	default:
+		o := state.Outcome{Reason: f.Reason, Resume: s.Bootstrapped(), Keep: !s.Bootstrapped()}
+		o.Message = f.Message
+		if !o.Resume {
+			o.Message = fmt.Sprintf("%s. %s", f.Message, remedy(s))
+		}
+		end = recordOutcome(o)
+	}
+	end.Rule = d.Rule
+	return end, true
+}
+
+// retriesExhausted reports whether a transient error is no longer retried.
+func retriesExhausted(s state.Observed, policy retryPolicy) bool {
+	if !s.Expired() || policy == retryForever {
+		return false
+	}
+	return policy != retryLate || state.Reversible(s) || s.Checkpoint == nil || !s.Now.Before(s.Deadline().Add(lateRetryPeriod))
+}
+
+const cannotRead = "the state of the restore cannot be read"
+
+// onObserveError reports why a restore makes no progress. The status of one that has ended is left unchanged.
+func onObserveError(s state.Observed, err error) (decision, bool) {
+	return decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s: %v", cannotRead, err), !state.Terminal(s) && !s.Job.Ran
+}
+
+func observeDeadline(_ *backupsv1alpha1.RestoreJob, s state.Observed) time.Time {
+	if s.Job.StartedAt.IsZero() {
+		return s.QueueEnd()
+	}
+	return s.Deadline()
+}
+
+// abandon ends a restore whose state cannot be read, as far as its checkpoint shows that this is safe.
+// After the intent to delete or write, and while anything has to be undone, it keeps retrying.
+func abandon(s state.Observed, rc *reconcileContext, u statemachine.Unreadable) (decision, bool) {
+	begun := s.Job.Finalizer || !s.Job.StartedAt.IsZero()
+	switch {
+	case begun && !s.Partial:
+		return decision{}, false
+	case s.Checkpoint == nil:
+		return abandonWithoutCheckpoint(s, rc.Job, u)
+	case state.Reversible(s) && u.Deleting:
+		return abortWith(backupsv1alpha1.ReasonAborted, "the RestoreJob was deleted. No data were changed"), true
+	case state.Reversible(s):
+		return abortWith(backupsv1alpha1.ReasonDeadlineExceeded, "the restore did not complete within %s: %s: %v. No data were changed",
+			s.Timeout(), cannotRead, u.Err), u.Expired
+	case state.Decided(s) && len(rc.Checkpoint.Steps) == 0 && !s.Lock.FenceMine:
+		return Decide(s), true
+	}
+	return decision{}, false
+}
+
+// abandonWithoutCheckpoint handles a job that has changed nothing, unless its status shows that its checkpoint was lost.
+func abandonWithoutCheckpoint(s state.Observed, job *backupsv1alpha1.RestoreJob, u statemachine.Unreadable) (decision, bool) {
+	suspended := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSuspended)
+	switch {
+	case suspended != nil && suspended.Status != metav1.ConditionFalse, s.Job.Deleted && !state.Terminal(s):
+		return decision{}, false
+	case state.Terminal(s), u.Deleting:
+		return Decide(s), true
+	}
+	return decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded, "the restore could not start in time: %s: %v; nothing was changed",
+		cannotRead, u.Err), u.Expired && !s.Job.Ran
+}

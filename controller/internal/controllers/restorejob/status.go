@@ -1,0 +1,304 @@
+package restorejob
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// updateStatus sets the conditions that are specific to a RestoreJob.
+func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *reconcileContext, d decision, c status.Conditions) {
+	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+		after.Status.CompletedAt = rc.completedAt(*after.Status.CompletedAt)
+	}
+	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionCaptured) == nil {
+		// Cozystack's built-in driver left these, and would continue from them to delete the cluster if it came back.
+		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
+		meta.RemoveStatusCondition(c.List, "TargetPurged")
+	}
+	if d.ObserveFailed {
+		return
+	}
+	rc.setConditions(c)
+	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+		rc.finalizeConditions(c)
+	}
+}
+
+// statusMessage returns the message of the status and the Ready condition. While the job runs, it includes what blocks it.
+func (r *Reconciler) statusMessage(_ state.Observed, rc *reconcileContext, d decision) string {
+	switch {
+	case d.Verb == statemachine.Fail:
+		return d.Message + orphanedNote(rc.State)
+	case d.Verb == statemachine.Succeed:
+		return d.Message
+	case d.Err != nil:
+		return fmt.Sprintf("%s: %v%s", d.Message, d.Err, phaseOverwrittenNote(rc.State))
+	}
+	return d.Message + r.backgroundNote(rc, d) + phaseOverwrittenNote(rc.State)
+}
+
+func phaseOverwrittenNote(s state.Observed) string {
+	if !s.PhaseOverwritten() {
+		return ""
+	}
+	return ". " + formatPhaseOverwritten(s.Job.Phase)
+}
+
+// backgroundNote says that a background step is queued, or why its previous attempt failed.
+func (r *Reconciler) backgroundNote(rc *reconcileContext, d decision) string {
+	if d.Reason != backupsv1alpha1.ReasonProving && d.Reason != backupsv1alpha1.ReasonPreparing {
+		return ""
+	}
+	if waits, _ := r.Background.Waiting(rc.Job.UID); waits {
+		return queuedNote
+	}
+	if s := r.Background.LastFailure(rc.Job.UID); s != nil {
+		return fmt.Sprintf("; the last attempt failed: %v", s)
+	}
+	return ""
+}
+
+// completedAt returns now, or the best known time for a job that had ended before.
+func (rc *reconcileContext) completedAt(now metav1.Time) *metav1.Time {
+	if !rc.State.EndedBefore() {
+		return &now
+	}
+	if at := rc.Job.Status.CompletedAt; at != nil {
+		return at
+	}
+	if ready := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil {
+		return &ready.LastTransitionTime
+	}
+	return &now
+}
+
+// setConditions reports the progress of the restore. A condition that became true stays true, except for those that are undone at the end.
+func (rc *reconcileContext) setConditions(c status.Conditions) {
+	s := rc.State
+	if s.Checkpoint == nil {
+		return
+	}
+	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s",
+		formatCaptured(s.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID)))
+	rc.safetyConditions(c)
+	rc.suspendedCondition(c)
+	rc.reportedCondition(c)
+	rc.apiServersCondition(c)
+	rc.fencedCondition(c)
+	if !s.Checkpoint.DeleteIntended {
+		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted) // the intent was cancelled
+		return
+	}
+	if s.HasLeftovers() && !s.Ours() && !s.RollingBack() {
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForDeletion, "%s",
+			s.DescribeLeftovers())
+		return
+	}
+	if s.Checkpoint.Outcome == nil || s.Ours() {
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone,
+			"nothing is left of the previous cluster %s", rc.Checkpoint.OldUID)
+	}
+	rc.healthConditions(c)
+}
+
+func (rc *reconcileContext) suspendedCondition(c status.Conditions) {
+	s := rc.State
+	switch {
+	case s.Release == nil && !s.Checkpoint.HasRelease:
+		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionFalse, backupsv1alpha1.ReasonNoHelmRelease,
+			"no HelmRelease manages the cluster")
+	case s.Release == nil || !s.Checkpoint.SuspendIntended:
+	case s.Release.Suspended && s.Checkpoint.WasSuspended:
+		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspendedBefore,
+			"HelmRelease %q was already suspended and stays suspended", s.Release.Name)
+	case s.Release.Suspended:
+		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspended,
+			"HelmRelease %q is suspended by this restore", s.Release.Name)
+	default:
+		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionFalse, backupsv1alpha1.ReasonResumed, "HelmRelease %q is not suspended",
+			s.Release.Name)
+	}
+}
+
+func (rc *reconcileContext) healthConditions(c status.Conditions) {
+	s := rc.State
+	switch {
+	case !s.Ours() || s.RollingBack():
+	case s.Checkpoint.Outcome != nil && s.Checkpoint.Outcome.Succeeded:
+		rc.servingCondition(c)
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionTrue, backupsv1alpha1.ReasonAllMembersAgree, "%s",
+			s.Checkpoint.Outcome.Message)
+	case s.Checkpoint.Outcome != nil:
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, s.Checkpoint.Outcome.Reason, "%s", s.Checkpoint.Outcome.Message)
+	default:
+		if s.Serving() {
+			rc.servingCondition(c)
+		}
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForMembers, "%s", s.Progress())
+	}
+}
+
+// servingCondition keeps the first message, whose time is used to measure the downtime.
+func (rc *reconcileContext) servingCondition(c status.Conditions) {
+	if s := rc.State; !s.Job.Serving {
+		c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionTrue, backupsv1alpha1.ReasonRestoredRevisionServed,
+			"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.Revision)
+	}
+}
+
+// reportedCondition points to the report and summarizes what the restore removes.
+func (rc *reconcileContext) reportedCondition(c status.Conditions) {
+	f := rc.Checkpoint.Findings
+	if f == nil {
+		return
+	}
+	message := "the live keys were not compared"
+	if s := f.Scope; s != nil {
+		message = fmt.Sprintf("below %s %s, %d %s and %d %s", rc.Checkpoint.Prefix, vanishing(s.Vanish, "object"),
+			s.Appear, text.Form(s.Appear, "appears", "appear"), s.Change, text.Form(s.Change, "changes", "change"))
+	} else if f.Vanish != nil && f.Appear != nil {
+		message = fmt.Sprintf("%s and %d %s", vanishing(f.Vanish.Keys, "key"), f.Appear.Keys, text.Form(f.Appear.Keys, "appears", "appear"))
+	}
+	switch {
+	case rc.Checkpoint.Unreported != "" && rc.State.Job.Reported:
+	case rc.Checkpoint.Unreported != "":
+		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused, "%s; %s%s",
+			rc.Checkpoint.Unreported, message, f.Lost)
+	case rc.Report != nil:
+		reason, lost := backupsv1alpha1.ReasonReported, rc.Report.Annotations[backupsv1alpha1.AnnotationLost]
+		if len(f.Warnings) > 0 {
+			reason = backupsv1alpha1.ReasonReportHasWarnings
+		}
+		if lost != "" {
+			reason = backupsv1alpha1.ReasonControlPlanesLost
+		}
+		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
+			message, status.Brief(lost), rc.Report.Name, rc.State.Checkpoint.WarningsNote())
+	}
+}
+
+func vanishing(n int64, noun string) string {
+	return text.Count(n, noun) + text.Form(n, " vanishes", " vanish")
+}
+
+// safetyConditions reports the safety snapshot and a rollback to it.
+func (rc *reconcileContext) safetyConditions(c status.Conditions) {
+	s := rc.State
+	switch f := s.Safety; {
+	case f.Off:
+		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotOff,
+			"spec.options.safetySnapshot is false")
+	case !f.Decided:
+	case f.Skipped != "":
+		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
+			"there is no safety snapshot: %s", f.Skipped)
+	case f.Staged || (f.Verified && s.Checkpoint.DeleteIntended):
+		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored,
+			"Backup %q holds the state before the restore", f.Backup)
+	default:
+		c.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionFalse, backupsv1alpha1.ReasonSnapshotRunning,
+			"safety snapshot %q is in progress", f.Name)
+	}
+	if !s.RollingBack() {
+		return
+	}
+	reason, message, back := backupsv1alpha1.ReasonRollingBack, s.Checkpoint.Cause, metav1.ConditionFalse
+	if o := s.Checkpoint.Outcome; o != nil {
+		reason, message = o.Reason, o.Message
+	}
+	if reason == backupsv1alpha1.ReasonRolledBack {
+		back = metav1.ConditionTrue
+	}
+	c.Set(backupsv1alpha1.ConditionRolledBack, back, reason, "%s", message)
+	// These two refer to the data of the Backup, which the cluster does not have.
+	c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionFalse, reason, "%s", message)
+	c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, reason, "%s", message)
+}
+
+// fencedCondition reports whether the API server refuses an empty cluster. After the deletion it keeps the result of the last probe.
+func (rc *reconcileContext) fencedCondition(c status.Conditions) {
+	s := rc.State
+	set := func(value metav1.ConditionStatus, reason, format string, args ...any) {
+		c.Set(backupsv1alpha1.ConditionFenced, value, reason, format, args...)
+	}
+	switch {
+	case state.Reversible(s) && s.Lock.Fenced && !s.Gates.Fenced:
+		reason := backupsv1alpha1.ReasonFencing
+		if s.Now.Sub(s.Lock.FencedAt) >= fenceGrace {
+			reason = backupsv1alpha1.ReasonFenceMissing
+		}
+		set(metav1.ConditionFalse, reason, "the API server does not refuse an empty EtcdCluster yet")
+	case s.Checkpoint.DeleteIntended && s.Lock.Fenced && !state.Decided(s) && rc.MissingFence && !s.Gates.Fenced:
+		set(metav1.ConditionFalse, backupsv1alpha1.ReasonFenceMissing,
+			"the API server does not refuse an empty EtcdCluster, which --allow-missing-fence permits: "+
+				"do not edit the application or resume its release now")
+	case s.Checkpoint.DeleteIntended && s.Lock.Fenced && (!rc.MissingFence || s.Gates.Fenced):
+		set(metav1.ConditionTrue, backupsv1alpha1.ReasonFenced, "only this restore can create the EtcdCluster, by Lease %s", s.Lock.Name)
+	case state.Decided(s) && s.Checkpoint.DeleteIntended && !s.Lock.Fence:
+		set(metav1.ConditionFalse, backupsv1alpha1.ReasonFenceLifted, "the creation of the EtcdCluster is no longer restricted")
+	}
+}
+
+// apiServersCondition reports the restart of the tenant API servers, which does not affect the result of the restore.
+func (rc *reconcileContext) apiServersCondition(c status.Conditions) {
+	o := rc.State.Checkpoint.Outcome
+	if o == nil || !o.ClusterRecreated() || rc.State.Checkpoint.DryRun {
+		return
+	}
+	kind := backupsv1alpha1.ConditionConsumersRestarted
+	if rc.State.Checkpoint.KeepConsumers {
+		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined,
+			"spec.options.restartConsumers is false: restart the API servers that use this etcd manually")
+		return
+	}
+	if rc.Checkpoint.Consumers == nil {
+		return
+	}
+	count := report.Count(rc.Checkpoint.Consumers)
+	if count.Empty() {
+		return
+	}
+	switch {
+	case count.Clean():
+		c.Set(kind, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted, "tenant API server Pods: %s", count.Mark())
+	case count.Done() || !restartsAPIServers(rc.State):
+		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted, "tenant API server Pods: %s%s",
+			count.Mark(), firstProblems(count))
+	default:
+		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonRestartingConsumers, "tenant API server Pods: %s", count.Mark())
+	}
+}
+
+func firstProblems(c report.Consumers) string {
+	message := ""
+	if len(c.Failed.Names) > 0 {
+		message += "; " + c.Failed.Names[0]
+	}
+	if len(c.Trouble) > 0 {
+		message += "; " + c.Trouble[0]
+	}
+	return message
+}
+
+// finalizeConditions rewords the conditions that may become untrue later. A finished job is not updated when a user resumes the release or
+// the next restore removes the fence.
+func (rc *reconcileContext) finalizeConditions(c status.Conditions) {
+	if meta.IsStatusConditionTrue(*c.List, backupsv1alpha1.ConditionSuspended) && rc.State.Release != nil {
+		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionUnknown, backupsv1alpha1.ReasonLeftBehind,
+			"HelmRelease %q was suspended when the restore ended", rc.State.Release.Name)
+	}
+	if meta.IsStatusConditionTrue(*c.List, backupsv1alpha1.ConditionFenced) {
+		c.Set(backupsv1alpha1.ConditionFenced, metav1.ConditionUnknown, backupsv1alpha1.ReasonLeftBehind,
+			"when the restore ended, only a RestoreJob could create the EtcdCluster, by Lease %s", rc.State.Lock.Name)
+	}
+}

@@ -1,0 +1,167 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=apps,resources=deployments;replicasets,verbs=get
+// +kubebuilder:rbac:groups="",resources=pods,verbs=list
+// +kubebuilder:rbac:groups="",resources=pods/eviction,verbs=create
+
+const (
+	// recheckAPIServers is the requeue interval for Pods in tenant namespaces, which no watch covers.
+	recheckAPIServers = 2 * time.Second
+	// These limits keep the checkpoint within the size of a ConfigMap, even with the longest names.
+	maxAPIServerPods = 400
+	maxListErrors    = 100
+)
+
+// apiServerRules restart the tenant API servers one at a time, because their caches are from the previous cluster.
+var apiServerRules = []rule{
+	{Name: "ListAPIServers",
+		When: func(s state.Observed) bool { return restartsAPIServers(s) && !s.APIServers.Listed },
+		Then: func(state.Observed) decision {
+			return persist(actionListAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; looking for the control planes that use it")
+		}},
+	{Name: "RecordAPIServers",
+		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Changed },
+		Then: func(state.Observed) decision {
+			return persist(actionRecordAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; its control planes' API servers are being restarted")
+		}},
+	{Name: "ReportAPIServers",
+		When: func(s state.Observed) bool { return restartsAPIServers(s) && !s.APIServers.Reported },
+		Then: func(state.Observed) decision {
+			return do(actionReportAPIServers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; updating the report")
+		}},
+	{Name: "Evict",
+		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Next != "" },
+		Then: func(s state.Observed) decision {
+			return withStatus(do(actionEvict, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; evicting Pod %s",
+				s.APIServers.Next))
+		}},
+	{Name: "AwaitAPIServers",
+		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Waiting != "" },
+		Then: func(s state.Observed) decision {
+			return decide.Wait(recheckAPIServers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; %s",
+				s.APIServers.Waiting)
+		}},
+}
+
+var (
+	actionListAPIServers   = action{Name: "ListAPIServers", Do: (*reconcileContext).listAPIServers}
+	actionRecordAPIServers = action{Name: "RecordAPIServers", Do: updateCheckpoint(func(rc *reconcileContext) {
+		rc.Checkpoint.Consumers = rc.APIServers
+	})}
+	actionReportAPIServers = action{Name: "ReportAPIServers", Do: (*reconcileContext).reportAPIServers}
+	actionEvict            = action{Name: "Evict", Do: (*reconcileContext).evict}
+)
+
+// restartsAPIServers reports whether a restored or rolled back cluster is up, and its API servers are to be restarted. Each step has a
+// time limit, and none affects the result of the restore.
+func restartsAPIServers(s state.Observed) bool {
+	return state.Decided(s) && s.Checkpoint.Outcome.ClusterRecreated() && !s.Checkpoint.DryRun && !s.Checkpoint.KeepConsumers &&
+		s.Ours() && s.Bootstrapped() && !s.Job.Deleting && !s.Namespace.Terminating
+}
+
+func (rc *reconcileContext) observeAPIServers(ctx context.Context) error {
+	cp := rc.Checkpoint
+	if cp == nil || cp.Consumers == nil || state.Terminal(rc.State) || !restartsAPIServers(rc.State) {
+		return nil
+	}
+	f := &rc.State.APIServers
+	f.Listed = true
+	listPods := func(namespace, controlPlane string) ([]kamaji.Pod, error) {
+		pods, err := rc.finder().APIServers(ctx, namespace, controlPlane, "")
+		now := make([]kamaji.Pod, 0, len(pods))
+		for i := range pods {
+			now = append(now, kamaji.Pod{UID: pods[i].UID, Ready: kamaji.PodReady(&pods[i]), Going: !pods[i].DeletionTimestamp.IsZero()})
+		}
+		return now, err
+	}
+	step := kamaji.Advance(cp.Consumers, listPods, rc.State.Now)
+	rc.APIServers = step.Consumers
+	f.Changed, f.Next, f.Waiting = step.Changed, step.Next, status.Brief(step.Waiting)
+	count := report.Count(cp.Consumers)
+	f.Reported = rc.Report == nil || count.Empty() || rc.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Mark()
+	return nil
+}
+
+// listAPIServers records the Pods of all control planes on the restored etcd. Pods that start later never saw the previous cluster.
+func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
+	list := &kamaji.Consumers{StartedAt: metav1.NewTime(rc.State.Now)}
+	_, controlPlanes, err := rc.finder().ControlPlanes(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
+	if err != nil {
+		list.Trouble = append(list.Trouble, status.Brief(err.Error()))
+	}
+	for i := range controlPlanes {
+		pods, err := rc.finder().APIServers(ctx, controlPlanes[i].Namespace, controlPlanes[i].Name, controlPlanes[i].UID)
+		if err != nil && len(list.Trouble) < maxListErrors {
+			list.Trouble = append(list.Trouble, status.Brief(fmt.Sprintf("%s/%s: %v",
+				controlPlanes[i].Namespace, controlPlanes[i].Name, err)))
+		}
+		for j := range pods {
+			if phase := pods[j].Status.Phase; phase == corev1.PodSucceeded || phase == corev1.PodFailed {
+				continue // it has no cache to lose, and evicting it starts no replacement
+			}
+			if len(list.Pods) == maxAPIServerPods {
+				list.LeftOut++
+				continue
+			}
+			list.Pods = append(list.Pods, kamaji.ConsumerPod{
+				Namespace: pods[j].Namespace, ControlPlane: controlPlanes[i].Name, Name: pods[j].Name, UID: pods[j].UID,
+			})
+		}
+	}
+	rc.Checkpoint.Consumers = list
+	return rc.saveCheckpoint(ctx)
+}
+
+// evict evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal by a PodDisruptionBudget is retried later.
+// Success is not recorded here: the next reconcile sees the Pod terminating or gone.
+func (rc *reconcileContext) evict(ctx context.Context) error {
+	i := kamaji.NextConsumer(rc.Checkpoint.Consumers)
+	if i < 0 {
+		return nil
+	}
+	p := &rc.Checkpoint.Consumers.Pods[i]
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}}
+	uid := p.UID
+	err := rc.Client.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{
+		ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}},
+	})
+	if err == nil || apierrors.IsNotFound(err) {
+		return nil
+	}
+	now := metav1.NewTime(rc.State.Now)
+	p.TriedAt, p.Message = &now, status.Brief(err.Error())
+	if p.Since == nil {
+		p.Since = &now
+	}
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) reportAPIServers(ctx context.Context) error {
+	count := report.Count(rc.Checkpoint.Consumers)
+	err := rc.updateReport(ctx, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Mark()},
+		func(r *report.Report) { r.Consumers = &count })
+	if err != nil || rc.Checkpoint.Unreported == "" {
+		return err
+	}
+	return rc.saveCheckpoint(ctx)
+}

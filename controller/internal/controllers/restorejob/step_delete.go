@@ -1,0 +1,275 @@
+package restorejob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// deleteIntentTTL is how long an intent to delete is valid. The checks that it rests on ran just before it was saved.
+const deleteIntentTTL = time.Minute
+
+// beginDeleteRules save the intent to delete, after the last checks.
+var beginDeleteRules = []rule{
+	{Name: "BeginDelete", When: always, Then: func(state.Observed) decision {
+		return persist(actionBeginDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
+	}},
+}
+
+// deleteRules delete the previous cluster, or the failed one in a rollback, and wait until it is gone. From the deletion on, the restore
+// runs to its end even if the RestoreJob is deleted.
+var deleteRules = []rule{
+	{Name: "NoCheckpoint",
+		When: func(s state.Observed) bool { return s.Checkpoint == nil },
+		Then: func(state.Observed) decision {
+			return decide.Wait(recheck, backupsv1alpha1.ReasonProgressing, "neither the request nor the checkpoint was read")
+		}},
+	{Name: "CancelDelete", When: deleteIntentExpired, Then: func(state.Observed) decision {
+		return persist(actionCancelDelete, backupsv1alpha1.ReasonDeleting,
+			"the EtcdCluster still exists, and something may have changed since: checking everything again")
+	}},
+	{Name: "GiveUp",
+		When: func(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() },
+		Then: func(s state.Observed) decision {
+			what := "the namespace"
+			if !s.Namespace.Terminating {
+				what = "the HelmRelease"
+			}
+			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonAborted, Resume: true, Message: fmt.Sprintf(
+				"%s was deleted: the previous cluster is deleted and is not recreated; the Backup still exists", what)})
+		}},
+	{Name: "ExtendDeadline", When: state.Observed.NeedsGrace, Then: decideExtendDeadline},
+	{Name: "FenceAgain",
+		When: func(s state.Observed) bool { return !s.Lock.Fenced || (!s.Lock.Mine && s.Lock.Ahead == "") },
+		Then: decideFence},
+	{Name: "SuspendAgain",
+		When: func(s state.Observed) bool { return s.Release != nil && s.Release.Elsewhere == "" && !releaseHeld(s) },
+		Then: decideSuspend},
+	{Name: "ShowRollback",
+		When: func(s state.Observed) bool { return s.RollingBack() && !s.Job.RollbackShown },
+		Then: func(s state.Observed) decision {
+			return withStatus(persist(actionShowRollback, backupsv1alpha1.ReasonRollingBack,
+				"%s: rolling back to Backup %q, the state before the restore", s.Checkpoint.Cause, s.Safety.Backup))
+		}},
+	{Name: "Delete",
+		When: func(s state.Observed) bool {
+			return s.OtherClusterExists() && (s.Cluster.UID == s.Checkpoint.OldUID || s.Cluster.Failed) && !s.Cluster.Deleting
+		},
+		Then: func(state.Observed) decision {
+			return do(actionDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
+		}},
+	{Name: "Foreign",
+		When: func(s state.Observed) bool { return s.OtherClusterExists() && !s.Cluster.Deleting },
+		Then: func(s state.Observed) decision {
+			o := state.Outcome{Reason: backupsv1alpha1.ReasonForeignCluster, Resume: s.Bootstrapped(), Keep: true}
+			o.Message = "another client created an EtcdCluster after the previous one was deleted, " +
+				"and it does not hold the restored data: delete it and create a new RestoreJob"
+			if !o.Resume {
+				o.Message += suspendedNote(s)
+			}
+			return recordOutcome(o)
+		}},
+	{Name: "RollbackStuck",
+		When: func(s state.Observed) bool { return s.RollingBack() && s.HasLeftovers() && s.Expired() },
+		Then: func(s state.Observed) decision {
+			return recordOutcome(rollbackFailedOutcome(s,
+				fmt.Sprintf("the failed cluster is not gone after %s: %s", s.Timeout(), s.DescribeLeftovers())))
+		}},
+	{Name: "ExpiredDeleting",
+		When: func(s state.Observed) bool { return s.HasLeftovers() && s.Expired() },
+		Then: func(s state.Observed) decision {
+			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Keep: true, Message: fmt.Sprintf(
+				"the previous cluster is not gone after %s: %s. Remove what holds it and create a new RestoreJob for the same Backup%s",
+				s.Timeout(), s.DescribeLeftovers(), suspendedNote(s))})
+		}},
+	{Name: "WaitGone", When: state.Observed.HasLeftovers, Then: func(s state.Observed) decision {
+		return decide.Wait(recheck, backupsv1alpha1.ReasonWaitingForDeletion, "waiting until the previous cluster is gone: %s",
+			s.DescribeLeftovers())
+	}},
+	{Name: "ShowDeleted",
+		When: func(s state.Observed) bool { return s.Cluster == nil && !s.Job.Deleted },
+		Then: func(s state.Observed) decision {
+			return withStatus(persist(actionShowDeleted, backupsv1alpha1.ReasonRecreating, "nothing is left of the previous cluster %s",
+				s.Checkpoint.OldUID))
+		}},
+}
+
+var (
+	actionBeginDelete  = action{Name: "BeginDelete", Do: (*reconcileContext).beginDelete}
+	actionCancelDelete = action{Name: "CancelDelete", Do: updateCheckpoint(func(rc *reconcileContext) {
+		delete(rc.Checkpoint.Steps, checkpoint.StepDelete)
+	})}
+	actionExtendDeadline = action{Name: "ExtendDeadline", Retry: retryForever, Do: updateCheckpoint(func(rc *reconcileContext) {
+		rc.Checkpoint.GraceUntil = new(metav1.NewTime(rc.State.GraceUntil()))
+	})}
+	actionShowRollback = action{Name: "ShowRollback"}
+	actionDelete       = action{Name: "Delete", Do: (*reconcileContext).deleteCluster}
+	actionShowDeleted  = action{Name: "ShowDeleted"}
+)
+
+func decideExtendDeadline(s state.Observed) decision {
+	return persist(actionExtendDeadline, backupsv1alpha1.ReasonProgressing,
+		"the deadline passed while no controller was running: it is extended until %s", s.GraceUntil().UTC().Format(time.RFC3339))
+}
+
+// deleteIntentExpired reports whether the captured cluster still exists and the intent no longer holds: no controller was running, the
+// cluster was edited, or the deadline has passed. Nothing is lost yet, so all checks run again.
+func deleteIntentExpired(s state.Observed) bool {
+	if s.RollingBack() || !s.OtherClusterExists() || s.Cluster.Deleting || s.Cluster.UID != s.Checkpoint.OldUID {
+		return false
+	}
+	late := s.Expired() || !s.Now.Before(s.Checkpoint.DeleteAt.Add(deleteIntentTTL))
+	return late || captureIsStale(s) || s.Namespace.Terminating || s.ReleaseDeleted()
+}
+
+func (rc *reconcileContext) beginDelete(ctx context.Context) error {
+	if err := rc.dryRunRecreate(ctx); err != nil {
+		return err
+	}
+	if again, err := rc.replanIfOutdated(ctx); again || err != nil {
+		return err
+	}
+	if err := rc.confirmStaged(ctx); err != nil {
+		return err
+	}
+	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+		return err
+	}
+	rc.Checkpoint.Intend(checkpoint.StepDelete, rc.Now())
+	return rc.saveCheckpoint(ctx)
+}
+
+// deleteCluster deletes exactly the version that was captured, since a later edit would be lost. It uses background propagation: in the
+// foreground the object would outlive its members, and the operator might recreate them.
+func (rc *reconcileContext) deleteCluster(ctx context.Context) error {
+	if err := rc.requireFence(ctx); err != nil {
+		return err
+	}
+	if err := rc.requireUnwritten(ctx); err != nil {
+		return err
+	}
+	uid := rc.Cluster.GetUID()
+	// Read it again: the checks take time, and the operator of an unhealthy cluster updates its status constantly.
+	if err := rc.observeCluster(ctx); err != nil {
+		return err
+	}
+	if rc.Cluster.GetUID() != uid || (!rc.State.RollingBack() && !rc.State.Cluster.Captured) {
+		return fault.Conflictf(backupsv1alpha1.ReasonDeleting, "the EtcdCluster was changed meanwhile")
+	}
+	version := rc.Cluster.GetResourceVersion()
+	err := rc.Client.Delete(ctx, rc.Cluster, client.Preconditions{UID: &uid, ResourceVersion: &version},
+		client.PropagationPolicy(metav1.DeletePropagationBackground))
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err == nil {
+		rc.logDeletion(ctx)
+	}
+	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonDeleting, "delete the EtcdCluster")
+}
+
+// logDeletion logs the deletion and emits an event, for users who find their etcd gone and do not know of the RestoreJob.
+func (rc *reconcileContext) logDeletion(ctx context.Context) {
+	why := fmt.Sprintf("to restore Backup %q", rc.Job.Spec.BackupRef.Name)
+	if rc.State.RollingBack() {
+		why = fmt.Sprintf("to roll back to Backup %q, the state before the restore", rc.State.Safety.Backup)
+	}
+	by := "an unknown client"
+	created := func(m metav1.ManagedFieldsEntry) bool { // other managers only add finalizers
+		return m.FieldsV1 != nil && strings.Contains(m.FieldsV1.GetRawString(), `"f:backupRef"`)
+	}
+	if i := slices.IndexFunc(rc.Job.GetManagedFields(), created); i >= 0 {
+		by = rc.Job.GetManagedFields()[i].Manager
+	}
+	log.FromContext(ctx).Info("deleted the EtcdCluster "+why, "cluster", rc.Cluster.GetName(), "uid", rc.Cluster.GetUID(),
+		"restorejob", rc.Job.Name, "made by", by)
+	var about runtime.Object = rc.Cluster
+	if rc.Release != nil {
+		about = rc.Release.Object
+	}
+	rc.Events.Eventf(about, rc.Job, corev1.EventTypeNormal, backupsv1alpha1.ReasonDeleting, "Restore", "%s",
+		status.Brief(fmt.Sprintf("EtcdCluster %q was deleted %s, and will be recreated with that data. Deleted by RestoreJob %q, "+
+			"created by %s", rc.Cluster.GetName(), why, rc.Job.Name, by)))
+}
+
+// compareTimeout bounds the check of one member, which may have to list all keys.
+const compareTimeout = 3 * time.Minute
+
+// requireUnwritten refuses the deletion if the option unwritten is set and etcd was modified after the backup. Later writes are lost.
+func (rc *reconcileContext) requireUnwritten(ctx context.Context) error {
+	if !rc.Checkpoint.Unwritten || rc.State.RollingBack() {
+		return nil
+	}
+	hosts, err := rc.members().MemberHosts(ctx, rc.Cluster)
+	if err != nil {
+		return err
+	}
+	config, err := rc.TLS(ctx, rc.Cluster)
+	if err != nil {
+		return err
+	}
+	problem := errors.New("there is no member")
+	for _, host := range hosts {
+		var at int64
+		if at, problem = rc.writtenSince(ctx, members.MemberTarget(host, config)); problem != nil {
+			continue // try the next member
+		}
+		if at > 0 {
+			return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince,
+				"etcd was modified after the backup (revision %d). Nothing was deleted. Stop all writers and take a new backup", at)
+		}
+		return nil
+	}
+	if errors.Is(problem, etcd.ErrCompacted) {
+		return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince,
+			"etcd has compacted the history that shows whether it was modified after the backup. Nothing was deleted. Take a new backup")
+	}
+	return fmt.Errorf("check whether etcd was modified after the backup: %w", problem)
+}
+
+func (rc *reconcileContext) writtenSince(ctx context.Context, member etcd.Target) (int64, error) {
+	changes, err := rc.Dialer.DialChanges(member)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = changes.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	return changes.WrittenSince(ctx, etcd.Baseline{Revision: rc.Checkpoint.Proof.Revision, UnleasedKeys: rc.Checkpoint.Proof.UnleasedKeys})
+}
+
+// observeLeftovers lists the remaining objects of the previous cluster, between its deletion and the recreation.
+func (rc *reconcileContext) observeLeftovers(ctx context.Context) error {
+	if rc.State.Checkpoint == nil || !rc.State.Checkpoint.DeleteIntended || rc.State.Ours() {
+		return nil
+	}
+	left, err := cozystack.Leftovers(ctx, rc.Reader, client.ObjectKey{Namespace: rc.Job.Namespace, Name: rc.application()})
+	for _, o := range left {
+		text := o.Kind + " " + o.Name + state.HeldBy(o.Finalizers)
+		if o.Kind == "Pod" && rc.State.Now.Sub(rc.State.Checkpoint.DeleteAt) > stuckPodGrace {
+			text += " (if its node is down, make sure that it is off and delete the Pod with --force)"
+		}
+		rc.State.Leftovers = append(rc.State.Leftovers, text)
+	}
+	return err
+}

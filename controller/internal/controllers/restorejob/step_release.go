@@ -1,0 +1,213 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// suspendRules suspend the HelmRelease, so that Flux does not create an empty cluster. They run after all slow steps.
+var suspendRules = []rule{
+	{Name: "BeginSuspend",
+		When: func(s state.Observed) bool { return s.Release != nil && !s.Checkpoint.SuspendIntended },
+		Then: func(s state.Observed) decision {
+			return persist(actionBeginSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
+		}},
+	{Name: "Suspend",
+		When: func(s state.Observed) bool { return s.Release != nil && !releaseHeld(s) },
+		Then: decideSuspend},
+	{Name: "WaitIdle",
+		When: func(s state.Observed) bool { return s.Release != nil && s.Release.Busy },
+		Then: func(s state.Observed) decision {
+			return decide.Wait(flux.NoticeTime, backupsv1alpha1.ReasonSuspending,
+				"HelmRelease %q is suspended, but helm-controller has not noticed yet, and may still be upgrading", s.Release.Name)
+		}},
+}
+
+// resumeRules resume the HelmRelease once the outcome is recorded, unless it would create an empty cluster.
+var resumeRules = []rule{
+	{Name: "Uninstall",
+		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Release.UninstallSince.IsZero() },
+		Then: func(s state.Observed) decision {
+			return do(actionUninstall, backupsv1alpha1.ReasonUninstalling,
+				"HelmRelease %q is being deleted: resuming it so that Flux can uninstall it", s.Release.Name)
+		}},
+	{Name: "AwaitUninstall",
+		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Now.Before(s.Release.UninstallBy()) },
+		Then: func(s state.Observed) decision {
+			return decide.Wait(recheckUninstall, backupsv1alpha1.ReasonUninstalling,
+				"HelmRelease %q is being deleted: waiting until Flux has uninstalled Helm release %s", s.Release.Name, s.Release.Helm)
+		}},
+	{Name: "UninstallLeft",
+		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Checkpoint.UninstallNote == "" },
+		Then: func(s state.Observed) decision {
+			left := ""
+			if parts := s.DescribeLeftovers(); parts != "" {
+				left = fmt.Sprintf(" (among them %s)", parts)
+			}
+			d := persist(actionUninstallLeft, backupsv1alpha1.ReasonUninstallLeft, "Flux did not uninstall Helm release %s within %s: "+
+				"its objects%s and Helm records are left; remove them with helm uninstall",
+				s.Release.Helm, s.Release.UninstallTime, left)
+			d.Action.Do = updateCheckpoint(func(rc *reconcileContext) { rc.Checkpoint.Left = d.Message })
+			return d
+		}},
+	{Name: "Resume",
+		When: func(s state.Observed) bool {
+			return s.Release != nil && mayResume(s) && (s.Release.Finalizer || s.Release.Marked)
+		},
+		Then: decideResume},
+	{Name: "LeaveSuspended",
+		When: func(s state.Observed) bool { return s.Release != nil && !mayResume(s) && s.Release.Finalizer },
+		Then: decideLeaveSuspended},
+}
+
+var (
+	actionBeginSuspend   = action{Name: "BeginSuspend", Do: (*reconcileContext).beginSuspend}
+	actionSuspend        = action{Name: "Suspend", Refresh: true, Retry: retryLate, Do: (*reconcileContext).suspendRelease}
+	actionUninstall      = action{Name: "Uninstall", Refresh: true, Do: (*reconcileContext).resumeForUninstall}
+	actionUninstallLeft  = action{Name: "UninstallLeft"}
+	actionResume         = action{Name: "Resume", Refresh: true, Do: (*reconcileContext).resumeRelease}
+	actionLeaveSuspended = action{Name: "LeaveSuspended", Refresh: true, Do: (*reconcileContext).leaveSuspended}
+)
+
+const recheckUninstall = 5 * time.Second
+
+func decideSuspend(s state.Observed) decision {
+	return do(actionSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
+}
+
+func decideResume(s state.Observed) decision {
+	return do(actionResume, backupsv1alpha1.ReasonResuming, "resuming HelmRelease %q", s.Release.Name)
+}
+
+func decideLeaveSuspended(s state.Observed) decision {
+	return do(actionLeaveSuspended, backupsv1alpha1.ReasonManualActionRequired, "HelmRelease %q stays suspended", s.Release.Name)
+}
+
+// releaseHeld reports whether the release is suspended, by this job or earlier by a user, and has our finalizer.
+func releaseHeld(s state.Observed) bool {
+	return s.Release.Suspended && s.Release.Finalizer && (s.Release.Marked || s.Checkpoint.WasSuspended)
+}
+
+// mayResume reports whether the release can be resumed. Without a bootstrapped cluster it would create an empty one, unless it is being
+// deleted.
+func mayResume(s state.Observed) bool {
+	return s.Release.Deleting || s.Namespace.Terminating || (s.Checkpoint.Outcome.Resume && s.Bootstrapped())
+}
+
+// awaitsUninstall reports whether Flux still has to uninstall a deleted release. Flux skips the uninstall of a suspended release, but runs
+// it if the release is resumed while our finalizer keeps it. A release that an administrator suspended stays installed.
+func awaitsUninstall(s state.Observed) bool {
+	if !state.Decided(s) || s.Release == nil || !s.Release.Deleting || !s.Release.Finalizer || s.Release.Helm == "" || !mayResume(s) {
+		return false
+	}
+	return s.Release.Marked || !s.Release.Suspended
+}
+
+// beginSuspend records the previous value of spec.suspend. A suspension left by an earlier restore does not count.
+func (rc *reconcileContext) beginSuspend(ctx context.Context) error {
+	if err := rc.dryRunRecreate(ctx); err != nil {
+		return err
+	}
+	prior := priorSuspend(rc.Release.Object)
+	if flux.LeftSuspended(rc.Release.Object) {
+		prior = nil
+	}
+	rc.Checkpoint.Release = &checkpoint.Release{Name: rc.Release.Typed.Name, UID: rc.Release.Typed.UID, Suspend: prior}
+	rc.Checkpoint.Intend(checkpoint.StepSuspend, rc.Now())
+	return rc.saveCheckpoint(ctx)
+}
+
+func priorSuspend(release *unstructured.Unstructured) *bool {
+	value, found, err := unstructured.NestedBool(release.Object, "spec", "suspend")
+	if err != nil || !found {
+		return nil
+	}
+	return &value
+}
+
+// suspendRelease sets the finalizer, spec.suspend and the annotation suspended-by in one patch. A release that a user had suspended gets
+// no annotation, so it is never resumed.
+func (rc *reconcileContext) suspendRelease(ctx context.Context) error {
+	by := rc.Job.UID
+	if rc.State.Checkpoint.WasSuspended {
+		by = ""
+	}
+	return rc.patchRelease(ctx, flux.Suspension(rc.Release.Object.GetFinalizers(), by, rc.State.Release.Suspended), "suspend")
+}
+
+// resumeRelease removes our finalizer and, if this job suspended the release, sets spec.suspend back to its recorded value.
+func (rc *reconcileContext) resumeRelease(ctx context.Context) error {
+	metadata := map[string]any{"finalizers": flux.OthersFinalizers(rc.Release.Object)}
+	patch := map[string]any{"metadata": metadata}
+	if rc.State.Release.Marked {
+		metadata["annotations"] = map[string]any{backupsv1alpha1.AnnotationSuspendedBy: nil}
+		patch["spec"] = map[string]any{"suspend": rc.priorSuspension()}
+	}
+	if rc.Checkpoint != nil && rc.Checkpoint.Left != "" && rc.State.Release.Deleting {
+		rc.warn(backupsv1alpha1.ReasonUninstallLeft, "%s", status.Brief(rc.Checkpoint.Left))
+	}
+	return rc.patchRelease(ctx, patch, "resume")
+}
+
+// priorSuspension returns the recorded spec.suspend; nil means unset.
+func (rc *reconcileContext) priorSuspension() any {
+	if rc.Checkpoint == nil || rc.Checkpoint.Release == nil || rc.Checkpoint.Release.Suspend == nil {
+		return nil
+	}
+	return *rc.Checkpoint.Release.Suspend
+}
+
+// leaveSuspended removes our finalizer from a release that must not run. The annotation stays for the next restore, and the finalizer of
+// the ReleaseUninstaller is added.
+func (rc *reconcileContext) leaveSuspended(ctx context.Context) error {
+	finalizers := flux.OthersFinalizers(rc.Release.Object)
+	if rc.State.Release.Suspended && rc.State.Release.Marked && !rc.State.Release.Deleting { // a deleted object accepts no new finalizer
+		finalizers = append(finalizers, backupsv1alpha1.UninstallFinalizer)
+	}
+	if err := rc.patchRelease(ctx, map[string]any{"metadata": map[string]any{"finalizers": finalizers}},
+		"remove the finalizer of"); err != nil {
+		return err
+	}
+	if rc.State.Release.Suspended {
+		rc.warn(backupsv1alpha1.ReasonManualActionRequired,
+			"HelmRelease %q stays suspended, because it would create an empty cluster", rc.State.Release.Name)
+	}
+	return nil
+}
+
+// resumeForUninstall lets Flux uninstall a deleted release, and records the time. Our finalizer stays until Flux is done.
+func (rc *reconcileContext) resumeForUninstall(ctx context.Context) error {
+	annotations := map[string]any{
+		backupsv1alpha1.AnnotationSuspendedBy: nil, backupsv1alpha1.AnnotationUninstallSince: rc.Now().UTC().Format(time.RFC3339),
+	}
+	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
+	if rc.State.Release.Marked {
+		patch["spec"] = map[string]any{"suspend": rc.priorSuspension()}
+	}
+	return rc.patchRelease(ctx, patch, "resume")
+}
+
+// suspendedNote uses the past tense, so that it stays true if a user resumes the release.
+func suspendedNote(s state.Observed) string {
+	if s.Release == nil {
+		return ""
+	}
+	return fmt.Sprintf("; HelmRelease %q was left suspended, because it would have created an empty cluster", s.Release.Name)
+}
+
+// orphanedNote corrects the final message of a restore that deleted the cluster and then lost its checkpoint.
+func orphanedNote(s state.Observed) string {
+	if !s.ReleaseOrphaned() || s.Bootstrapped() {
+		return ""
+	}
+	return ". The restore had deleted the cluster before its checkpoint was deleted" + suspendedNote(s) + ": create a new RestoreJob"
+}

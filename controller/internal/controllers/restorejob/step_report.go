@@ -1,0 +1,266 @@
+package restorejob
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// reportRules write the report, and end a dry run or a restore that fails the checks.
+var reportRules = []rule{
+	{Name: "Report", When: reportIsDue, Then: func(state.Observed) decision {
+		return withStatus(do(actionReport, backupsv1alpha1.ReasonReporting, "writing the report"))
+	}},
+	{Name: "ChecksFailed",
+		When: func(s state.Observed) bool { return s.Refusal != nil },
+		Then: func(s state.Observed) decision {
+			return abortWith(s.Refusal.Reason, "%s: %s", s.Refusal.Message, unchangedNote(s))
+		}},
+	{Name: "DryRun",
+		When: func(s state.Observed) bool { return s.Checkpoint.DryRun },
+		Then: func(state.Observed) decision {
+			return recordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonDryRun,
+				Message: "the dry run is complete: nothing was changed, and the report says what a restore would do"})
+		}},
+}
+
+var (
+	actionReport = action{Name: "Report", Do: (*reconcileContext).writeReport}
+)
+
+// reportIsDue is also true for a dry run that fails the checks. A refused restore leaves no report.
+func reportIsDue(s state.Observed) bool {
+	return !s.Reported && (s.Checkpoint.DryRun || s.Refusal == nil)
+}
+
+// observeReport reads the report's metadata if a rule depends on it.
+func (rc *reconcileContext) observeReport(ctx context.Context) error {
+	cp := rc.Checkpoint
+	if cp == nil || cp.Findings == nil || state.Terminal(rc.State) {
+		return nil
+	}
+	rc.State.Reported = cp.Unreported != ""
+	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && !restartsAPIServers(rc.State)) {
+		return nil
+	}
+	cm := &metav1.PartialObjectMetadata{}
+	cm.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	err := rc.Reader.Get(ctx, rc.key(report.ReportName(rc.Job.Name)), cm)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the report: %w", err)
+	}
+	if c := metav1.GetControllerOf(cm); c != nil && c.UID == rc.Job.UID {
+		rc.Report, rc.State.Reported = cm, true
+	}
+	return nil
+}
+
+// writeReport creates the report. If the API server refuses it, a restore continues without it, and a dry run fails.
+func (rc *reconcileContext) writeReport(ctx context.Context) error {
+	out, err := rc.buildReport(ctx)
+	if err != nil {
+		return err
+	}
+	data, err := out.Data()
+	if err != nil {
+		return err
+	}
+	cm := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: rc.Job.Namespace, Name: report.ReportName(rc.Job.Name),
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rc.Job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))},
+		},
+		Data: data,
+	}
+	if lost := lostText(out.ControlPlanes); lost != "" {
+		cm.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}
+	}
+	err = rc.Client.Create(ctx, cm, client.FieldOwner(fieldmanager.Restore))
+	switch {
+	case err == nil:
+		rc.Report, rc.State.Reported = &metav1.PartialObjectMetadata{ObjectMeta: cm.ObjectMeta}, true
+		return nil
+	case !isPermanent(err):
+		return fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err)
+	}
+	return rc.handleRefusedReport(ctx, out, fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err))
+}
+
+// isPermanent reports whether a retry would fail again. That includes AlreadyExists, since the job's own report would have been observed.
+func isPermanent(err error) bool {
+	return apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
+		apierrors.IsRequestEntityTooLargeError(err)
+}
+
+func (rc *reconcileContext) handleRefusedReport(ctx context.Context, out report.Report, err error) error {
+	if apierrors.IsAlreadyExists(err) {
+		if err := rc.observeReport(ctx); err != nil || rc.State.Reported {
+			return err // another controller was faster
+		}
+	}
+	if rc.Checkpoint.DryRun {
+		return fault.Terminalf(backupsv1alpha1.ReasonReportRefused, "%w", err)
+	}
+	rc.warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
+	rc.Checkpoint.Unreported, rc.Checkpoint.Findings.Lost = status.Brief(err.Error()), lostText(out.ControlPlanes)
+	return rc.saveCheckpoint(ctx)
+}
+
+// lostText names some of the control planes that the snapshot lacks, if there are any.
+func lostText(c report.ControlPlanes) string {
+	const most = 10
+	if c.Lost.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %s %s not in the snapshot and %[2]s empty after the restore: %s",
+		text.Count(c.Lost.Count, "TenantControlPlane"), text.Form(c.Lost.Count, "is", "are"), c.Lost.Join(most))
+}
+
+func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, error) {
+	cp, f := rc.Checkpoint, rc.Checkpoint.Findings
+	out := report.Report{
+		FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name, Application: cp.Application,
+		Backup: rc.Job.Spec.BackupRef.Name, DryRun: cp.DryRun, WrittenAt: metav1.NewTime(rc.State.Now),
+		Snapshot: report.Snapshot{
+			TakenAt: cp.TakenAt, EtcdVersion: cp.EtcdVersion, Revision: cp.Proof.Revision, Keys: cp.Proof.Keys, Bytes: f.DatabaseBytes,
+			ObjectBytes: cp.Proof.SizeBytes,
+		},
+		Live: report.Live{
+			Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError, OtherCluster: cp.Origin.OtherCluster,
+		},
+		Vanish: f.Vanish, Appear: f.Appear, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: f.Warnings,
+		Nodes: report.Nodes{Removed: report.Names(f.RemovedNodes), Returning: report.Names(f.ReturningNodes)},
+	}
+	if out.Snapshot.EtcdVersion == "" {
+		out.Snapshot.EtcdVersion = cp.Proof.Minor
+	}
+	if f.LiveRevision > 0 && !cp.Origin.OtherCluster {
+		distance := f.LiveRevision - cp.Proof.Revision
+		out.RevisionDistance = &distance
+	}
+	t, err := fitTarget(cp, nil)
+	if err != nil {
+		return out, err
+	}
+	out.Fit = report.Fit{
+		Fits: rc.State.Refusal == nil, InUseBytes: cp.Proof.InUseBytes, QuotaBytes: t.QuotaBytes, VolumeBytes: t.VolumeBytes,
+		SnapshotVersion: out.Snapshot.EtcdVersion, ClusterVersion: t.Version, SnapshotAuth: cp.Proof.AuthEnabled,
+		ClusterAuth: t.AuthEnabled,
+	}
+	if p := rc.State.Refusal; p != nil {
+		out.Fit.Reason, out.Fit.Message = p.Reason, p.Message
+	}
+	if cp.Live() {
+		out.Scope = report.ScopeOf(cp)
+		return out, nil
+	}
+	past, err := rc.pastRestores(ctx)
+	out.Downtime = report.Measure(past)
+	return out, err
+}
+
+// reportControlPlanes classifies the control planes. A failed read is noted in the report.
+func (rc *reconcileContext) reportControlPlanes(ctx context.Context) report.ControlPlanes {
+	survey, err := report.ReadSurvey(ctx, rc.finder(), rc.Checkpoint, rc.Checkpoint.Findings)
+	if err != nil {
+		return report.ControlPlanes{Error: status.Brief(err.Error())}
+	}
+	return survey.ControlPlanes()
+}
+
+// pastRestores returns the downtimes of the application's successful restores, from the times of their conditions.
+func (rc *reconcileContext) pastRestores(ctx context.Context) ([]report.Past, error) {
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.Job.Namespace)); err != nil {
+		return nil, fmt.Errorf("list RestoreJobs: %w", err)
+	}
+	var past []report.Past
+	for i := range jobs.Items {
+		job := &jobs.Items[i]
+		gone := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted)
+		serving := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionServing)
+		if job.Status.Phase != backupsv1alpha1.RestoreJobSucceeded || gone == nil || serving == nil ||
+			gone.Status != metav1.ConditionTrue || serving.Status != metav1.ConditionTrue {
+			continue
+		}
+		same, err := rc.restoredApplication(ctx, job, rc.Checkpoint.Application)
+		if err != nil {
+			return nil, err
+		}
+		if same {
+			past = append(past, report.Past{
+				EndedAt: serving.LastTransitionTime.Time, Downtime: serving.LastTransitionTime.Sub(gone.LastTransitionTime.Time),
+			})
+		}
+	}
+	return past, nil
+}
+
+// restoredApplication reports whether a job restored an application. A job whose Backup is gone does not count.
+func (rc *reconcileContext) restoredApplication(ctx context.Context, job *backupsv1alpha1.RestoreJob, application string) (bool, error) {
+	backup := &backupsv1alpha1.Backup{}
+	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)
+	if err != nil {
+		return false, client.IgnoreNotFound(err)
+	}
+	return isEtcd(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == application, nil
+}
+
+// updateReport changes a part of the report. The restore has succeeded regardless, so a permanent error is only noted in the checkpoint,
+// which the caller saves.
+func (rc *reconcileContext) updateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
+	cm := &corev1.ConfigMap{}
+	err := rc.Reader.Get(ctx, rc.key(report.ReportName(rc.Job.Name)), cm)
+	if owner := metav1.GetControllerOf(cm); err != nil || owner == nil || owner.UID != rc.Job.UID {
+		return client.IgnoreNotFound(err)
+	}
+	var stored report.Report
+	if err := json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &stored); err != nil {
+		stored = report.Report{
+			FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name,
+			Application: rc.Checkpoint.Application,
+		}
+	}
+	change(&stored)
+	data, err := stored.Data()
+	if err != nil {
+		return err
+	}
+	before := cm.DeepCopy()
+	cm.Data = data
+	for name, value := range annotations {
+		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, name, value)
+	}
+	err = rc.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
+		client.FieldOwner(fieldmanager.Restore))
+	switch {
+	case err == nil, apierrors.IsNotFound(err):
+		return nil
+	case apierrors.IsConflict(err):
+		return &fault.Error{Class: fault.Conflict, Err: err}
+	}
+	err = fmt.Errorf("update the report: %w", err)
+	if !isPermanent(err) && !rc.State.Expired() {
+		return err
+	}
+	rc.Checkpoint.Unreported = status.Brief(err.Error())
+	return nil
+}

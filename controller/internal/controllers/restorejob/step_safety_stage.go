@@ -1,0 +1,116 @@
+package restorejob
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// stageSafetyRules verify and stage the safety snapshot before the deletion, so that a rollback needs no further work that could fail.
+var stageSafetyRules = []rule{
+	{Name: "AwaitSafetyVerification",
+		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Verified && s.Working },
+		Then: func(s state.Observed) decision {
+			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonProving, "fetching and verifying the safety snapshot, Backup %q",
+				s.Safety.Backup)
+		}},
+	{Name: "VerifySafety",
+		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Verified },
+		Then: func(s state.Observed) decision {
+			return withStatus(do(actionVerifySafety, backupsv1alpha1.ReasonProving, "fetching and verifying the safety snapshot, Backup %q",
+				s.Safety.Backup))
+		}},
+	{Name: "AwaitSafetyStaging",
+		When: func(s state.Observed) bool { return needsSafety(s) && s.Working },
+		Then: func(s state.Observed) decision {
+			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonPreparing, "staging the safety snapshot, Backup %q",
+				s.Safety.Backup)
+		}},
+	{Name: "StageSafety", When: needsSafety, Then: func(s state.Observed) decision {
+		return withStatus(do(actionStageSafety, backupsv1alpha1.ReasonPreparing, "staging the safety snapshot, Backup %q", s.Safety.Backup))
+	}},
+}
+
+var (
+	actionVerifySafety = action{Name: "VerifySafety", Do: withSafetyAdvice((*reconcileContext).verifySafety)}
+	actionStageSafety  = action{Name: "StageSafety", Do: withSafetyAdvice((*reconcileContext).stageSafety)}
+)
+
+// verifySafety skips the login check, since the snapshot is of the cluster that the login works with. It also checks that the snapshot
+// fits the new volumes, because a rollback would be impossible otherwise.
+func (rc *reconcileContext) verifySafety(ctx context.Context) error {
+	namespace, source, version := rc.Job.Namespace, rc.Checkpoint.Safety.Source, rc.etcdVersion()
+	source.SizeBytes, source.Checksum = rc.Safety.Backup.Status.Artifact.SizeBytes, rc.Safety.Backup.Status.Artifact.Checksum
+	target, err := fitTarget(rc.Checkpoint, nil)
+	if err != nil {
+		return err
+	}
+	replace := replaces(rc.State)
+	return rc.runUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		p, err := rc.Artifacts.Prove(ctx, namespace, source, verifier.Login{})
+		if err == nil && replace {
+			err = artifact.FitVolume(artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), target)
+		}
+		if p.Minor == "" {
+			p.Minor = database.MinorOf(version)
+		}
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Safety.Source, cp.Safety.Proof = source, &p
+			planSafetyStaging(cp)
+		}, err
+	})
+}
+
+// etcdVersion returns the version of the captured cluster.
+func (rc *reconcileContext) etcdVersion() string {
+	spec, _ := rc.Checkpoint.Cluster["spec"].(map[string]any)
+	version, _ := spec["version"].(string)
+	return version
+}
+
+// rollbackDistance is how far the revision of the staged safety snapshot is above that of the staged snapshot. The restored cluster cannot
+// serve that many revisions before it is given up.
+const rollbackDistance = 1_000_000_000
+
+// planSafetyStaging plans the staged safety snapshot once both revisions are known, and again if they have come too close.
+func planSafetyStaging(cp *checkpoint.Checkpoint) {
+	s := cp.Safety
+	if !s.Taken() || s.Proof == nil || !cp.Prepared.Stored() {
+		return
+	}
+	if s.Prepared != nil && s.Proof.Revision+s.Prepared.Bump >= cp.Prepared.Revision+rollbackDistance/2 {
+		return
+	}
+	key := artifact.PreparedKey(s.Source.Key, string(cp.Job.UID))
+	if s.Prepared != nil {
+		key = s.Prepared.Key // overwrite the outdated object
+	}
+	s.Prepared = &verifier.Prepared{
+		Key:  key,
+		Bump: max(cp.Prepared.Revision, s.Proof.Revision) + rollbackDistance - s.Proof.Revision,
+	}
+}
+
+func (rc *reconcileContext) stageSafety(ctx context.Context) error {
+	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+		return err
+	}
+	s := rc.Checkpoint.Safety
+	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), s.Source, *s.Proof, *s.Prepared
+	return rc.runUntilDeadline(ctx, stepStageSafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		staged, err := rc.Artifacts.Prepare(ctx, namespace, owner, source, verified, plan)
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Safety.Prepared = &staged
+			if cp.Safety.ReadyAt == nil { // staging it again does not make it newer
+				cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
+			}
+		}, err
+	})
+}

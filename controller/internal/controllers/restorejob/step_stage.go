@@ -1,0 +1,157 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+// stageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from that copy.
+var stageRules = []rule{
+	{Name: "PlanStaging",
+		When: func(s state.Observed) bool { return replaces(s) && s.Checkpoint.StagedKey == "" },
+		Then: func(state.Observed) decision {
+			return persist(actionPlanStaging, backupsv1alpha1.ReasonPreparing, "asking the members for their revisions")
+		}},
+	{Name: "AwaitStaging",
+		When: func(s state.Observed) bool { return !s.Gates.Staged && s.Working },
+		Then: func(state.Observed) decision {
+			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonPreparing, stagingMessage)
+		}},
+	{Name: "Stage",
+		When: func(s state.Observed) bool { return !s.Gates.Staged },
+		Then: func(state.Observed) decision {
+			return withStatus(do(actionStage, backupsv1alpha1.ReasonPreparing, stagingMessage))
+		}},
+}
+
+var (
+	actionPlanStaging = action{Name: "PlanStaging", Do: (*reconcileContext).planStaging}
+	actionStage       = action{Name: "Stage", Do: (*reconcileContext).stageSnapshot}
+)
+
+// planStaging records the key and the revision bump. The bump depends on the live members, which cannot be asked after the deletion.
+func (rc *reconcileContext) planStaging(ctx context.Context) error {
+	live, quorum, err := rc.liveRevisions(ctx)
+	if err != nil {
+		return err
+	}
+	cp := rc.Checkpoint
+	cp.Prepared = &verifier.Prepared{
+		Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
+		Bump: artifact.Bump(artifact.Revisions{
+			Snapshot: cp.Proof.Revision, Live: live, HighWater: cp.HighWater, Quorum: quorum,
+		}),
+	}
+	for _, revision := range live {
+		cp.Prepared.Live = max(cp.Prepared.Live, revision)
+	}
+	return rc.Records.Save(ctx, cp)
+}
+
+func (rc *reconcileContext) stageSnapshot(ctx context.Context) error {
+	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+		return err
+	}
+	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Proof,
+		*rc.Checkpoint.Prepared
+	if verified.Minor == "" {
+		version, _, _ := unstructured.NestedString(rc.Checkpoint.Cluster, "spec", "version")
+		verified.Minor = database.MinorOf(version)
+	}
+	return rc.runUntilDeadline(ctx, stepStage, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		staged, err := rc.Artifacts.Prepare(ctx, namespace, owner, source, verified, plan)
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Prepared = &staged
+			planSafetyStaging(cp)
+		}, err
+	})
+}
+
+// liveRevisions returns the revisions of the members that answer. If they form a quorum, no client has seen a higher revision.
+func (rc *reconcileContext) liveRevisions(ctx context.Context) (revisions []int64, quorum bool, err error) {
+	answers, quorum, err := rc.liveAnswers(ctx)
+	for _, a := range answers {
+		revisions = append(revisions, a.Revision)
+	}
+	return revisions, quorum, err
+}
+
+func (rc *reconcileContext) liveAnswers(ctx context.Context) (live []observed.Answer, quorum bool, err error) {
+	if rc.Cluster == nil {
+		return nil, false, nil
+	}
+	hosts, err := rc.members().MemberHosts(ctx, rc.Cluster)
+	if err != nil {
+		return nil, false, err
+	}
+	voters := 0
+	for _, a := range rc.members().AskRevisions(ctx, rc.Cluster, hosts) {
+		if a.Error != "" || a.ClusterID != rc.State.Cluster.ClusterID {
+			continue
+		}
+		live = append(live, a)
+		if !a.Learner {
+			voters++
+		}
+	}
+	return live, voters > max(len(hosts), int(rc.State.Cluster.Replicas))/2, nil
+}
+
+const (
+	// safeRevisionDistance is half of the margin that the bump adds to the live revision.
+	safeRevisionDistance = 500_000
+	// maxSafetyAge is how long a staged safety snapshot may wait for the deletion. It excludes the time to take and stage one, so that
+	// large or busy clusters can be restored too.
+	maxSafetyAge = 2 * time.Minute
+)
+
+// replanIfOutdated runs just before the intent to delete, since the restore may have waited for Flux, the fence or the operator. If too
+// much was written meanwhile, it plans the staged snapshot or the safety snapshot again, and returns true.
+func (rc *reconcileContext) replanIfOutdated(ctx context.Context) (bool, error) {
+	live, quorum, err := rc.liveRevisions(ctx)
+	if err != nil || len(live) == 0 {
+		return false, err
+	}
+	cp, highest := rc.Checkpoint, slices.Max(live)
+	switch {
+	case highest > cp.Prepared.Revision-safeRevisionDistance: // the cluster may pass the staged revision before it is deleted
+		cp.Prepared = nil
+		return true, rc.Records.Save(ctx, cp)
+	case quorum && safetyOutdated(cp.Safety, highest, rc.Now()):
+		return true, rc.renewSafety(ctx)
+	}
+	return false, nil
+}
+
+// safetyOutdated reports whether a safety snapshot is older than maxSafetyAge and lacks writes.
+func safetyOutdated(s *checkpoint.Safety, live int64, now time.Time) bool {
+	return s.Ready() && live > s.Proof.Revision && (s.ReadyAt == nil || now.After(s.ReadyAt.Add(maxSafetyAge)))
+}
+
+// confirmStaged checks that the staged snapshots are still readable. A lifecycle rule or a user may have deleted them or the credentials.
+func (rc *reconcileContext) confirmStaged(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
+	defer cancel()
+	if err := rc.Artifacts.Confirm(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Prepared); err != nil {
+		return fmt.Errorf("check the staged snapshot: %w", err)
+	}
+	if s := rc.Checkpoint.Safety; s.Ready() {
+		if err := rc.Artifacts.Confirm(ctx, rc.Job.Namespace, s.Source, *s.Prepared); err != nil {
+			return fmt.Errorf("check the staged safety snapshot: %w", err)
+		}
+	}
+	return nil
+}

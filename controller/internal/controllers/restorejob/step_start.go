@@ -1,0 +1,279 @@
+package restorejob
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+)
+
+// startRules queue the job, take the application's lock and create the checkpoint.
+var startRules = []rule{
+	{Name: "QueueLimit",
+		When: func(s state.Observed) bool {
+			return s.Queued() && s.Job.StartedAt.IsZero() && !s.Now.Before(s.QueueEnd())
+		},
+		Then: func(s state.Observed) decision {
+			return decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded, "the restore could not start within %s: %s; nothing was changed",
+				s.Lock.Limit, s.Lock.Ahead)
+		}},
+	{Name: "ExpiredUntouched", When: state.Observed.Expired, Then: func(s state.Observed) decision {
+		return decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded, "the restore could not begin within %s; nothing was changed",
+			s.Timeout())
+	}},
+	{Name: "Queue", When: state.Observed.Queued, Then: decideQueue},
+	{Name: "AddFinalizer",
+		When: func(s state.Observed) bool { return !s.Job.Finalizer || s.Request.LacksRunAs },
+		Then: func(state.Observed) decision {
+			return do(actionAddFinalizer, backupsv1alpha1.ReasonCapturing, "adding the finalizer to the RestoreJob")
+		}},
+	{Name: "Lock",
+		When: func(s state.Observed) bool { return !s.Lock.Mine },
+		Then: decideLock},
+	{Name: "Start",
+		When: func(s state.Observed) bool { return s.Job.StartedAt.IsZero() },
+		Then: func(s state.Observed) decision {
+			d := withStatus(persist(actionStart, backupsv1alpha1.ReasonProgressing, "the restore has started"))
+			d.Starts = true
+			if s.Request.SpecFrom != "" {
+				d.Message = fmt.Sprintf("the restore has started; the cluster's spec comes from: %s", s.Request.SpecFrom)
+			}
+			d.Message += verificationNote(s.Request.Backup.Verification)
+			return d
+		}},
+	{Name: "Capture", When: always, Then: func(s state.Observed) decision {
+		return persist(actionCapture, backupsv1alpha1.ReasonCapturing, "capturing the cluster's spec from: %s", s.Request.SpecFrom)
+	}},
+}
+
+// recaptureRules keep the lock and the captured spec current until data are changed.
+var recaptureRules = []rule{
+	// The Lease was deleted, and another job has taken it.
+	{Name: "AwaitLock", When: state.Observed.Queued, Then: decideQueue},
+	{Name: "LockAgain",
+		When: func(s state.Observed) bool { return !s.Lock.Mine },
+		Then: decideLock},
+	{Name: "Recapture", When: captureIsStale, Then: func(state.Observed) decision {
+		return persist(actionCapture, backupsv1alpha1.ReasonCapturing, "the cluster was changed since it was captured: capturing it again")
+	}},
+	{Name: "ShowCaptured",
+		When: func(s state.Observed) bool { return s.Job.CapturedDigest != s.Checkpoint.SHA256 },
+		Then: func(s state.Observed) decision {
+			return withStatus(persist(actionShowCaptured, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s",
+				s.Checkpoint.SHA256))
+		}},
+}
+
+var (
+	actionAddFinalizer = action{Name: "AddFinalizer", Do: (*reconcileContext).addFinalizer}
+	actionLock         = action{Name: "Lock", Do: (*reconcileContext).takeLock}
+	actionUnlock       = action{Name: "Unlock", Do: (*reconcileContext).unlock}
+	actionStart        = action{Name: "Start"}
+	actionCapture      = action{Name: "Capture", Do: (*reconcileContext).capture}
+	actionShowCaptured = action{Name: "ShowCaptured"}
+)
+
+func decideQueue(s state.Observed) decision {
+	return decide.Wait(recheck, backupsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
+}
+
+func decideLock(state.Observed) decision {
+	return do(actionLock, backupsv1alpha1.ReasonWaitingForLock, "taking the lock of the application")
+}
+
+func decideUnlock(state.Observed) decision {
+	return do(actionUnlock, backupsv1alpha1.ReasonSucceeded, "releasing the lock of the application")
+}
+
+// addFinalizer also annotates the job with its UID, so that a copy of it restores nothing. A dry run may be copied to run the restore.
+func (rc *reconcileContext) addFinalizer(ctx context.Context) error {
+	before := rc.Job.DeepCopy()
+	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
+	metav1.SetMetaDataLabel(&rc.Job.ObjectMeta, backupsv1alpha1.LabelDriver, backupsv1alpha1.LabelDriverUs)
+	if !rc.Request.Options.DryRun {
+		metav1.SetMetaDataAnnotation(&rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRunAs, string(rc.Job.UID))
+	}
+	return rc.patchJob(ctx, before)
+}
+
+// observeLock reads the application's Lease.
+func (rc *reconcileContext) observeLock(ctx context.Context) error {
+	application := rc.application()
+	l, err := rc.Locks.Get(ctx, rc.Job.Namespace, application)
+	if err != nil {
+		return err
+	}
+	rc.Lock = l
+	f := state.Lock{Namespace: rc.Job.Namespace, Name: lock.Name(application), Limit: rc.queueLimit(), Fence: l.Fence != nil}
+	if l.Fence != nil {
+		f.FencedAt = l.Fence.Since
+		f.Fenced = rc.Checkpoint != nil && *l.Fence == rc.desiredFence(l.Fence)
+		f.FenceMine = rc.Checkpoint != nil &&
+			l.Fence.Source == fencedSource(rc.Checkpoint.Source, artifact.PreparedKey(rc.Checkpoint.Source.Key, string(rc.Job.UID)))
+	}
+	if state.Terminal(rc.State) {
+		f.Mine = l.Holder != nil && l.Holder.UID == rc.Job.UID
+		rc.State.Lock = f
+		return nil
+	}
+	verdict, err := rc.Locks.Judge(ctx, l, lock.RestoreClaim(rc.Job), func() ([]lock.Claim, error) {
+		return lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+	})
+	f.Mine, f.Ahead = verdict.Mine, verdict.Ahead
+	rc.State.Lock = f
+	return err
+}
+
+func (rc *reconcileContext) takeLock(ctx context.Context) error {
+	rc.Lock.Take(lock.RestoreClaim(rc.Job))
+	return rc.Locks.Save(ctx, rc.Lock)
+}
+
+// unlock releases the lock, and stores on it the highest revision that clients may have seen.
+func (rc *reconcileContext) unlock(ctx context.Context) error {
+	rc.Lock.Release()
+	rc.Lock.Raise(rc.highestRevisionServed())
+	return rc.Locks.Save(ctx, rc.Lock)
+}
+
+// highestRevisionServed ignores a staged snapshot that no cluster was to start from.
+func (rc *reconcileContext) highestRevisionServed() int64 {
+	switch cp := rc.Checkpoint; {
+	case cp == nil:
+		return 0
+	case !cp.Intended(checkpoint.StepDelete) && cp.Prepared != nil:
+		return max(cp.HighWater, cp.Prepared.Live)
+	default:
+		return cp.Highest()
+	}
+}
+
+// verificationNote mentions a Backup that has not passed a test restore.
+func verificationNote(label string) string {
+	switch label {
+	case backupsv1alpha1.ProofRestorable:
+		return ""
+	case backupsv1alpha1.ProofFailed:
+		return "; the Backup failed its last verification, which is repeated now"
+	case backupsv1alpha1.ProofVerified:
+		return "; the Backup was verified, but has had no test restore"
+	}
+	return "; the Backup has not been verified yet, which is done now"
+}
+
+// captureIsStale reports whether the cluster was edited, replaced, created or deleted since it was captured.
+func captureIsStale(s state.Observed) bool {
+	if s.Cluster == nil {
+		return s.Checkpoint.OldUID != ""
+	}
+	return s.Cluster.UID != s.Checkpoint.OldUID || !s.Cluster.Captured
+}
+
+// capture creates the checkpoint, or updates the cluster in it.
+func (rc *reconcileContext) capture(ctx context.Context) error {
+	cp := rc.Checkpoint
+	if cp == nil {
+		cp = &checkpoint.Checkpoint{
+			Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
+			Application: rc.application(), CreatedAt: metav1.NewTime(rc.Now()),
+			BackupUID: rc.Request.Backup.UID, Source: rc.Request.Source, Revision: rc.Request.Revision, Options: rc.Request.Options,
+			SpecFrom: rc.State.Request.SpecFrom, EtcdVersion: rc.Request.Version,
+			TakenAt:  rc.Request.Backup.Spec.TakenAt,
+			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(rc.Request.Backup),
+			Lineage: lineage.OfBackup(rc.Request.Backup, rc.Cluster), Origin: originOf(rc.Request.Backup, rc.Cluster),
+		}
+		controlPlanes, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup)
+		cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
+		cp.HighWater = rc.highWater(rc.Request.Older)
+		if older := rc.Request.Older; older != nil {
+			cp.Supersedes = checkpoint.Name(older.Job.UID)
+		}
+		if err := cp.SetCluster(rc.Request.Spec); err != nil {
+			return err
+		}
+	}
+	if rc.Cluster != nil {
+		cp.SpecFrom, cp.Supersedes = checkpoint.FromLive, ""
+		if err := cp.SetCluster(clusterspec.Capture(rc.Cluster)); err != nil {
+			return err
+		}
+	}
+	if rc.liveUID() != cp.OldUID {
+		delete(cp.Steps, checkpoint.StepKeep) // another cluster has other volumes
+	}
+	cp.OldUID, cp.OldClusterID, cp.Ran = "", "", nil
+	cp.PreviousLineage = lineage.OfCluster(rc.Cluster)
+	if rc.Cluster != nil {
+		cp.OldUID, cp.OldClusterID = rc.Cluster.GetUID(), rc.State.Cluster.ClusterID
+		var err error
+		if cp.Ran, err = rc.runningSettings(ctx, rc.Cluster); err != nil {
+			return err
+		}
+	}
+	return rc.Records.Save(ctx, cp)
+}
+
+// runningSettings returns the version and resources of the first ready member, or nil if none is ready.
+func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.Ran, error) {
+	list := &etcdv1alpha2.EtcdMemberList{}
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
+	if err := rc.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), ofCluster); err != nil {
+		return nil, fmt.Errorf("list EtcdMembers: %w", err)
+	}
+	for i := range list.Items {
+		m := &list.Items[i]
+		if !metav1.IsControlledBy(m, cluster) || !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
+			continue
+		}
+		ran := &checkpoint.Ran{Version: m.Spec.Version, Resources: m.Spec.Resources}
+		asRunning, err := etcdv1alpha2.ClusterOf(cluster)
+		if err != nil {
+			return nil, err
+		}
+		asRunning.Spec.Resources = ran.Resources
+		limits, err := rc.preflight().LimitsOf(ctx, cluster.GetNamespace())
+		if err != nil {
+			return nil, err
+		}
+		problem, err := rc.preflight().Refusal(ctx, limits, asRunning, true)
+		if problem != "" {
+			ran.Resources = corev1.ResourceRequirements{} // they predate the namespace's limits: use those of the spec
+		}
+		return ran, err
+	}
+	return nil, nil
+}
+
+// highWater returns the highest revision that earlier restores knew of.
+func (rc *reconcileContext) highWater(older *checkpoint.Checkpoint) int64 {
+	highest := rc.Lock.HighWater
+	if older != nil {
+		highest = max(highest, older.Highest())
+	}
+	return highest
+}
+
+// parametersOf returns the BackupClass parameters that a Backup was taken with.
+func parametersOf(b *backupsv1alpha1.Backup) map[string]string {
+	var doc backupsv1alpha1.UnderlyingSnapshot
+	if raw := b.Status.UnderlyingResources; raw == nil || json.Unmarshal(raw.Raw, &doc) != nil {
+		return nil
+	}
+	return doc.Parameters
+}

@@ -1,0 +1,193 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+const (
+	// The messages mention the queue, because after a large outage many unrelated restores wait for each other.
+	verifyingMessage = "fetching and verifying the snapshot; restores of all tenants do this one at a time"
+	stagingMessage   = "staging a copy of the snapshot; restores of all tenants do this one at a time"
+	queuedNote       = "; another restore unpacks its snapshot first. This wait does not count against the deadline"
+	// minRecordedWait is how much waiting is saved at a time, and so the most that a crash can lose.
+	minRecordedWait = 30 * time.Second
+)
+
+// verifyRules download and verify the snapshot in the background, and compare it with the live keys.
+var verifyRules = []rule{
+	{Name: "RecordWait",
+		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= minRecordedWait },
+		Then: func(state.Observed) decision {
+			return persist(actionRecordWait, backupsv1alpha1.ReasonProving, "recording how long the restore has waited for scratch space")
+		}},
+	{Name: "AwaitVerification",
+		When: func(s state.Observed) bool { return !s.Gates.Verified && s.Working },
+		Then: func(state.Observed) decision {
+			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonProving, verifyingMessage)
+		}},
+	{Name: "VerifySnapshot",
+		When: func(s state.Observed) bool { return !s.Gates.Verified },
+		Then: func(state.Observed) decision {
+			return withStatus(do(actionVerifySnapshot, backupsv1alpha1.ReasonProving, verifyingMessage))
+		}},
+}
+
+var (
+	actionRecordWait     = action{Name: "RecordWait", Do: (*reconcileContext).recordWait}
+	actionVerifySnapshot = action{Name: "VerifySnapshot", Do: (*reconcileContext).verifySnapshot}
+)
+
+// recordWait saves how long the restore has waited for other restores, which extends its deadline.
+func (rc *reconcileContext) recordWait(ctx context.Context) error {
+	waited := rc.State.Checkpoint.UnsavedWait.Truncate(time.Second)
+	rc.Checkpoint.WaitedSeconds += int64(waited / time.Second)
+	if err := rc.saveCheckpoint(ctx); err != nil {
+		return err
+	}
+	rc.Background.MarkRecorded(rc.Job.UID, waited)
+	return nil
+}
+
+func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
+	if !replaces(rc.State) {
+		return rc.verifySnapshotLive(ctx)
+	}
+	namespace, source, version := rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.EtcdVersion
+	login := loginOf(clusterspec.Changed(rc.Checkpoint))
+	cluster, unwritten, reviewer := rc.Cluster, rc.Checkpoint.Unwritten, rc.newReviewer()
+	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		live := rc.openListing(ctx, cluster)
+		defer live.close()
+		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx))
+		if p.Minor == "" {
+			p.Minor = database.MinorOf(version)
+		}
+		if unwritten {
+			p.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
+		}
+		found := report.Find(facts, live.Live)
+		if err == nil {
+			err = reviewer.review(ctx, facts, found)
+		}
+		return func(cp *checkpoint.Checkpoint) { cp.Proof, cp.Findings = &p, found }, err
+	})
+}
+
+// verifySnapshotLive also compares the values below the prefix.
+func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
+	order, version, reviewer := rc.syncOrder(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
+	order.Skip = reviewer.skip
+	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		e, err := rc.WriteBacks.Examine(ctx, order)
+		if err != nil {
+			return nil, err
+		}
+		if e.Proof.Minor == "" {
+			e.Proof.Minor = database.MinorOf(version)
+		}
+		found := report.Find(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
+		found.Scope = &e.Scope
+		return func(cp *checkpoint.Checkpoint) { cp.Proof, cp.Findings = &e.Proof, found }, reviewer.review(ctx, e.Facts, found)
+	})
+}
+
+// loginOf returns how the operator logs in to an EtcdCluster.
+func loginOf(cluster map[string]any) verifier.Login {
+	certificate, _, _ := unstructured.NestedString(cluster, "spec", "tls", "client", "operatorClientSecretRef", "name")
+	_, own, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "tls", "client", "certManager")
+	return verifier.Login{SecretName: members.RootSecret(cluster), CertificateSecretName: certificate, OwnCertificate: own}
+}
+
+// keyListing lists the keys of one live member. If it ends early, the report says so, and the verification does not fail.
+type keyListing struct {
+	Live report.Live
+	Keys etcd.Keys
+}
+
+// openListing connects to the member with the highest revision. It never fails: the report says what is missing.
+func (rc *reconcileContext) openListing(ctx context.Context, cluster *unstructured.Unstructured) *keyListing {
+	l := &keyListing{}
+	if cluster == nil {
+		l.Live.Error = "there is no live cluster"
+		return l
+	}
+	hosts, err := rc.members().MemberHosts(ctx, cluster)
+	if err != nil {
+		l.Live.Error = status.Brief(err.Error())
+		return l
+	}
+	answers := rc.members().AskRevisions(ctx, cluster, hosts)
+	id := members.ClusterID(cluster)
+	best := -1
+	l.Live.Error = "the cluster has no members"
+	for i, a := range answers {
+		switch {
+		case a.Error != "":
+			l.Live.Error = "no member answers; last error: " + a.Error
+		case a.ClusterID == id && (best < 0 || a.Revision > answers[best].Revision):
+			best = i
+		}
+	}
+	if best < 0 {
+		return l
+	}
+	config, err := rc.TLS(ctx, cluster)
+	if err == nil {
+		l.Keys, err = rc.Dialer.DialKeys(members.MemberTarget(hosts[best], config))
+	}
+	if err != nil {
+		l.Live.Error = status.Brief(err.Error())
+		return l
+	}
+	name, _, _ := strings.Cut(hosts[best], ".")
+	l.Live = report.Live{Member: name}
+	return l
+}
+
+// listTimeout bounds the listing, since a slow member would block all other restores.
+const listTimeout = 3 * time.Minute
+
+// All returns the keys. An error ends the list and is recorded in Live.
+func (l *keyListing) All(ctx context.Context) iter.Seq2[[]byte, error] {
+	if l.Keys == nil {
+		return nil
+	}
+	return func(yield func([]byte, error) bool) {
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		for key, err := range l.Keys.List(ctx) {
+			if err != nil {
+				l.Live.Error = status.Brief(fmt.Sprintf("the list of live keys ended early: %v", err))
+				return
+			}
+			l.Live.Keys++
+			if !yield(key, nil) {
+				return
+			}
+		}
+		l.Live.Revision = l.Keys.Revision()
+	}
+}
+
+func (l *keyListing) close() {
+	if l.Keys != nil {
+		_ = l.Keys.Close()
+	}
+}
