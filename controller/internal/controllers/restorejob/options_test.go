@@ -82,6 +82,15 @@ func TestOptionsThatChangeTheClusterAreValidated(t *testing.T) {
 	}
 }
 
+func TestStorageSizeMustFitInt64(t *testing.T) {
+	for size, valid := range map[string]bool{
+		"7Ei": true, "9e18": true, "8Ei": false, "9999Ei": false, "10E": false, "1e99": false, "99999999999999999999": false,
+	} {
+		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"storageSize":"` + size + `"}`)}, "")
+		require.Equal(t, valid, problem == nil, size)
+	}
+}
+
 func TestBusyRelease(t *testing.T) {
 	busy := func(reason string, age time.Duration, timeout *metav1.Duration) bool {
 		hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Timeout: timeout}}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -278,7 +279,8 @@ func validSize(s string) bool {
 		return false
 	}
 	size, err := resource.ParseQuantity(s)
-	return err == nil && size.CmpInt64(1<<20) >= 0
+	// ParseQuantity caps a size with a binary suffix at MaxInt64, so that value means overflow too.
+	return err == nil && size.CmpInt64(1<<20) >= 0 && size.CmpInt64(math.MaxInt64) < 0
 }
 
 func decodeTLS(o *decoded, value json.RawMessage) error {
