@@ -3,6 +3,7 @@ package restorejob
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -101,7 +102,7 @@ func (rc *reconcileContext) observeAPIServers(ctx context.Context) error {
 	return nil
 }
 
-// listAPIServers records the Pods of all control planes on the restored etcd. Pods that start later never saw the previous cluster.
+// listAPIServers records the Pods to restart. It skips control planes that were started after the restore, as after a migration.
 func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
 	list := &kamaji.Consumers{StartedAt: metav1.NewTime(rc.State.Now)}
 	_, controlPlanes, err := rc.finder().ControlPlanes(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
@@ -114,10 +115,15 @@ func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
 			list.Trouble = append(list.Trouble, status.Brief(fmt.Sprintf("%s/%s: %v",
 				controlPlanes[i].Namespace, controlPlanes[i].Name, err)))
 		}
+		// A Pod that has ended has no cache to lose, and evicting it starts no replacement.
+		pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
+			return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+		})
+		// Only whole control planes are skipped: a Pod that is not listed would count as the replacement of an evicted one.
+		if !slices.ContainsFunc(pods, rc.predatesRestore) {
+			continue
+		}
 		for j := range pods {
-			if phase := pods[j].Status.Phase; phase == corev1.PodSucceeded || phase == corev1.PodFailed {
-				continue // it has no cache to lose, and evicting it starts no replacement
-			}
 			if len(list.Pods) == maxAPIServerPods {
 				list.LeftOut++
 				continue
@@ -129,6 +135,14 @@ func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
 	}
 	rc.Checkpoint.Consumers = list
 	return rc.saveCheckpoint(ctx)
+}
+
+// predatesRestore reports whether a Pod needs a restart. One that was created after the recreated cluster cannot have seen the previous
+// one; both timestamps are the API server's, so the controller's clock does not matter. One from before the outcome is still restarted,
+// since it may be in a crash loop.
+func (rc *reconcileContext) predatesRestore(pod corev1.Pod) bool {
+	created := pod.CreationTimestamp.Time
+	return !created.After(rc.State.Cluster.CreatedAt) || created.Before(rc.State.Checkpoint.DecidedAt)
 }
 
 // evict evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal by a PodDisruptionBudget is retried later.
