@@ -65,8 +65,9 @@ func (r *Reconciler) init() {
 		Status: func(*backupsv1alpha1.Backup) statemachine.Status {
 			return statemachine.Status{Conditions: new([]metav1.Condition)}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{OnActionError: onActionError,
-			AfterStatusPatch: r.report},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
+			OnActionError: onActionError, AfterStatusPatch: r.report,
+		},
 	}
 }
 

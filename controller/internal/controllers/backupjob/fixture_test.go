@@ -37,17 +37,17 @@ type fixture struct {
 	now       time.Time
 	recorder  *events.FakeRecorder
 	r         *Reconciler
-	readErr   error // returned by Confirm
-	writeErr  error // returned by Takes
+	readErr   error // returned by CheckExists
+	writeErr  error // returned by CheckWritable
 	calls     calls // API calls of managers
 }
 
-// Confirm fakes a read from the object store.
+// CheckExists fakes a read from the object store.
 func (s *fixture) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
 	return s.readErr
 }
 
-// Takes fakes a write to the object store.
+// CheckWritable fakes a write to the object store.
 func (s *fixture) Takes(context.Context, string, location.Source) error { return s.writeErr }
 
 // newFixture creates a class, a strategy, credentials and a cluster with three ready voters.

@@ -50,8 +50,8 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob
 	o := observation{state: Observed{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
 	o.secrets = r.secretCache.For(r.APIReader, job.CreationTimestamp.Time, o.state.Now)
 	o.state.Snapshot.Name = backupstrategy.SnapshotName(job)
-	o.state.Application.Name, o.state.Application.Supported = job.Spec.ApplicationRef.Name,
-		backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
+	o.state.Application.Name = job.Spec.ApplicationRef.Name
+	o.state.Application.Supported = backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 	o.state.Backup.Name = job.Name
 	if !o.state.Application.Supported || o.state.Job.Deleting || job.Status.Phase == backupsv1alpha1.BackupJobSucceeded {
 		return o, nil
@@ -100,8 +100,8 @@ func jobFacts(job *backupsv1alpha1.BackupJob) JobFacts {
 	if job.Status.StartedAt != nil {
 		f.StartedAt = job.Status.StartedAt.Time
 	}
-	f.Claimed = meta.FindStatusCondition(job.Status.Conditions,
-		backupsv1alpha1.ConditionResolved) != nil // any driver may write Ready and Reconciling
+	// Any driver may write Ready and Reconciling, but only this one writes Resolved.
+	f.Claimed = meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
 	if c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && !job.Status.Phase.Terminal() {
 		f.Blocker = c.Reason + ": " + c.Message
 	}
@@ -203,8 +203,8 @@ func (r *Reconciler) observeClass(ctx context.Context, job *backupsv1alpha1.Back
 	}
 	o.entry, f.Strategy = entry, entry.StrategyRef.Name
 	if !backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
-		f.State, f.Kind = UnsupportedStrategy,
-			fmt.Sprintf("kind %q of group %q", entry.StrategyRef.Kind, ptr.Deref(entry.StrategyRef.APIGroup, ""))
+		f.State = UnsupportedStrategy
+		f.Kind = fmt.Sprintf("kind %q of group %q", entry.StrategyRef.Kind, ptr.Deref(entry.StrategyRef.APIGroup, ""))
 		return nil
 	}
 	if f.InvalidName = len(validation.IsDNS1123Subdomain(f.Strategy)) > 0; f.InvalidName {

@@ -58,8 +58,9 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 }
 
 // application returns the object that templates see. It is nil if there is none, or if the cluster exists and they need only names.
-func (r *Reconciler) application(ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey,
-	o *observation) (map[string]any, error) {
+func (r *Reconciler) application(
+	ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation,
+) (map[string]any, error) {
 	if o.cluster != nil && location.NeedsOnlyNames(o.strategy) {
 		return nil, nil
 	}

@@ -117,7 +117,7 @@ func (r *Reconciler) limits() Limits {
 	}
 }
 
-// StartedBy returns a job and the driver that started it.
+// Begun returns a job and the driver that started it. The Cozystack guard calls it through an optional interface.
 func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
 	job := &backupsv1alpha1.BackupJob{}
 	if r.Get(ctx, key, job) != nil || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {

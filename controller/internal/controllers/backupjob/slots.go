@@ -61,10 +61,11 @@ func (s *slots) countLocked(own types.NamespacedName, cached []etcdv1alpha2.Etcd
 // fastSlots returns how many slots slow snapshots cannot take: a fifth, and at least one if the limit is two or more.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
+type listFunc func() ([]etcdv1alpha2.EtcdSnapshot, error)
+
 // reserve takes a slot unless the limit is reached. It calls list under the mutex: an older list could miss a snapshot whose reservation a
 // concurrent count has just dropped.
-func (s *slots) reserve(own types.NamespacedName, limit int, now time.Time, list func() ([]etcdv1alpha2.EtcdSnapshot, error)) (bool,
-	error) {
+func (s *slots) reserve(own types.NamespacedName, limit int, now time.Time, list listFunc) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cached, err := list()

@@ -56,11 +56,11 @@ func (r *Reconciler) reserve(ctx context.Context, own types.NamespacedName, o *o
 	if !ok || err != nil || o.state.Limits.MaxPerStore == 0 {
 		return ok, err
 	}
-	ok, err = r.stores.at(o.state.Queue.Store).reserve(own, o.state.Limits.MaxPerStore, o.state.Now,
-		func() ([]etcdv1alpha2.EtcdSnapshot, error) {
-			all, err := list()
-			return snapshotsTo(o.state.Queue.Store, all), err
-		})
+	endpoint := o.state.Queue.Store
+	ok, err = r.stores.at(endpoint).reserve(own, o.state.Limits.MaxPerStore, o.state.Now, func() ([]etcdv1alpha2.EtcdSnapshot, error) {
+		all, err := list()
+		return snapshotsTo(endpoint, all), err
+	})
 	if !ok || err != nil {
 		r.slots.release(own)
 	}

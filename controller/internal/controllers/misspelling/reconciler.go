@@ -51,8 +51,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return false
 	})
 	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
-	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").For(&backupsv1alpha1.Plan{},
-		builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
+	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").
+		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
 	return errors.Join(ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)),
 		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.plan)), r.watchAnnotations(mgr))
 }
@@ -76,8 +76,8 @@ func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 	after := job.DeepCopy()
 	after.Status.Phase, after.Status.CompletedAt, after.Status.Message = backupsv1alpha1.BackupJobFailed, &now, advice
-	status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s",
-		advice)
+	conditions := status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}
+	conditions.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s", advice)
 	_, err = status.Patch(ctx, r.Client, job, after)
 	if apierrors.IsConflict(err) { // the newer version triggers another reconcile
 		err = nil

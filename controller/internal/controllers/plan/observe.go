@@ -46,9 +46,9 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if lost := supersededRun(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
 		s.Due, s.Missed = time.Time{}, lost
 	}
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil &&
-		c.Reason == backupsv1alpha1.ReasonRetrying {
-		s.LastError = c.Message
+	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready != nil && ready.Reason == backupsv1alpha1.ReasonRetrying {
+		s.LastError = ready.Message
 	}
 	if !s.Due.IsZero() {
 		s.Job, s.Jitter = jobName(plan.Name, s.Due), ticks.jitter(plan.UID, s.Due)
@@ -124,7 +124,7 @@ func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now ti
 	case !next.After(now):
 		from = next.Add(-time.Nanosecond)
 	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.After(now)):
-		from = now // any other future time was announced with a wrong clock
+		from = now // unless edited, a future time other than the next tick was announced with a wrong clock
 	}
 	if from.After(handled) {
 		return from
@@ -152,8 +152,8 @@ func isRunOf(j *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
 	return named || metav1.IsControlledBy(j, plan)
 }
 
-// observeRuns finds the job of the due tick, and any earlier run or restore in progress. It returns the latest past tick that has a job,
-// which is complete and needed only if a tick was missed.
+// observeRuns finds the job of the due tick, and any earlier run or restore in progress. If a tick was missed, it also returns the latest
+// past tick that has a job.
 func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (last time.Time, err error) {
 	jobs, err := r.jobs(ctx, plan.Namespace, s)
 	if err != nil {

@@ -53,8 +53,9 @@ type backupInfo struct {
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
 	p := &reconcileContext{Reconciler: r, plan: plan}
-	s := Observed{Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(),
-		Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef)}
+	s := Observed{
+		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
+	}
 	if s.Deleting || !s.Supported {
 		return s, p, nil
 	}

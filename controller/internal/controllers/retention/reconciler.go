@@ -53,8 +53,9 @@ func (r *Reconciler) init() {
 		Status: func(*backupsv1alpha1.Plan) statemachine.Status {
 			return statemachine.Status{Conditions: new([]metav1.Condition)}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{UpdateStatus: updateStatus,
-			AfterStatusPatch: r.report},
+		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
+			UpdateStatus: updateStatus, AfterStatusPatch: r.report,
+		},
 	}
 }
 
