@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ type Refusal struct{ Reason, Message string }
 
 // Refuse formats a refusal.
 func Refuse(reason, format string, args ...any) *Refusal {
-	return Refuse(reason, format, args...)
+	return &Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 // RefuseIfTerminal turns a terminal fault into a refusal with a prefix, such as the field name. Other errors are returned unchanged.
