@@ -1,9 +1,10 @@
-# Values of the quick-start chart: one release called etcd with a tenant's etcd and the controller. Platforms install the two charts apart.
+# Values of the quick-start chart: one release called etcd with a tenant's etcd and the controller.
+# Platforms install the two charts separately.
 #
 # @accept etcd-controller Values for charts/etcd-controller.
 # @accept etcd Values for charts/etcd.
-# @accept global Helm's own.
-# @accept x-* Whatever begins with x-: a place for YAML anchors that other values refer to; ignored.
+# @accept global Helm's global values.
+# @accept x-* Keys that start with x- can hold YAML anchors; ignored.
 
 # Which of the two charts to install.
 # @required

@@ -1,6 +1,4 @@
-{{- /*
-Renders no object. A chart that is switched off is deleted by the upgrade, and with the tenant's goes the data; its own checks are not rendered then.
-*/}}
+{{- /* Renders no object. Disabling the etcd chart deletes its objects and the data, and its own checks no longer run. */}}
 {{- if and .Release.IsUpgrade (not .Values.install.etcd) (.Capabilities.APIVersions.Has "etcd-operator.cozystack.io/v1alpha2/EtcdCluster") }}
 {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace "etcd" }}
 {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $cluster) .Release.Name }}

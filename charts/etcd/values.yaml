@@ -1,16 +1,16 @@
-# Values of a tenant's etcd. values.schema.json and the table in README.md are generated from this file; see hack/chartdocs for what the @ lines mean.
+# Values of a tenant's etcd. hack/chartdocs generates values.schema.json and the tables in README.md from this file and its @ lines.
 #
 # @checked
-# @accept _cluster What the platform tells every application: `cluster-domain`, `cpu-allocation-ratio` and `scheduling.globalAppTopologySpreadConstraints` are read, the rest is ignored. The last is YAML in a string, and reaches the members' `topologySpreadConstraints` with a selector for members only.
-# @accept _namespace What the platform tells about the tenant; ignored.
-# @accept global Helm's own; ignored.
-# @accept x-* Whatever begins with x-: a place for YAML anchors that other values refer to; ignored.
-# @accept enabled The condition by which a parent chart takes this one or leaves it; Helm reads it there, here it is ignored.
-# @accept schedulingClass The nodes that Cozystack's scheduler gives an application; its webhook reads that from the application itself, here it is ignored.
-# @accept backup The backup block of the former chart, so that releases which still carry it keep working; ignored. Backups are BackupJob and Plan objects.
+# @accept _cluster Values that Cozystack passes to every application. The chart reads `cluster-domain`, `cpu-allocation-ratio` and `scheduling.globalAppTopologySpreadConstraints`, a YAML string that becomes the members' `topologySpreadConstraints`.
+# @accept _namespace Values that Cozystack passes for the tenant; ignored.
+# @accept global Helm's global values; ignored.
+# @accept x-* Keys that start with x- can hold YAML anchors; ignored.
+# @accept enabled The condition of a parent chart's dependency; ignored.
+# @accept schedulingClass Read by Cozystack's scheduler from the application; ignored.
+# @accept backup The backup settings of Cozystack's previous chart; ignored. Use BackupJobs and Plans.
 
 # @section Common
-# etcd version to run, X.Y.Z. The operator takes the image from its own repository under this tag.
+# etcd version, X.Y.Z. It is the tag of the image; the operator chooses the repository.
 # @required
 version: "3.6.11"
 
@@ -19,15 +19,17 @@ version: "3.6.11"
 # @required
 size: 4Gi
 
-# StorageClass of the volumes. Empty means the cluster's default class; "-" means explicitly no class, for volumes that are made by hand. Another class takes a StorageMigration, which `gitops.enabled` proposes by itself.
+# StorageClass of the volumes. Empty means the default class; "-" means no class, for manually created volumes. Changing it requires a
+# StorageMigration, which is proposed automatically with `gitops.enabled`.
 # @schema {"maxLength": 253}
 storageClass: ""
 
-# Number of members: 1, 3, 5 or 7. An even number survives no more failures than the odd one below it. 0 parks a running cluster: members stop, the data of the last one stays.
+# Number of members: 1, 3, 5 or 7. 0 scales a running cluster to zero and keeps the data of its last member.
 # @required
 replicas: 3
 
-# Resources of each member, as limits. Memory is requested in full, CPU divided by the platform's `cpu-allocation-ratio` (10 where the platform names none).
+# Resource limits of each member. The memory request equals the limit. The CPU request is the limit divided by the platform's
+# `cpu-allocation-ratio` (default 10).
 resources:
   # CPU limit.
   # @type quantity
@@ -36,26 +38,34 @@ resources:
   # @type quantity
   memory: 512Mi
 
-# What becomes of an upgrade that changes version, resources, quota or size. Manual: the controller of this project proposes an EtcdOpsRequest for each, and brings it to the running members once somebody approves it. Automatic: it does so by itself, one member after the other. Off: running members keep what they have. Empty means Automatic for a new etcd; a running one keeps what it has, which is Manual where nothing ever said it. Argo CD cannot look at a running one: there, empty is always Automatic.
+# How changes of version, resources, quota and size reach running members. `Automatic`: by a rolling update. `Manual`: the controller
+# proposes an EtcdOpsRequest for each change, and waits for approval. `Off`: running members are not changed. If empty, a new cluster
+# is `Automatic`, and an existing one keeps its policy (`Manual` if it has none). Under Argo CD, which cannot read the cluster when it
+# renders, empty always means `Automatic`.
 changes: ""
 
 # With `replicas: 1`, allow the controller to restart and defragment the only member, which makes etcd unavailable meanwhile.
 # Without it, changes of version, resources and quota are not rolled out, and scheduled defragmentation is refused.
 allowDowntime: false
 
-# Affinity of the member Pods, set verbatim in place of the default, which prefers to spread members over nodes (`kubernetes.io/hostname`) and zones (`topology.kubernetes.io/zone`) and never leaves one Pending; `{podAntiAffinity: {}}` asks for no spreading. The operator applies it when it makes a Pod; running members stay where they are until an EtcdOpsRequest `Restart`.
+# Affinity of the member Pods. It replaces the default, a soft anti-affinity across nodes (`kubernetes.io/hostname`) and zones
+# (`topology.kubernetes.io/zone`); `{podAntiAffinity: {}}` disables spreading. It applies to new Pods; use an EtcdOpsRequest of type
+# `Restart` for running members.
 # @type affinity
 affinity: {}
 
-# How long the operator waits for the first member, and later for each change, in seconds (60 to 86400). A first member that is not up by then is given up for good, so this leaves time for a cloud to add a node and a volume. Empty (null) means the operator's own 600.
+# Seconds that the operator waits for the first member, and for each later change (60 to 86400). It abandons a cluster whose first
+# member misses the deadline, so allow time to provision a node and a volume. null means the operator's default of 600.
 progressDeadlineSeconds: 1800
 
-# Secrets in the release's namespace with the credentials of the registry that the operator takes etcd's image from, as `[{name: …}]`.
+# Image pull Secrets for the etcd image, as `[{name: …}]`.
 # @schema {"items": {"type": "object", "required": ["name"], "properties": {"name": {"type": "string", "minLength": 1}}, "additionalProperties": false}}
 imagePullSecrets: []
 
 # @section Storage quota and names
-# Size at which etcd refuses writes, in bytes or as a quantity. Empty means `size` less 512 MiB for etcd's log, at least half of `size`, at most 8 GiB; a running cluster whose quota is larger keeps it. More than `size` is refused, and so is less than 1Mi. Never set it below what the database takes: the next member that is made would stop the writes to all.
+# Database size at which etcd refuses writes, between 1Mi and `size`. Empty means `size` minus 512 MiB for etcd's log, at least half of
+# `size` and at most 8 GiB; a running cluster with a larger quota keeps it. Never set it below the current database size: the next new
+# member would stop all writes.
 # @type quantity
 # @optional
 quotaBackendBytes: ""
@@ -64,43 +74,45 @@ quotaBackendBytes: ""
 # @schema {"maxLength": 200}
 clusterDomain: ""
 
-# Defragmentation by the controller of this project, one member after the other, the leader last: free pages of the database go back to the volume, and etcd takes writes again that stopped at its quota.
+# Scheduled defragmentation, one member at a time and the leader last. It returns free pages to the volume, and clears a NOSPACE alarm.
 defragment:
-  # When the controller looks whether it is worth it, as five fields of cron in UTC, such as `0 * * * *`; `CRON_TZ=Europe/Berlin` before them names a zone. Each etcd has its turn up to half an hour later. Empty means never.
+  # When to check whether defragmentation is needed: a cron expression in UTC, such as `0 * * * *`. The prefix `CRON_TZ=Europe/Berlin`
+  # sets a time zone. Each etcd is delayed by up to 30 minutes. Empty means never.
   schedule: ""
-  # How much must be free in a member's file.
+  # Defragment if at least this much of a member's database file is unused.
   # @type quantity
   free: 200Mi
-  # Where the file has grown to this percentage (1 to 100) of the quota, a twentieth of it will do.
+  # Once the file has reached this percentage of the quota (1 to 100), unused space of 5% of the quota is enough.
   full: 80
 
 # @section Certificates
-# Lifetimes and keys of the certificates that cert-manager makes.
+# Lifetimes and keys of the certificates that cert-manager issues.
 # @required
 certificates:
-  # The two authorities, one for clients and one for peers. Their keys are never replaced by a renewal.
+  # The client CA and the peer CA. A renewal keeps their keys.
   # @required
   ca:
-    # Lifetime. A change re-issues both authorities with their present keys.
+    # Lifetime. A change reissues both CAs with their current keys.
     # @type duration
     # @required
     duration: 87600h
-    # How long before the end to renew. Empty means a third of the lifetime. No leaf may live longer than this, so that none outlives its authority.
+    # How long before expiry to renew. Empty means a third of the lifetime. It must be at least `leaf.duration`, so that no certificate
+    # outlives its CA.
     # @type duration
     # @optional
     renewBefore: ""
-  # The server, peer and client certificates. Each renewal makes a new key.
+  # The server, peer and client certificates. Each renewal generates a new key.
   # @required
   leaf:
     # Lifetime.
     # @type duration
     # @required
     duration: 2160h
-    # How long before the end to renew. Empty means a third of the lifetime.
+    # How long before expiry to renew. Empty means a third of the lifetime.
     # @type duration
     # @optional
     renewBefore: 720h
-  # Keys of all five certificates. A change would re-key the authorities, so it is refused on a running cluster.
+  # Key type of all five certificates. It cannot be changed on a running cluster, because that would replace the CA keys.
   # @required
   privateKey:
     # RSA or ECDSA.
@@ -111,10 +123,10 @@ certificates:
     size: 4096
 
 # @section Kamaji
-# The DataStore, a cluster-scoped object by which Kamaji finds this etcd.
+# The cluster-scoped DataStore through which Kamaji uses this etcd.
 # @required
 dataStore:
-  # Whether to make it.
+  # Create the DataStore.
   # @required
   enabled: true
   # Its name, unique in the Kubernetes cluster, at most 63 characters, because Kamaji labels its Pods with it. Empty means the release's namespace.
@@ -127,27 +139,31 @@ dataStore:
   precreateSecrets: null
 
 # @section GitOps
-# The EtcdCluster by way of an Etcd of `gitops.cozy-etcd.io`, whose changes reach running members one by one: docs/gitops.md.
+# GitOps mode: the release contains an Etcd (`gitops.cozy-etcd.io`), and the controller manages the EtcdCluster. See
+# docs/guides/gitops.md.
 gitops:
-  # Make the Etcd in place of the EtcdCluster, which the controller of this project then makes and changes. A running one goes on as it is, and stays when the release goes.
+  # Render an Etcd instead of the EtcdCluster. A running cluster is adopted without a restart.
   enabled: false
-  # What becomes of the EtcdCluster and its data when the release goes: Keep or Delete.
+  # Whether the EtcdCluster and its data are deleted with the release: `Keep` or `Delete`.
   deletionPolicy: Keep
-  # For Argo CD, which cannot look whether a running EtcdCluster is safe: true for the first sync with `enabled` leaves it in the release and marks it, false from the second on.
+  # To enable GitOps mode for a running cluster under Argo CD: set `true` for the first sync, which protects the EtcdCluster from
+  # pruning, and `false` afterwards.
   handOver: false
-  # The BackupClass that keeps the data while another `storageClass` makes the etcd anew. Empty means the only one for etcds.
+  # The BackupClass that stores the data while a `storageClass` change recreates the cluster. May be empty if only one class covers
+  # etcd.
   backupClassName: ""
 
 # @section Platform
-# What Cozystack shows and watches of an application. Each object is made only where the cluster serves its kind.
+# Objects for Cozystack's dashboard and monitoring. Each is created only if the cluster serves its kind.
 platform:
-  # The WorkloadMonitor, by which the dashboard knows how many members are up.
+  # The WorkloadMonitor, which shows the ready members in the dashboard.
   workloadMonitor: true
-  # The Role by which the people of a tenant, and of those above it, see the WorkloadMonitor and the Service in the dashboard. Only in namespaces that begin with `tenant-`.
+  # The Role that lets users of this tenant and its parents see the WorkloadMonitor and the Service. Only in namespaces that start with
+  # `tenant-`.
   dashboard: true
   # The VMPodScrape, which collects the members' metrics.
   scrape: true
-  # The PrometheusRule, with alerts for what the scrape collects; docs/alerts.md says what to do about each.
+  # The PrometheusRule with alerts on those metrics. The runbooks are in docs/alerts.md.
   alerts: true
-  # A VerticalPodAutoscaler that sets the requests of members as they are made, in place of `resources`.
+  # A VerticalPodAutoscaler that sets the requests of new member Pods, overriding `resources`.
   verticalPodAutoscaler: false

@@ -1,6 +1,7 @@
-# Makes an object in S3 restorable whose Backup is gone, as with the Kubernetes cluster that it was in. Only an administrator may write it: a restore trusts it.
+# A Backup for a snapshot in S3 whose Backup object was lost. Prefer `etcd-controller import`, which creates these for a whole bucket.
+# Only an administrator may create it, because a restore trusts it.
 #
-# The object still has to lie where the strategy writes for this namespace and application. Its name is free.
+# The snapshot must be under the strategy's prefix for this namespace and application. Its file name does not matter.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: Backup
 metadata:
@@ -14,7 +15,7 @@ spec:
     apiGroup: strategy.backups.cozystack.io
     kind: Etcd
     name: etcd-s3
-  # When the snapshot was taken, for people.
+  # When the snapshot was taken; informational.
   takenAt: "2026-01-01T00:00:00Z"
   driverMetadata:
     etcd.aenix.io/endpoint: http://s3.object-store.svc:8333
@@ -24,4 +25,4 @@ status:
   phase: Ready
   artifact:
     uri: s3://etcd-backups/example/tenant-a/etcd/before-upgrade-42057cef.db
-    # What the former Backup said, if anybody kept it: sizeBytes, and checksum as sha256:<hex>. Without them the object has to pass by etcd's own hash.
+    # If known, add sizeBytes and checksum (sha256:<hex>). Without them, only etcd's own hash is verified.

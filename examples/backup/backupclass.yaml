@@ -1,10 +1,10 @@
-# What tenants name in their jobs and plans. Cluster-scoped, written by an administrator.
+# The class that tenants refer to in BackupJobs and Plans. Cluster-scoped, and written by an administrator.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: BackupClass
 metadata:
   name: etcd-s3
 spec:
-  # The first row whose application matches is taken; an application without a row cannot be backed up with this class.
+  # The first entry that matches the application is used. Applications without an entry cannot use this class.
   strategies:
     - application:
         apiGroup: apps.cozystack.io
@@ -19,8 +19,8 @@ spec:
         endpoint: http://s3.object-store.svc:8333
         bucket: etcd-backups
         region: us-east-1
-        # Which old Backups go, and how the runs of many Plans are spread: see docs/backup.md. Nothing goes without such a rule.
+        # Optional, see docs/reference/class-parameters.md. Without a retention rule, no Backup is deleted.
         # retention.maxCount: "14"
         # schedule.window: 2h
-        # How RestoreJobs restore that do not say it themselves: see docs/restore.md.
+        # The default method of RestoreJobs.
         # restore.method: Live

@@ -1,6 +1,6 @@
 # A BackupJob every night. Times are UTC, whatever zone anything runs in, unless the schedule begins with one, as in
 # "CRON_TZ=Europe/Berlin 30 2 * * *". A run that could not start within five minutes is skipped, and so is one that falls
-# due while a restore is under way.
+# due while a restore is in progress.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: Plan
 metadata:

@@ -1,4 +1,4 @@
-# What would the restore of this Backup change? Nothing is touched; the answer is in ConfigMap what-if-report:
+# Reports what a restore of this Backup would change, and changes nothing. The report is in ConfigMap what-if-report:
 #   kubectl get configmap what-if-report -o jsonpath='{.data.report\.txt}'
 apiVersion: backups.cozystack.io/v1alpha1
 kind: RestoreJob

@@ -1,5 +1,5 @@
-# Puts the data of a Backup back in place. The etcd of this namespace is deleted and made again from the snapshot: what was
-# written after the snapshot is lost, and clients are without etcd for the time that it takes to start.
+# Restores a Backup in place. The EtcdCluster is deleted and recreated from the snapshot. Writes after the snapshot are lost, and etcd
+# is unavailable until the new cluster has started.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: RestoreJob
 metadata:
@@ -7,7 +7,7 @@ metadata:
 spec:
   backupRef:
     name: before-upgrade
-  # May be left out: only the application that the Backup was taken from is accepted.
+  # Optional. It must be the application that the Backup was taken from.
   targetApplicationRef:
     apiGroup: apps.cozystack.io
     kind: Etcd
@@ -15,7 +15,7 @@ spec:
   options:
     # How long the whole restore may take.
     restoreTimeoutSeconds: 1800
-    # A Backup of the live cluster is taken first, and the restore goes back to it if the restored cluster fails. This is the default.
+    # Back up the running cluster first, and roll back to it if the restored cluster fails. This is the default.
     safetySnapshot: true
-    # How long the former members' volumes outlive the restore. Without it they are reclaimed at once.
+    # How long to keep the previous members' volumes. By default, they are reclaimed immediately.
     keepOldVolumes: 72h

@@ -1,4 +1,4 @@
-# Where snapshots of etcd go. Cluster-scoped, written by an administrator.
+# Where etcd snapshots are stored. Cluster-scoped, written by an administrator.
 #
 # Every string is a Go template over .Application (the application object; metadata.name and metadata.namespace are always
 # there) and .Parameters (from the BackupClass). A key that does not exist is an error, never an empty string.
@@ -11,7 +11,7 @@ spec:
     destination:
       s3:
         # With scheme, without a path. The etcd operator, its snapshot Job and a restored member reach the store at this
-        # address, and trust it with the roots of their images: there is no place for a private CA.
+        # address, and verify it with the root certificates of their images. A private CA is not supported.
         endpoint: "{{ .Parameters.endpoint }}"
         bucket: "{{ .Parameters.bucket }}"
         # A prefix that no other cluster has; it ends in a slash, so that "acme" is never the beginning of "acme-prod".
@@ -20,6 +20,6 @@ spec:
         region: "{{ .Parameters.region }}"
         # True for most stores that are not AWS.
         forcePathStyle: true
-        # In the tenant's namespace. It must stay while a restored cluster lives: its first member reads it at each start.
+        # A Secret in the tenant's namespace. Keep it after a restore: the first member needs it until its Pod is replaced.
         credentialsSecretRef:
           name: etcd-backup-credentials

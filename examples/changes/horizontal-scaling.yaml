@@ -1,4 +1,4 @@
-# Three members become five, or five become three, with the quorum kept. Write the number into the release, too.
+# Scales between three and five members without losing quorum. Set replicas in the release to the same number.
 apiVersion: ops.cozy-etcd.io/v1alpha1
 kind: EtcdOpsRequest
 metadata:

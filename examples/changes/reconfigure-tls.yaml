@@ -1,4 +1,5 @@
-# Makes the etcd anew with certificates from other Secrets. This deletes nothing: its message says for how long etcd would be away, and the command that lets it go.
+# Recreates the cluster with certificates from other Secrets. It changes nothing until you confirm: its status shows the estimated
+# downtime and the command.
 apiVersion: ops.cozy-etcd.io/v1alpha1
 kind: EtcdOpsRequest
 metadata:
@@ -17,4 +18,4 @@ spec:
       peer:
         secretRef:
           name: etcd-peer-other
-  backupClassName: etcd-s3 # where a copy of the data is kept
+  backupClassName: etcd-s3 # stores the data while the cluster is recreated

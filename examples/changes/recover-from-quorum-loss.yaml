@@ -1,4 +1,5 @@
-# Too few members are left for a quorum. This deletes nothing: its message names the member that has the most, and the command that lets it go.
+# Recovers from the loss of quorum. It changes nothing until you confirm: its status shows the member with the newest data and the
+# command.
 apiVersion: ops.cozy-etcd.io/v1alpha1
 kind: EtcdOpsRequest
 metadata:
@@ -7,4 +8,4 @@ spec:
   clusterRef:
     name: etcd
   type: RecoverFromQuorumLoss
-  backupClassName: etcd-s3 # where a copy of what is left is kept
+  backupClassName: etcd-s3 # stores the surviving member's data

@@ -1,4 +1,5 @@
-# Gives etcd's root another password, in etcd and in the Secret that spec.auth of the EtcdCluster names: here, etcd-root. The controller may write that one Secret only by this Role.
+# Rotates etcd's root password, in etcd and in the Secret that the EtcdCluster's spec.auth names (here etcd-root). The Role allows the
+# controller to update that one Secret.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,5 @@
-# Brings the members onto volumes of another StorageClass. This deletes nothing: its message says for how long etcd would be away, and the command that lets it go.
+# Migrates the cluster to another StorageClass. It changes nothing until you confirm: its status shows the estimated downtime and the
+# command.
 apiVersion: ops.cozy-etcd.io/v1alpha1
 kind: EtcdOpsRequest
 metadata:
@@ -10,4 +11,4 @@ spec:
   storageMigration:
     storageClassName: fast
     # size: 4Gi # may be smaller than before
-  backupClassName: etcd-s3 # where a copy of the data is kept
+  backupClassName: etcd-s3 # stores the data while the cluster is recreated

@@ -1,8 +1,8 @@
-# After `version` of the release was changed: brings it to the running members, one by one.
+# Rolls out the release's new `version` to one member at a time.
 apiVersion: ops.cozy-etcd.io/v1alpha1
 kind: EtcdOpsRequest
 metadata:
-  name: version-3-6-16 # another one for each request
+  name: version-3-6-16 # unique for each request
 spec:
   clusterRef:
     name: etcd

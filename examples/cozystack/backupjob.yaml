@@ -1,4 +1,4 @@
-# One backup with the class that each Cozystack has. Nothing else is to be set up: bucket and credentials are the platform's.
+# One backup with Cozystack's default class, which uses the platform's bucket and credentials.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: BackupJob
 metadata:

@@ -4,7 +4,7 @@ kind: Namespace
 metadata:
   name: cozy-etcd-system
   labels:
-    # Tenants let in what comes from the platform's own namespaces.
+    # Tenants' network policies allow traffic from the platform's namespaces.
     cozystack.io/system: "true"
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
@@ -22,7 +22,7 @@ spec:
         kind: GitRepository
         name: cozy-etcd
         namespace: cozy-system
-  # Its Pods are ready once they can work, which may take longer than the installation: the etcd-operator has to be there, for example.
+  # The Pods become ready only after the etcd-operator is installed, which may be later.
   install:
     disableWait: true
   upgrade:
@@ -33,6 +33,6 @@ spec:
     podLabels:
       policy.cozystack.io/allow-to-apiserver: "true"
     crds:
-      install: false # Cozystack has brought them
+      install: false # Cozystack installs them
     controller:
-      plans: false # Cozystack's backup-controller makes the BackupJobs of Plans
+      plans: false # Cozystack's backup-controller creates the BackupJobs of Plans

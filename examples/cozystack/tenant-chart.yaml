@@ -1,12 +1,12 @@
-# Gives the tenants whose namespace has the label cozy-etcd.io/tenant-chart=enabled the chart of this project in place of
-# Cozystack's own. Each upgrade of the platform writes their HelmRelease anew, always with Cozystack's chart; the API server
-# puts ours in its place each time. Needs Kubernetes 1.36, or 1.34 with MutatingAdmissionPolicy switched on and v1beta1 below.
+# Replaces Cozystack's etcd chart with charts/etcd in namespaces labeled cozy-etcd.io/tenant-chart=enabled. Each platform upgrade
+# rewrites the HelmRelease with Cozystack's chart, and this policy replaces it again. Requires Kubernetes 1.36, or 1.34 with
+# MutatingAdmissionPolicy enabled and v1beta1 below.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
   name: etcd-tenant-chart.cozy-etcd.io
 spec:
-  # An error here would stop the upgrade of the whole tenant. Without the policy it only gets Cozystack's chart back.
+  # Fail would block the upgrade of the whole tenant. With Ignore, an error only reverts it to Cozystack's chart.
   failurePolicy: Ignore
   reinvocationPolicy: Never
   matchConstraints:

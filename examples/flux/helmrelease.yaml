@@ -4,24 +4,24 @@ kind: HelmRelease
 metadata:
   name: etcd
 spec:
-  # The chart insists on the name etcd. Give no targetNamespace: Flux would put it in front of the name.
+  # The release must be named etcd. Do not set targetNamespace, which Flux would prepend to the name.
   releaseName: etcd
   interval: 5m
   chart:
     spec:
       chart: charts/etcd
-      # Each commit of the source counts. By default one that leaves the chart's version as it is changes nothing here.
+      # Upgrade on every commit. By default, Flux upgrades only when the chart's version changes.
       reconcileStrategy: Revision
       sourceRef:
         kind: GitRepository
-        name: cozy-etcd # make it first: examples/README.md has one
-  # Flux before 2.7 knows no strategy: leave out install and upgrade there.
+        name: cozy-etcd # create it first; see examples/README.md
+  # Before Flux 2.7, omit install and upgrade.
   install:
     strategy:
       name: RetryOnFailure
   upgrade:
-    # Retrying is harmless. Remediation is not: it would roll back an etcd whose members are merely slow, or even uninstall
-    # it, and then no restore starts. Neither should force be set, unless Flux applies server-side.
+    # Retries are safe. Do not use remediation: it would roll back or uninstall an etcd whose members are only slow, and restores
+    # refuse such a release. Do not set force either, unless Flux uses server-side apply.
     strategy:
       name: RetryOnFailure
   values:

@@ -1,4 +1,5 @@
-# The tenant chart through Flux, whose release is Ready only once every member runs with what the release says. It needs helm-controller v1.5.0 or later.
+# The tenant chart through Flux. The release is Ready only after the rolling update has reached every member. Requires helm-controller
+# v1.5.0 or later.
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata:
@@ -6,7 +7,7 @@ metadata:
 spec:
   releaseName: etcd
   interval: 5m
-  # Members restart one by one, and wait for those of other tenants.
+  # Members restart one at a time, and may wait for the rolling updates of other tenants.
   timeout: 30m
   chart:
     spec:
@@ -14,7 +15,7 @@ spec:
       reconcileStrategy: Revision
       sourceRef:
         kind: GitRepository
-        name: cozy-etcd # make it first: examples/README.md has one
+        name: cozy-etcd # create it first; see examples/README.md
   install:
     strategy:
       name: RetryOnFailure
@@ -30,7 +31,7 @@ spec:
         status.conditions.exists(c, c.type == 'MembersCurrent' && c.observedGeneration == metadata.generation && c.status == 'True')
         && (has(status.readyMembers) ? status.readyMembers : 0) == spec.replicas
   values:
-    # With Manual, the release would wait for a person.
+    # With Manual, the release would wait for approval.
     changes: Automatic
     replicas: 3
     size: 10Gi

@@ -1,4 +1,4 @@
-# A tenant's etcd that follows Git through Argo CD. Its name is that of the release, which the chart insists on.
+# A tenant's etcd in GitOps mode with Argo CD. The Application's name is the release name, which must be etcd.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -14,7 +14,7 @@ spec:
       valuesObject:
         gitops:
           enabled: true
-          # Only for the first sync of an etcd whose EtcdCluster lacks Prune=false: true. Take it out again with the next commit.
+          # Set this only for the first sync of a running cluster that lacks Prune=false, and remove it in the next commit.
           handOver: false
         version: 3.6.11
         replicas: 3

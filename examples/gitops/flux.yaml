@@ -1,4 +1,4 @@
-# A tenant's etcd that follows Git through Flux: each commit of these values reaches its running members one by one.
+# A tenant's etcd in GitOps mode with Flux. Each commit is rolled out to one member at a time.
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata:
@@ -14,7 +14,7 @@ spec:
       reconcileStrategy: Revision
       sourceRef:
         kind: GitRepository
-        name: cozy-etcd # make it first: examples/README.md has one
+        name: cozy-etcd # create it first; see examples/README.md
   install:
     strategy:
       name: RetryOnFailure

@@ -3,16 +3,16 @@ version: "3.6.11"
 replicas: 3
 # The volume of each member. It can grow later and never shrink; a restore needs about twice the snapshot's size free.
 size: 20Gi
-# etcd waits for the disk at each write: take the fastest class there is. It cannot be changed afterwards.
+# Every write waits for the disk, so choose the fastest class. Changing it later requires a migration.
 storageClass: fast
-# Limits of each member. The memory is requested in full, of the CPU a part.
+# Limits of each member. Memory is requested in full, and CPU in part.
 resources:
   cpu: "2"
   memory: 4Gi
-# Looks every hour whether the members have space to give back.
+# Check every hour whether defragmentation would free enough space.
 defragment:
   schedule: "0 * * * *"
-# Replaces the chart's default, which only prefers different nodes, by a rule: never two members on one node.
+# Require a separate node for each member. The chart's default only prefers it.
 affinity:
   podAntiAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:

@@ -176,7 +176,7 @@ func TestResources(t *testing.T) {
 		"_cluster: {cpu-allocation-ratio: \"-10\"}": "_cluster.cpu-allocation-ratio",
 		"_cluster: {cpu-allocation-ratio: ten}":     "_cluster.cpu-allocation-ratio",
 		"_cluster: {cpu-allocation-ratio: 0}":       "_cluster.cpu-allocation-ratio",
-		"_cluster: {cpu-allocation-ratio: 10k}":     `_cluster.cpu-allocation-ratio: "10k" is no plain number; write for example 10`,
+		"_cluster: {cpu-allocation-ratio: 10k}":     `_cluster.cpu-allocation-ratio: "10k" is not a plain number; write for example 10`,
 	} {
 		_, err := cluster(t, values)
 		require.ErrorContains(t, err, field, values)

@@ -28,11 +28,11 @@ func TestSchemaRefuses(t *testing.T) {
 		"version: 3.99999999999999999999.0":       {"version: 3.99999999999999999999.0 is neither"},
 		"version: null":                           {"version"},
 		"replicas: null":                          {"replicas"},
-		"replicas: 1.5":                           {"replicas: 1.5 is no whole number"},
+		"replicas: 1.5":                           {"replicas: 1.5 is not a whole number"},
 		"storageClass: Fast":                      {`storageClass: "Fast" is no name of a StorageClass`, `write for example storageClass: "fast"`},
-		"storageClass: [fast]":                    {`storageClass: ["fast"] is no string; write for example storageClass: "fast"`},
+		"storageClass: [fast]":                    {`storageClass: ["fast"] is not a string; write for example storageClass: "fast"`},
 		"storageClass: {name: fast}":              {`storageClass: {"name":"fast"} is no string`},
-		"replicas: [3]":                           {"replicas: [3] is no whole number"},
+		"replicas: [3]":                           {"replicas: [3] is not a whole number"},
 		"resources: [1]":                          {"resources: [1] is no map"},
 		"resources: {cpu: {limit: 1}}":            {`resources.cpu: {"limit":1} is no quantity; write for example cpu: 1000m`},
 		"dataStore: []":                           {"dataStore: [] is no map"},
@@ -84,9 +84,9 @@ func TestAffinityShape(t *testing.T) {
 // What no label can be is refused with what there is to write, as are all texts of another form: the schema has none of those, as it could only answer with the form.
 func TestFormsAreExplained(t *testing.T) {
 	for affinity, want := range map[string]string{
-		"{topologyKey: 'a b'}": `affinity: "a b" is no name of a label; write for example kubernetes.io/hostname`,
+		"{topologyKey: 'a b'}": `affinity: "a b" is not a valid label name; write for example kubernetes.io/hostname`,
 		"{topologyKey: a, labelSelector: {matchLabels: {app: 'a b'}}}":                          `affinity: matchLabels has "app": "a b", which no label can be`,
-		"{topologyKey: a, labelSelector: {matchExpressions: [{key: 'a b', operator: Exists}]}}": `affinity: "a b" is no name of a label`,
+		"{topologyKey: a, labelSelector: {matchExpressions: [{key: 'a b', operator: Exists}]}}": `affinity: "a b" is not a valid label name`,
 	} {
 		_, err := Render(Request{Values: "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [" + affinity + "]}}"})
 		require.ErrorContains(t, err, want, affinity)

@@ -39,7 +39,7 @@ func TestRefusalsSayWhatToWrite(t *testing.T) {
 		`replicas: 2`:                            "replicas: 2 members tolerate no more failures than 1; write 1 or 3",
 		`replicas: "4"`:                          "replicas: 4 members tolerate no more failures than 3; write 3 or 5",
 		`replicas: 9`:                            "replicas: 9 is not supported; write 1, 3, 5 or 7",
-		`replicas: three`:                        `replicas: "three" is no whole number`,
+		`replicas: three`:                        `replicas: "three" is not a whole number`,
 		`defragment: {full: "180"}`:              "defragment.full: 180 is out of range; write a whole number from 1 to 100",
 		`progressDeadlineSeconds: 30`:            "progressDeadlineSeconds: 30 is out of range; write a whole number from 60 to 86400",
 		`size: 4GB`:                              "write for example 4G",

@@ -1,8 +1,8 @@
-# The alerts of the PrometheusRule. docs/reference.md says what to do about each.
+# The alerts of the PrometheusRule. The runbooks are in docs/reference/alerts.md.
 - alert: EtcdBackupTooOld        # daily plans
   expr: time() - max by (namespace, application) (cozy_etcd_last_successful_backup_timestamp_seconds) > 26 * 3600
   for: 15m
-- alert: EtcdBackupFailed        # a counter begins with its first event, which increase() does not see
+- alert: EtcdBackupFailed        # increase() misses the first event of a new counter
   expr: |
     increase(cozy_etcd_backupjobs_total{result="failed"}[1h]) > 0
       or (cozy_etcd_backupjobs_total{result="failed"} unless cozy_etcd_backupjobs_total offset 1h)
@@ -27,10 +27,10 @@
 - alert: EtcdControllerErrors
   expr: sum by (controller) (rate(controller_runtime_reconcile_errors_total{controller=~"backupjob|restorejob|plan"}[15m])) > 0
   for: 30m
-- alert: EtcdControllerAbsent    # nobody holds the Lease
+- alert: EtcdControllerAbsent    # no replica is the leader
   expr: absent(leader_election_master_status{name="etcd-controller.cozy-etcd.io"} == 1)
   for: 10m
-- alert: EtcdControllerNotReady  # a gauge of kube-state-metrics. Nothing keeps the stock driver from etcds, or a kind or a right is missing: see "Missing kinds"
+- alert: EtcdControllerNotReady  # needs kube-state-metrics. A CRD or permission is missing, or the built-in driver is not blocked
   expr: |
     kube_pod_status_ready{namespace="cozy-etcd-system", pod=~"(.+-)?etcd-controller-.+", condition="true"} == 0
       unless on (namespace, pod) kube_pod_status_phase{phase="Failed"} == 1     # an evicted Pod stays listed

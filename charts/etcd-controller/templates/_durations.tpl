@@ -1,12 +1,14 @@
-{{- /* The Pod would not start with a deadline that is no duration. */}}
+{{- /* The Pod would not start with an invalid deadline. */}}
 {{- define "etcd-controller.check.durations" -}}
 {{- $deadline := .Values.controller.backupDeadline -}}
 {{- if not (regexMatch "^([1-9][0-9]{0,4}h([0-9]{1,4}m)?([0-9]{1,4}s)?|[1-9][0-9]{0,5}m([0-9]{1,4}s)?)$" $deadline) -}}
-  {{- fail (printf "controller.backupDeadline: %q is no duration of a minute or more; write for example 45m" $deadline) -}}
+  {{- fail (printf "controller.backupDeadline: %q is not a duration of at least one minute; write for example 45m" $deadline) -}}
 {{- end -}}
 {{- end }}
 
-{{- /* etcd-controller.duration: one as people write it ("2 days", "1.5d", "2 hours 30 min") in hours, minutes and seconds; nothing for another text. */}}
+{{- /*
+etcd-controller.duration: converts a duration such as "2 days" or "1.5d" to hours, minutes and seconds; empty for other text.
+*/}}
 {{- define "etcd-controller.duration" -}}
 {{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
 {{- $text := . | lower | nospace -}}

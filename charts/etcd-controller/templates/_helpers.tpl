@@ -16,7 +16,7 @@ app.kubernetes.io/name: etcd-controller
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{- /* The name of everything in the release's namespace and of the cluster-wide roles; "-metrics" still fits behind it. */}}
+{{- /* The name of all namespaced objects and of the cluster roles. It is short enough for the suffix "-metrics". */}}
 {{- define "etcd-controller.name" -}}
 {{- if eq .Release.Name "etcd-controller" }}etcd-controller{{ else }}{{ printf "%s-etcd-controller" .Release.Name | trunc 55 | trimSuffix "-" }}{{ end }}
 {{- end }}
@@ -27,12 +27,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
-{{- /* A size that YAML may have made a number of: 8589934592 is not to become 8.589934592e+09. */}}
+{{- /* YAML may parse the size as a number: 8589934592 must not become 8.589934592e+09. */}}
 {{- define "etcd-controller.scratchLimit" -}}
 {{- with .Values.scratch.sizeLimit }}{{ if kindIs "float64" . }}{{ printf "%.0f" . }}{{ else }}{{ . }}{{ end }}{{ end }}
 {{- end }}
 
-{{- /* A map of labels or annotations: values that YAML takes for something else, such as true, are strings all the same, and null is none. */}}
+{{- /* Renders a map of labels or annotations. Values such as true become strings, and null values are dropped. */}}
 {{- define "etcd-controller.strings" -}}
 {{- range $name, $value := . }}
 {{- if not (kindIs "invalid" $value) }}
@@ -68,8 +68,8 @@ tolerations:
 {{- end }}
 
 {{- /*
-The rules of one generated role: (list context kind). The file holds a ClusterRole and a Role for the controller's own namespace, both written by
-controller-gen from the markers in the code. The rights to write copies of the S3 credentials and to change certificates are there only where that is done.
+The rules of one role in files/role.yaml, which controller-gen generates: (list context kind). The permissions to copy S3 credentials
+and to change certificates are included only if those features are enabled.
 */}}
 {{- define "etcd-controller.rules" -}}
 {{- $kind := index . 1 }}

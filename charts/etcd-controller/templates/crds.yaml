@@ -1,8 +1,8 @@
 {{- include "etcd-controller.normalize" . -}}
 {{- /*
-The CRDs are templates rather than files of crds/, so that an upgrade updates them; the policy keeps them, and with them
-every backup's record, when the release is uninstalled or makes them no more. Argo CD heeds it only in the first case, so it is told of the second. Those of
-somebody else, such as Cozystack's, are left alone.
+The CRDs are templates rather than files in crds/, so that an upgrade updates them. The keep policy preserves them, and with them all
+Backups, on uninstall or when they are disabled. Argo CD honors it only on uninstall, so it also gets Prune=false. CRDs with another
+owner, such as Cozystack, are not adopted.
 */ -}}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
@@ -16,8 +16,8 @@ somebody else, such as Cozystack's, are left alone.
 {{- $name := ($.Files.Get $other | fromYaml).metadata.name }}
 {{- if eq $owner (include "etcd-controller.owner" (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $name)) }}{{ $left = append $left $name }}{{ end }}
 {{- end }}
-{{- $adopt := printf "; or, if that release is gone, make all that it left this one's: kubectl annotate --overwrite crd %s meta.helm.sh/release-name=%s meta.helm.sh/release-namespace=%s" (join " " $left) $.Release.Name $.Release.Namespace }}
-{{- fail (printf "crds.%s: CustomResourceDefinition %s is there already and belongs to %s; set crds.%s to false%s" $value $crd.metadata.name $owner $value (ternary $adopt "" (contains "/" $owner))) }}
+{{- $adopt := printf "; or, if that release is gone, adopt its CRDs: kubectl annotate --overwrite crd %s meta.helm.sh/release-name=%s meta.helm.sh/release-namespace=%s" (join " " $left) $.Release.Name $.Release.Namespace }}
+{{- fail (printf "crds.%s: CustomResourceDefinition %s already exists and belongs to %s; set crds.%s to false%s" $value $crd.metadata.name $owner $value (ternary $adopt "" (contains "/" $owner))) }}
 {{- end }}
 {{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
 {{- $_ := set $crd.metadata.annotations "argocd.argoproj.io/sync-options" "Prune=false" }}

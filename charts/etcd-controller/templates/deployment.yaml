@@ -26,7 +26,7 @@ spec:
     spec:
       serviceAccountName: {{ include "etcd-controller.name" . }}
       {{- include "etcd-controller.pod" . | nindent 6 }}
-      # Longer than the manager's own grace, which finishes the write under way and gives the Lease back.
+      # Longer than the manager's grace period, in which it finishes the current write and releases the Lease.
       terminationGracePeriodSeconds: 45
       containers:
         - name: etcd-controller
@@ -61,7 +61,7 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             {{- if (((.Values.resources).limits).memory) }}
-            # The process keeps what it takes below this, and says in time that it does not suffice.
+            # The controller keeps its memory use below this limit, and refuses work that does not fit.
             - name: GOMEMLIMIT
               valueFrom:
                 resourceFieldRef: {resource: limits.memory}
@@ -95,7 +95,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # Restores unpack one snapshot at a time here. Its limit is the flag's: a snapshot that does not fit is refused before anything is touched.
+        # Restores unpack one snapshot at a time here. A snapshot above --scratch-limit is refused before anything is changed.
         - name: scratch
           {{- with .Values.scratch.volume }}
           {{- toYaml . | nindent 10 }}

@@ -1,13 +1,15 @@
 {{- include "etcd-controller.normalize" . -}}
 {{- /*
-Before the chart goes, or leaves etcds to Cozystack's driver again, this waits until no job that the controller has begun is under way: a restore that has deleted its cluster
-brings it back first, and so does a member that an EtcdOpsRequest has restarted. While the Job is there, the controller begins nothing new; so it stays for a minute after its end, in which the release is deleted. It has an account of
-its own, as an uninstall that was broken off has taken the controller's. Argo CD runs it before a deletion from 3.3 on. Skip keeps it out of each sync there: it would take pre-upgrade
-for one, and stop new jobs for a minute. Delete=false keeps the Job while Argo CD deletes the controller, which would else begin what had to wait.
+Before an uninstall, or before etcds return to Cozystack's built-in driver, this hook waits for the controller's operations in
+progress, so that no cluster stays deleted and no member stays down. The controller starts nothing new while the Job exists, so the Job
+stays for a minute after it finishes, while the release is deleted. It has its own ServiceAccount, because an interrupted uninstall may
+have deleted the controller's. Argo CD 3.3 and later runs it before a deletion. Skip keeps Argo CD from running the pre-upgrade hook in
+every sync, which would block new jobs for a minute. Delete=false keeps the Job while Argo CD deletes the controller, which would
+otherwise start the waiting jobs.
 */ -}}
 {{- $name := printf "%s-finish" (include "etcd-controller.name" .) }}
 {{- $hook := dict "helm.sh/hook" (ternary "pre-delete" "pre-delete,pre-upgrade" (dig "enabled" true (.Values.takeover | default dict))) "argocd.argoproj.io/hook" "PreDelete,Skip" }}
-{{- $rights := merge (dict "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") $hook }}
+{{- $rbac := merge (dict "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") $hook }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -16,7 +18,7 @@ metadata:
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
   annotations:
-    {{- toYaml $rights | nindent 4 }}
+    {{- toYaml $rbac | nindent 4 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -25,7 +27,7 @@ metadata:
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
   annotations:
-    {{- toYaml $rights | nindent 4 }}
+    {{- toYaml $rbac | nindent 4 }}
 rules:
   - {apiGroups: [backups.cozystack.io], resources: [backupjobs, restorejobs], verbs: [list]}
   - {apiGroups: [etcd-operator.cozystack.io], resources: [etcdmembers], verbs: [list]}
@@ -38,7 +40,7 @@ metadata:
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
   annotations:
-    {{- toYaml $rights | nindent 4 }}
+    {{- toYaml $rbac | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
@@ -58,7 +60,7 @@ spec:
   template:
     metadata:
       labels:
-        # Not those by which the controller's own Pods are found.
+        # Must not match the selector of the controller's Pods.
         app.kubernetes.io/name: etcd-controller-finish
         {{- with include "etcd-controller.strings" .Values.podLabels | trim }}
         {{- . | nindent 8 }}

@@ -1,5 +1,5 @@
 {{- include "etcd-controller.normalize" . -}}
-{{- /* An upgrade with --reuse-values from a release without this value has no map here. */}}
+{{- /* The map is missing after an upgrade with --reuse-values from an older release. */}}
 {{- if dig "enabled" false (.Values.podDisruptionBudget | default dict) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -10,7 +10,7 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
-  # Pods are not ready for as long as a kind is missing, and no drain should wait for that.
+  # Pods are unready while a CRD is missing, which must not block a drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -1,5 +1,5 @@
 {{- include "etcd-controller.normalize" . -}}
-{{- /* An upgrade with --reuse-values from a release without this value has no map here. */}}
+{{- /* The map is missing after an upgrade with --reuse-values from an older release. */}}
 {{- if dig "enabled" false (.Values.prometheusRule | default dict) }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,6 +1,6 @@
 {{- /*
-Keeps Cozystack's own driver, which cannot leave one kind alone, from etcds: what it has begun it ends, what nobody has begun is ours, and what we have begun stays so.
-It refuses nobody else, and so nobody where that driver does not run. The controller begins nothing before these rules refuse itself the same, in a dry run.
+Blocks Cozystack's built-in driver, which cannot exclude a kind, from etcd jobs. Each driver finishes the jobs that it started, and new
+jobs go to this controller. No other user is affected. The controller starts no job until these rules have rejected its own dry run.
 */ -}}
 {{- include "etcd-controller.normalize" . }}{{ if dig "enabled" true (.Values.takeover | default dict) }}
 {{- $driver := printf "system:serviceaccount:%s:backupstrategy-controller" .Values.controller.stockDriverNamespace }}
@@ -20,13 +20,13 @@ spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backupjobs/status, restorejobs/status], operations: [UPDATE]}
-      # That driver creates none. The controller does, in a dry run, to see whether this rule works.
+      # The built-in driver creates no BackupJobs. The controller creates one in a dry run, to check that this rule works.
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backupjobs], operations: [CREATE]}
   matchConditions:
     - name: other-driver
       expression: {{ $who | quote }}
   variables:
-    - name: begun
+    - name: started
       expression: oldObject != null && has(oldObject.status) && has(oldObject.status.startedAt)
     - name: ours
       expression: >-
@@ -36,13 +36,14 @@ spec:
     - name: etcd
       expression: request.resource.resource == 'backupjobs' && {{ printf $etcd "dyn(object).spec.applicationRef" }}
   validations:
-    - expression: "!variables.ours && (variables.begun || !variables.etcd)"
+    - expression: "!variables.ours && (variables.started || !variables.etcd)"
       reason: Forbidden
       message: {{ $message | quote }}
 ---
 {{- /*
-Of what kind a RestoreJob is stands in its Backup. Parameters are collected for every request, and where that fails, Fail would stop everybody's RestoreJobs. Each Backup of the
-namespace is looked at, so what has the label of the controller is passed by: the first policy knows it, too.
+The application kind of a RestoreJob is in its Backup. Parameters are collected for every request, so with failurePolicy Fail an error
+would block all RestoreJobs. Every Backup in the namespace is evaluated, so jobs with the controller's label are skipped; the first
+policy covers them.
 */}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -60,7 +61,7 @@ spec:
   matchConditions:
     - name: other-driver
       expression: {{ $who | quote }}
-    - name: not-begun
+    - name: not-started
       expression: "!has(oldObject.status) || !has(oldObject.status.startedAt)"
   validations:
     - expression: params.metadata.name != object.spec.backupRef.name || !{{ printf $etcd "params.spec.applicationRef" }}
@@ -68,8 +69,8 @@ spec:
       message: {{ $message | quote }}
 ---
 {{- /*
-A BackupJob with startedAt looks to that driver like one of its own: it takes a snapshot and makes the Backup without writing a status before. What the controller makes has its label, and costs no
-look at the BackupJobs.
+The built-in driver treats a BackupJob with startedAt as its own: it takes a snapshot and creates the Backup without a status update
+first. Objects that the controller creates have its label, and are not evaluated.
 */}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

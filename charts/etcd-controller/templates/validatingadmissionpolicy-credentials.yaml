@@ -1,7 +1,7 @@
 {{- /*
-Keeps the Secret with which a restored cluster's first member reads its snapshot, until the controller takes spec.restore off that EtcdMember: each Pod that is made
-before needs the Secret, and does not start without it. It only guards, so it never
-stands in the way where it cannot be evaluated, as before the etcd-operator is installed, nor in a namespace that is being deleted.
+Protects the Secret with which the first member of a restored cluster reads its snapshot. Its Pods cannot start without it until the
+controller removes spec.restore from the EtcdMember. The policy allows the deletion if it cannot be evaluated, or if the namespace is
+being deleted.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -27,6 +27,6 @@ spec:
         || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('').trim().lowerAscii() == 'true'
       reason: Forbidden
       messageExpression: >-
-        'EtcdMember "' + params.metadata.name + '" starts from a snapshot, and its Pod does not start without this Secret. That ends by itself once the member is ready '
-        + 'and votes, while the etcd-controller runs. To delete the Secret all the same: kubectl -n ' + oldObject.metadata.namespace + ' annotate secret '
+        'EtcdMember "' + params.metadata.name + '" starts from a snapshot, and its Pod does not start without this Secret. The controller removes this dependency once the member is ready '
+        + 'and a voter. To delete the Secret anyway: kubectl -n ' + oldObject.metadata.namespace + ' annotate secret '
         + oldObject.metadata.name + ' cozy-etcd.io/allow-deletion=true'

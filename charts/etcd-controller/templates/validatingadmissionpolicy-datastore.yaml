@@ -1,8 +1,8 @@
 {{- /*
-Keeps an etcd that control planes use. Kamaji holds a DataStore for as long as a control plane needs it, but not the cluster behind it: an uninstall in the wrong
-order takes the data first, and then Kamaji can neither serve the tenants nor clean up after them. A restore deletes the cluster by design, also that of Cozystack's
-own driver, which ends what it has begun; and a cluster that never came up holds nothing. It only guards, so it never stands in the way where it cannot be
-evaluated, nor in a namespace that is being deleted.
+Protects an etcd that control planes use. Kamaji protects the DataStore, but not the cluster: an uninstall in the wrong order deletes
+the data first, and Kamaji can then neither serve nor clean up the tenants. Exempt are restores, including those of Cozystack's
+built-in driver, and clusters that never started. The policy allows the deletion if it cannot be evaluated, or if the namespace is
+being deleted.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -12,7 +12,8 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
   {{- if eq .Release.Name "etcd" }}
   annotations:
-    # The quick start has the tenant's etcd in the same release: an uninstall that this refuses would take it away, and the next attempt the data.
+    # The quick-start release also contains the etcd. A refused uninstall would otherwise remove this policy, and the next attempt the
+    # data.
     helm.sh/resource-policy: keep
   {{- end }}
 spec:
@@ -44,5 +45,5 @@ spec:
       reason: Forbidden
       messageExpression: >-
         'DataStore "' + params.metadata.name + '" keeps the data of ' + string(variables.users.size()) + ' control planes in this etcd, the first is ' + variables.users[0]
-        + '. Delete those TenantControlPlanes first, and wait until they are gone. To delete the etcd with their data all the same: kubectl -n '
+        + '. Delete those TenantControlPlanes first, and wait until they are gone. To delete the etcd with their data anyway: kubectl -n '
         + oldObject.metadata.namespace + ' annotate etcdcluster ' + oldObject.metadata.name + ' cozy-etcd.io/allow-deletion=true'

@@ -1,7 +1,7 @@
 {{- /*
-Refuses nothing. kube-apiserver ends its watch of Leases with the last binding of a policy that reads them, and begins it again only when it is restarted itself
-(kubernetes/kubernetes#130887): after an uninstall, the restore fence of the next install would see no Lease. So this policy stays behind and reads on. One that another
-release has left does as well, and stays as it is.
+Rejects nothing. kube-apiserver stops watching Leases when the last binding of a policy that reads them is deleted, and resumes only
+after a restart (kubernetes/kubernetes#130887). The restore fence of a later install would then see no Lease, so this policy is kept on
+uninstall. If another release left it, it is not changed.
 */ -}}
 {{- if include "etcd-controller.free" (list "ValidatingAdmissionPolicy" "etcd-restore-leases.cozy-etcd.io" .) }}
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,6 +1,6 @@
 {{- /*
-Keeps the Secret for as long as the Pod that read a snapshot with it is there: after a restart of its node, that Pod runs its init container again. The next Pod of
-the member has none. It only guards, so it never stands in the way where it cannot be evaluated, nor in a namespace that is being deleted.
+Protects the Secret while the Pod that read a snapshot with it exists: after a node restart, that Pod runs its init container again.
+The member's next Pod has none. The policy allows the deletion if it cannot be evaluated, or if the namespace is being deleted.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -27,5 +27,5 @@ spec:
       reason: Forbidden
       messageExpression: >-
         'Pod "' + params.metadata.name + '" read its snapshot with this Secret, and cannot start again on its node without it. Delete that Pod first: the next one '
-        + 'needs no Secret. To delete the Secret all the same: kubectl -n ' + oldObject.metadata.namespace + ' annotate secret ' + oldObject.metadata.name
+        + 'needs no Secret. To delete the Secret anyway: kubectl -n ' + oldObject.metadata.namespace + ' annotate secret ' + oldObject.metadata.name
         + ' cozy-etcd.io/allow-deletion=true'

@@ -1,7 +1,7 @@
 {{- /*
-The fence of a restore. Between the deletion of a cluster and its recreation, and for as long as a restore that failed has left no cluster, an EtcdCluster
-that is not created from the snapshot would be empty. The parameter is the Lease of the application, which the controller labels while it fences. The
-controller refuses to delete a cluster while this policy and its binding do not work.
+The restore fence. Between the deletion of a cluster and its recreation, and after a failed restore that left no cluster, an
+EtcdCluster that is not created from the snapshot would be empty. The parameter is the application's Lease, which the controller labels
+meanwhile. The controller deletes no cluster unless this policy and its binding work.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1,4 +1,4 @@
-{{- /* Without a namespace here, the members of the Secret's own namespace count; without a member, anything may be deleted. */ -}}
+{{- /* Without a namespace, the members in the Secret's namespace are used. If there are none, the deletion is allowed. */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

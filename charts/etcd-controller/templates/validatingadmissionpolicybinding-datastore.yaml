@@ -1,4 +1,4 @@
-{{- /* DataStores have no namespace, so all of them are asked. */ -}}
+{{- /* DataStores are cluster-scoped, so all of them are evaluated. */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -1,4 +1,4 @@
-{{- /* Without a namespace here, the Pods of the Secret's own namespace count; without one, anything may be deleted. */ -}}
+{{- /* Without a namespace, the Pods in the Secret's namespace are used. If there are none, the deletion is allowed. */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -1,4 +1,4 @@
-{{- /* Without a Lease that fences, everything is admitted. Without a namespace here, the Leases of the object's own namespace count. */ -}}
+{{- /* Without a namespace, the Leases in the object's namespace are used. If none has the fence label, the creation is allowed. */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -11,7 +11,7 @@ tests:
       objects:
         - {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: plans.backups.cozystack.io}}
     asserts:
-      - failedTemplate: {errorPattern: "crds.install: CustomResourceDefinition plans.backups.cozystack.io is there already and belongs to no Helm release; set crds.install to false"}
+      - failedTemplate: {errorPattern: "crds.install: CustomResourceDefinition plans.backups.cozystack.io already exists and belongs to no Helm release; set crds.install to false"}
   - it: those that another release has kept
     template: templates/crds.yaml
     kubernetesProvider:

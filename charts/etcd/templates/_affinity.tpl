@@ -1,5 +1,6 @@
 {{/*
-etcd.affinity: members spread over nodes and zones where that is possible. A hard rule would leave members Pending on small clusters and on node-local volumes, so it is the tenant's to ask for.
+etcd.affinity: by default, members prefer different nodes and zones. A required rule would leave them Pending on small clusters and
+with node-local volumes.
 */}}
 {{- define "etcd.affinity" -}}
 {{- $given := get (include "etcd.withoutNulls" .Values.affinity | fromJson) "value" -}}
@@ -20,8 +21,8 @@ podAntiAffinity:
 {{- end }}
 
 {{/*
-etcd.check.affinity: {value, operators}: what the CRD lets through and the API server then refuses in each member's Pod, where nobody looks. Whatever lies in a map
-or a list is checked alike; selectors of Pods know fewer operators than those of nodes.
+etcd.check.affinity: {value, operators}. Refuses what the CRD accepts but the API server rejects in each member's Pod, where the error
+is easy to miss. It descends into maps and lists. Pod selectors have fewer operators than node selectors.
 */}}
 {{- define "etcd.check.affinity" -}}
 {{- $wrong := "" -}}
@@ -31,19 +32,19 @@ or a list is checked alike; selectors of Pods know fewer operators than those of
   {{- end -}}
 {{- else if kindIs "map" .value -}}
   {{- if and (hasKey .value "weight") (not (regexMatch "^([1-9][0-9]?|100)$" (toString .value.weight))) -}}
-    {{- $wrong = printf "weight %v is no whole number from 1 to 100" .value.weight -}}
+    {{- $wrong = printf "weight %v is not a whole number from 1 to 100" .value.weight -}}
   {{- else if and (hasKey .value "nodeSelectorTerms") (not .value.nodeSelectorTerms) -}}
     {{- $wrong = "nodeSelectorTerms is empty; write a term or leave the rule out" -}}
   {{- else if and (hasKey .value "topologyKey") (not .value.topologyKey) -}}
     {{- $wrong = "topologyKey is empty; write for example kubernetes.io/hostname" -}}
   {{- else if not (regexMatch "^[-A-Za-z0-9_./]*$" (toString (.value.topologyKey | default .value.key | default ""))) -}}
-    {{- $wrong = printf "%q is no name of a label; write for example kubernetes.io/hostname" (.value.topologyKey | default .value.key) -}}
+    {{- $wrong = printf "%q is not a valid label name; write for example kubernetes.io/hostname" (.value.topologyKey | default .value.key) -}}
   {{- else if hasKey .value "operator" -}}
     {{- $wrong = include "etcd.affinity.expression" . -}}
   {{- end -}}
   {{- range $key, $value := ternary .value.matchLabels dict (kindIs "map" .value.matchLabels) -}}
     {{- if not (and (regexMatch "^[-A-Za-z0-9_./]*$" $key) (regexMatch "^[-A-Za-z0-9_.]*$" (toString ($value | default "")))) -}}
-      {{- $wrong = printf "matchLabels has %q: %s, which no label can be; names and values have letters, digits, -, _ and ., and names a / too" $key (toJson $value) -}}
+      {{- $wrong = printf "matchLabels has %q: %s, which is not a valid label; names and values may contain letters, digits, -, _ and ., and names also /" $key (toJson $value) -}}
     {{- end -}}
   {{- end -}}
   {{- range $key, $value := omit .value "matchLabels" -}}
@@ -56,13 +57,13 @@ or a list is checked alike; selectors of Pods know fewer operators than those of
 {{- end -}}
 {{- end }}
 
-{{/* etcd.affinity.expression: {value, operators}: what is wrong with one of matchExpressions or matchFields, or nothing. */}}
+{{/* etcd.affinity.expression: {value, operators}. The error in an item of matchExpressions or matchFields, if any. */}}
 {{- define "etcd.affinity.expression" -}}
 {{- $operator := toString .value.operator -}}
 {{- $values := .value.values | default list -}}
 {{- $given := printf "%v %s %s" .value.key $operator (toJson $values) -}}
 {{- if not (has $operator .operators) -}}
-  {{- printf "operator %q is none of %s" $operator (join ", " .operators) -}}
+  {{- printf "operator %q is not one of %s" $operator (join ", " .operators) -}}
 {{- else if and (has $operator (list "In" "NotIn")) (not $values) -}}
   {{- printf "%s needs values" $given -}}
 {{- else if and (has $operator (list "Exists" "DoesNotExist")) $values -}}
@@ -72,7 +73,9 @@ or a list is checked alike; selectors of Pods know fewer operators than those of
 {{- end -}}
 {{- end }}
 
-{{/* etcd.withoutNulls: a value as JSON {"value": …} without the keys that are null: "not given" in values, but refused by the CRD of the EtcdCluster. */}}
+{{/*
+etcd.withoutNulls: a value as JSON {"value": …} without its null keys, which mean "unset" in values but are invalid in an EtcdCluster.
+*/}}
 {{- define "etcd.withoutNulls" -}}
 {{- $clean := . -}}
 {{- if kindIs "map" . -}}

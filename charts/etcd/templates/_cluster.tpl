@@ -1,4 +1,4 @@
-{{/* etcd.cluster.spec: that of the EtcdCluster, and to the letter that of the Etcd which stands for it in Git. */}}
+{{/* etcd.cluster.spec: the spec of the EtcdCluster, and of the Etcd in GitOps mode. */}}
 {{- define "etcd.cluster.spec" -}}
 version: {{ .Values.version | quote }}
 replicas: {{ include "etcd.quantity.text" .Values.replicas }}
@@ -32,14 +32,14 @@ options:
 additionalMetadata:
   labels:
     cozystack.io/service: etcd
-# Immutable, and in this form what running tenants have: Secrets by name, no issuer of the operator's.
+# Immutable. Existing tenants have this form: Secrets by name, and no issuer of the operator.
 tls:
   {{- include "etcd.clusterTLS" . | nindent 2 }}
 {{- end }}
 
 {{/*
-etcd.changes: the word for the annotation, where there is one to say. YAML makes false of Off without quotes. Where values say nothing, a running etcd keeps what it
-has: a newer chart alone must not restart members for edits from long ago.
+etcd.changes: the value of the annotation, if any. YAML parses an unquoted Off as false. If the value is unset, an existing cluster
+keeps its policy, so that upgrading only the chart does not roll out old edits.
 */}}
 {{- define "etcd.changes" -}}
 {{- if has (toString .Values.changes) (list "Automatic" "Off" "false") -}}

@@ -1,4 +1,4 @@
-{{/* etcd.defragment: the annotations by which the controller defragments; nothing without a schedule. */}}
+{{/* etcd.defragment: the annotations for scheduled defragmentation; empty without a schedule. */}}
 {{- define "etcd.defragment" -}}
 {{- $given := .Values.defragment | default dict -}}
 {{- with $given.schedule -}}
@@ -12,7 +12,7 @@ cozy-etcd.io/defragment-full: {{ . | quote }}
 {{- end -}}
 {{- end }}
 
-{{/* The controller can only leave an event where it cannot read a schedule. */}}
+{{/* The controller reports an invalid schedule only in an event, so it is checked here. */}}
 {{- define "etcd.check.defragment" -}}
 {{- $fields := list -}}
 {{- range list "[0-5]?[0-9]" "([01]?[0-9]|2[0-3])" "(0?[1-9]|[12][0-9]|3[01])" "(0?[1-9]|1[0-2]|[A-Za-z]{3})" "([0-6]|[A-Za-z]{3})" -}}
@@ -21,7 +21,7 @@ cozy-etcd.io/defragment-full: {{ . | quote }}
 {{- end -}}
 {{- $form := printf "^((CRON_)?TZ=[A-Za-z0-9_+/-]+ +)?(@(hourly|daily|midnight|weekly|monthly|yearly|annually)|%s)$" (join " +" $fields) -}}
 {{- if and .schedule (not (regexMatch $form .schedule)) -}}
-  {{- fail (printf "defragment.schedule: %q is not five fields of cron (minute, hour, day, month, weekday from 0, which is Sunday); write for example 0 * * * *" .schedule) -}}
+  {{- fail (printf "defragment.schedule: %q is not a cron expression with five fields (minute, hour, day, month, weekday with 0 for Sunday); write for example 0 * * * *" .schedule) -}}
 {{- end -}}
 {{- if include "etcd.quantity.text" .free -}}
   {{- $_ := include "etcd.quantity.whole" (dict "field" "defragment.free" "value" .free "example" "200Mi") -}}

@@ -1,14 +1,12 @@
-{{/*
-etcd.forms: how a text has to look where its type does not say it, and what that is called. They stand here and not in the schema, which can only answer with the form.
-*/}}
+{{/* etcd.forms: the pattern and description of string values. They are not in the schema, whose errors show only the pattern. */}}
 {{- define "etcd.forms" -}}
-certificates.privateKey.algorithm: ["^(RSA|ECDSA)$", "algorithm that cert-manager makes keys with (RSA, ECDSA)"]
-changes: ["^(Manual|Automatic|Off|false)?$", "word for it (Manual, Automatic, Off)"]
-dataStore.name: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of an object in Kubernetes (small letters and digits, - and . between them)"]
-gitops.backupClassName: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of a BackupClass (small letters and digits, - and . between them)"]
-gitops.deletionPolicy: ["^(Keep|Delete)?$", "word for it (Keep, Delete)"]
-storageClass: ["^(-|[a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "name of a StorageClass (small letters and digits, - and . between them)"]
-version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "version X.Y.Z"]
+certificates.privateKey.algorithm: ["^(RSA|ECDSA)$", "a supported key algorithm (RSA, ECDSA)"]
+changes: ["^(Manual|Automatic|Off|false)?$", "a valid policy (Manual, Automatic, Off)"]
+dataStore.name: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "a valid object name (lowercase letters and digits, separated by - or .)"]
+gitops.backupClassName: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "a valid BackupClass name (lowercase letters and digits, separated by - or .)"]
+gitops.deletionPolicy: ["^(Keep|Delete)?$", "a valid policy (Keep, Delete)"]
+storageClass: ["^(-|[a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "a valid StorageClass name (lowercase letters and digits, separated by - or .)"]
+version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "a version X.Y.Z"]
 {{- end }}
 
 {{/* etcd.check.form: {path, value, form, example}. */}}
@@ -17,12 +15,12 @@ version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "version X.Y.
   {{- $form := index .form 0 -}}
   {{- if not (regexMatch $form (toString .value)) -}}
     {{- $meant := include "etcd.form.meant" (dict "text" (toString .value) "form" $form) -}}
-    {{- fail (printf "%s: %s is no %s; write for example %s: %s" .path (toJson .value) (index .form 1) (splitList "." .path | last) (ternary (toJson $meant) .example (ne $meant ""))) -}}
+    {{- fail (printf "%s: %s is not %s; write for example %s: %s" .path (toJson .value) (index .form 1) (splitList "." .path | last) (ternary (toJson $meant) .example (ne $meant ""))) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* etcd.form.meant: {text, form}: the text without what people mix up (capitals, spaces, a leading v), where that has the form; else nothing. */}}
+{{/* etcd.form.meant: {text, form}. The text with case, spaces and a leading v corrected, if it then matches the pattern. */}}
 {{- define "etcd.form.meant" -}}
 {{- $small := .text | trim | lower -}}
 {{- $meant := "" -}}
@@ -34,7 +32,7 @@ version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "version X.Y.
 {{- $meant -}}
 {{- end }}
 
-{{/* etcd.check.range: {path, value}. A schema would not apply its bounds to a quoted number, and could not say what to write. */}}
+{{/* etcd.check.range: {path, value}. A schema would not apply its bounds to a quoted number, and cannot name a remedy. */}}
 {{- define "etcd.check.range" -}}
 {{- $bounds := get (dict "replicas" (list 0 7) "defragment.full" (list 1 100) "progressDeadlineSeconds" (list 60 86400)) .path -}}
 {{- if and $bounds (not (kindIs "invalid" .value)) -}}

@@ -1,4 +1,7 @@
-{{/* etcd.cluster.rendered: "true" where the EtcdCluster is in the release. It leaves only where the live one is marked, as Helm deletes what leaves; so the first upgrade with gitops.enabled marks it. */}}
+{{/*
+etcd.cluster.rendered: "true" if the release contains the EtcdCluster. Helm deletes objects that leave a release, so the first upgrade
+with gitops.enabled only sets the keep policy on it.
+*/}}
 {{- define "etcd.cluster.rendered" -}}
 {{- $gitops := .Values.gitops | default dict -}}
 {{- if or (not $gitops.enabled) $gitops.handOver -}}
@@ -11,17 +14,17 @@ true
 {{- end -}}
 {{- end }}
 
-{{/* Helm writes nothing to an EtcdCluster that it takes back. What else changes in that upgrade would stand in the release alone. */}}
-{{- define "etcd.live.takenBack" -}}
+{{/* Helm does not patch an EtcdCluster when it adopts it again, so other changes in that upgrade would never be applied. */}}
+{{- define "etcd.live.gitopsDisabled" -}}
 {{- if and (not (.Values.gitops | default dict).enabled) (.Capabilities.APIVersions.Has "gitops.cozy-etcd.io/v1alpha1/Etcd") -}}
   {{- $spec := dig "spec" dict (lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" .Release.Namespace (include "etcd.name" .)) -}}
   {{- range $field, $value := include "etcd.cluster.spec" . | fromYaml -}}
-    {{- $former := get $spec $field -}}
+    {{- $previous := get $spec $field -}}
     {{- if kindIs "map" $value -}}
-      {{- $value = merge (deepCopy $value) ($former | default dict) -}}
+      {{- $value = merge (deepCopy $value) ($previous | default dict) -}}
     {{- end -}}
-    {{- if and $spec (ne (toJson $value) (toJson $former)) -}}
-      {{- fail (printf "gitops.enabled: it is switched off, and spec.%s changes from %s to %s in the same upgrade, which Helm would not write; put the former values back, switch first, and change them with the next upgrade" $field (toJson $former) (toJson $value)) -}}
+    {{- if and $spec (ne (toJson $value) (toJson $previous)) -}}
+      {{- fail (printf "gitops.enabled: it is switched off, and spec.%s changes from %s to %s in the same upgrade, which Helm would not write; revert those values, disable GitOps mode first, and change them in the next upgrade" $field (toJson $previous) (toJson $value)) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}

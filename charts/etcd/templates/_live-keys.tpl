@@ -1,25 +1,27 @@
 {{/*
-A pinned key that no longer fits its Certificate stops cert-manager; a new one would part members from their clients. Where only the Secret of an earlier install
-is left, its key is the one that stays.
+cert-manager stops if a CA key does not match its Certificate, and a new key would lock out clients. A key in the Secret of an earlier
+install is reused, so it is checked too.
 */}}
-{{- define "etcd.live.authority" -}}
+{{- define "etcd.live.caKey" -}}
 {{- $key := .Values.certificates.privateKey -}}
 {{- range $name := list "etcd-ca" "etcd-peer-ca" -}}
   {{- $certificate := lookup "cert-manager.io/v1" "Certificate" $.Release.Namespace $name -}}
   {{- with dig "spec" "privateKey" dict $certificate -}}
     {{- if and .algorithm (or (ne .algorithm $key.algorithm) (ne (int .size) (int $key.size))) -}}
-      {{- fail (printf "certificates.privateKey: the running authority %s has a key %s %v, these values give %s %v. That would re-key both authorities under running members; put the former values back; another key needs a new cluster: back up, uninstall, delete all five etcd-*-tls Secrets, install with the new values, restore" $name .algorithm .size $key.algorithm $key.size) -}}
+      {{- fail (printf "certificates.privateKey: the existing CA %s has the key type %s %v, these values give %s %v. That would replace both CA keys while members are running; revert the values; another key needs a new cluster: back up, uninstall, delete all five etcd-*-tls Secrets, install with the new values, restore" $name .algorithm .size $key.algorithm $key.size) -}}
     {{- end -}}
   {{- end -}}
   {{- $left := include "etcd.live.keyOf" (lookup "v1" "Secret" $.Release.Namespace (printf "%s-tls" $name)) -}}
   {{- $wanted := printf "%s %d" $key.algorithm (int $key.size) -}}
   {{- if and (not $certificate) $left (ne $left $wanted) -}}
-    {{- fail (printf "certificates.privateKey: Secret %s-tls of an earlier install has a key %s, these values give %s, and cert-manager never replaces the key of an authority; put the former values back, or delete all five etcd-*-tls Secrets and try again" $name $left $wanted) -}}
+    {{- fail (printf "certificates.privateKey: Secret %s-tls of an earlier install has the key type %s, these values give %s, and cert-manager never replaces a CA key; revert the values, or delete all five etcd-*-tls Secrets and try again" $name $left $wanted) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* etcd.live.keyOf: a Secret's private key as "RSA 4096", by its head and its length, which the sizes leave far apart; nothing where it is of another make. */}}
+{{/*
+etcd.live.keyOf: the type of a Secret's private key, such as "RSA 4096", from its PEM header and length; empty for other formats.
+*/}}
 {{- define "etcd.live.keyOf" -}}
 {{- $pem := dig "data" "tls.key" "" . | b64dec -}}
 {{- if hasPrefix "-----BEGIN RSA PRIVATE KEY-----" $pem -}}
@@ -29,16 +31,14 @@ ECDSA {{ if lt (len $pem) 258 }}256{{ else if lt (len $pem) 327 }}384{{ else }}5
 {{- end -}}
 {{- end }}
 
-{{/*
-cert-manager keeps a leaf that is still valid, also when its authority has been made anew: members would trust one authority and clients come with another.
-*/}}
+{{/* cert-manager keeps a valid certificate even after its CA was recreated, so members and clients would have different CAs. */}}
 {{- define "etcd.live.leftovers" -}}
-{{- range $authority, $leaves := dict "etcd-ca-tls" (list "etcd-server-tls" "etcd-client-tls") "etcd-peer-ca-tls" (list "etcd-peer-tls") -}}
-  {{- $secret := lookup "v1" "Secret" $.Release.Namespace $authority -}}
+{{- range $ca, $leaves := dict "etcd-ca-tls" (list "etcd-server-tls" "etcd-client-tls") "etcd-peer-ca-tls" (list "etcd-peer-tls") -}}
+  {{- $secret := lookup "v1" "Secret" $.Release.Namespace $ca -}}
   {{- if not (dig "data" "tls.key" "" $secret) -}}
     {{- range $leaves -}}
       {{- if dig "data" "tls.crt" "" (lookup "v1" "Secret" $.Release.Namespace .) -}}
-        {{- fail (printf "Secret %s is left from an earlier install, but that of its authority, %s, is gone. The two would never fit again; delete %s (all five etcd-*-tls Secrets belong together), then try again" . $authority .) -}}
+        {{- fail (printf "Secret %s is left from an earlier install, but the Secret of its CA, %s, is missing. The certificate would not match a new CA; delete %s (all five etcd-*-tls Secrets belong together), then try again" . $ca .) -}}
       {{- end -}}
     {{- end -}}
   {{- end -}}

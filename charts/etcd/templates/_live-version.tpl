@@ -1,6 +1,6 @@
 {{/*
-etcd.live.version: {context, version}: members made from now on get another version than the cluster's. What counts is what members run, because the operator
-leaves running ones as they are; and of them the lowest, because etcd's own idea of the cluster's version is that.
+etcd.live.version: {context, version}. Checks a version change against the lowest version that a member runs: the operator does not
+change running members, and etcd's cluster version is the lowest one.
 */}}
 {{- define "etcd.live.version" -}}
 {{- $wanted := .context.Values.version -}}
@@ -16,15 +16,15 @@ leaves running ones as they are; and of them the lowest, because etcd's own idea
 {{- if $lowest -}}
   {{- $from := semver $lowest -}}
   {{- $to := semver $wanted -}}
-  {{- $told := printf "version: members run %s, these values give %s" $lowest $wanted -}}
+  {{- $change := printf "version: members run %s, these values give %s" $lowest $wanted -}}
   {{- if lt $to.Minor $from.Minor -}}
-    {{- fail (printf "%s, and etcd does not start on data of a newer minor; put %d.%d back" $told $from.Major $from.Minor) -}}
+    {{- fail (printf "%s, and etcd does not start on data of a newer minor; revert to %d.%d" $change $from.Major $from.Minor) -}}
   {{- else if gt $to.Minor (add1 $from.Minor) -}}
-    {{- fail (printf "%s, and etcd moves by one minor at a time; take %d.%d first, until every member runs it" $told $from.Major (add1 $from.Minor)) -}}
+    {{- fail (printf "%s, and etcd upgrades one minor version at a time; upgrade to %d.%d first, until every member runs it" $change $from.Major (add1 $from.Minor)) -}}
   {{- else if and (ge $to.Minor 6) (semverCompare "< 3.5.26" $lowest) -}}
-    {{- fail (printf "%s, and from 3.5 before 3.5.26 members may turn into learners or removed ones come back; take 3.5.26 or a later 3.5 first, until every member runs it" $told) -}}
+    {{- fail (printf "%s, and from 3.5 before 3.5.26 members may turn into learners or removed ones come back; upgrade to 3.5.26 or a later 3.5 first, until every member runs it" $change) -}}
   {{- else if and (ge $to.Minor 7) (semverCompare "< 3.6.11" $lowest) -}}
-    {{- fail (printf "%s, and etcd 3.7 requires 3.6.11 or later on every member; upgrade to 3.6.11 or a later 3.6 first" $told) -}}
+    {{- fail (printf "%s, and etcd 3.7 requires 3.6.11 or later on every member; upgrade to 3.6.11 or a later 3.6 first" $change) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

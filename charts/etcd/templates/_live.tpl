@@ -1,5 +1,5 @@
 {{/*
-What an upgrade must not do to objects that are already there. Without a cluster to look at (helm template), nothing is found and nothing is refused.
+Checks of an upgrade against existing objects. Without cluster access (helm template), lookups are empty and all checks pass.
 */}}
 {{- define "etcd.live.checks" -}}
 {{- include "etcd.live.served" . -}}
@@ -11,17 +11,18 @@ What an upgrade must not do to objects that are already there. Without a cluster
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
   {{- include "etcd.live.version" (dict "context" . "version" (dig "version" "" $cluster.spec)) -}}
 {{- end -}}
-{{- include "etcd.live.authority" . -}}
+{{- include "etcd.live.caKey" . -}}
 {{- include "etcd.live.leftovers" . -}}
 {{- if .Values.dataStore.enabled -}}
   {{- include "etcd.live.dataStore" . -}}
 {{- end -}}
 {{- include "etcd.live.renamed" . -}}
-{{- include "etcd.live.takenBack" . -}}
+{{- include "etcd.live.gitopsDisabled" . -}}
 {{- end }}
 
 {{/*
-A look-up of a kind that the server does not know fails, and says nothing of the remedy. Without a server the list holds versions only, no kinds, and nobody is asked.
+A lookup of an unknown kind fails without a remedy, so the kinds are checked first. Without a server, APIVersions lists no kinds and
+the check is skipped.
 */}}
 {{- define "etcd.live.served" -}}
 {{- if .Capabilities.APIVersions.Has "v1/Secret" -}}
@@ -30,7 +31,7 @@ A look-up of a kind that the server does not know fails, and says nothing of the
     {{- $_ := set $kinds "kamaji.clastix.io/v1alpha1/DataStore" "install Kamaji, or set dataStore.enabled to false" -}}
   {{- end -}}
   {{- if (.Values.gitops | default dict).enabled -}}
-    {{- $_ := set $kinds "gitops.cozy-etcd.io/v1alpha1/Etcd" "upgrade the controller of this project, whose chart brings it, or set gitops.enabled to false" -}}
+    {{- $_ := set $kinds "gitops.cozy-etcd.io/v1alpha1/Etcd" "upgrade charts/etcd-controller, which installs it, or set gitops.enabled to false" -}}
   {{- end -}}
   {{- range $kind, $remedy := $kinds -}}
     {{- if not ($.Capabilities.APIVersions.Has $kind) -}}
@@ -47,9 +48,11 @@ A look-up of a kind that the server does not know fails, and says nothing of the
 {{- include "etcd.quantity.text" (dig "spec" "options" "quotaBackendBytes" "" $cluster) -}}
 {{- end }}
 
-{{/* etcd.live.refuse: {value, field, live, wanted, former}; former is how values spell what is live, where that is not plain. */}}
+{{/*
+etcd.live.refuse: {value, field, live, wanted, previous}. previous explains how to write the live value, if that is not obvious.
+*/}}
 {{- define "etcd.live.refuse" -}}
-{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: back up, uninstall, install with the new values, restore; or put the former value back%s" .value .field .live .wanted (get . "former")) -}}
+{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: back up, uninstall, install with the new values, restore; or revert the value%s" .value .field .live .wanted (get . "previous")) -}}
 {{- end }}
 
 {{- define "etcd.live.storage" -}}
@@ -59,7 +62,7 @@ A look-up of a kind that the server does not know fails, and says nothing of the
 {{- $migrates := and (get $wanted "storageClassName") (not (include "etcd.cluster.rendered" .context)) -}}
 {{- if and (ne $liveText $wantedText) (not $migrates) -}}
   {{- include "etcd.live.refuse" (dict "value" "storageClass" "field" "spec.storage.storageClassName" "live" $liveText "wanted" $wantedText
-    "former" (get (dict "unset" ", which is the empty one" "\"\"" ", which is \"-\"") $liveText)) -}}
+    "previous" (get (dict "unset" ", which is the empty one" "\"\"" ", which is \"-\"") $liveText)) -}}
 {{- end -}}
 {{- with get .storage "medium" -}}
   {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.medium" "live" (quote .) "wanted" "a volume") -}}
@@ -84,19 +87,20 @@ A look-up of a kind that the server does not know fails, and says nothing of the
 {{- end }}
 
 {{/*
-A first member that is not up in time is given up by the operator for good, and an upgrade would seem to succeed. Not for clusters out of a restore: what to do with
-them stands in its RestoreJob. Nor for one whose first member came up later: it serves clients all the same, and may hold their data.
+If the first member is not ready in time, the operator abandons the cluster permanently, and an upgrade would only appear to succeed.
+Restored clusters are exempt, because their RestoreJob has the remedy. So are clusters whose member became ready later, which may hold
+data.
 */}}
 {{- define "etcd.live.abandoned" -}}
 {{- range dig "status" "conditions" list . -}}
   {{- if and (eq .reason "BootstrapFailed") (not (hasKey $.spec "bootstrap")) (not (include "etcd.live.serves" $)) -}}
     {{- $delete := printf "kubectl -n %s delete etcdcluster %s" $.metadata.namespace $.metadata.name -}}
-    {{- fail (printf "EtcdCluster %q did not start in time, and its operator has given it up for good, whatever is changed now. If no member ever ran, it holds no data: remove the cause (kubectl -n %s get certificate,pvc,pod), then %s, and try again" $.metadata.name $.metadata.namespace $delete) -}}
+    {{- fail (printf "EtcdCluster %q did not start in time, and the operator has abandoned it permanently, so no change takes effect. If no member ever ran, it holds no data: remove the cause (kubectl -n %s get certificate,pvc,pod), then %s, and try again" $.metadata.name $.metadata.namespace $delete) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* etcd.live.serves is empty where no member of an EtcdCluster is ready. */}}
+{{/* etcd.live.serves: empty if no member of the EtcdCluster is ready. */}}
 {{- define "etcd.live.serves" -}}
 {{- range $member := dig "items" list (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdMember" .metadata.namespace "") -}}
   {{- range dig "status" "conditions" list $member -}}
@@ -107,7 +111,7 @@ them stands in its RestoreJob. Nor for one whose first member came up later: it 
 {{- end -}}
 {{- end }}
 
-{{/* What is being deleted would be patched now and gone a moment later, with nobody to make it anew. */}}
+{{/* A terminating object would be patched and then disappear, and nothing would recreate it. */}}
 {{- define "etcd.live.terminating" -}}
 {{- with .object.metadata.deletionTimestamp -}}
   {{- fail (printf "%s %q is being deleted since %s (finalizers: %s); %s, then try again" $.kind $.object.metadata.name . ($.object.metadata.finalizers | default (list "none") | join ", ") $.hint) -}}

@@ -1,16 +1,19 @@
-{{/* etcd.platform.has: {context, switch, kind}: "true" where the tenant wants the object and the cluster serves its kind. Values of an older release know no switch, and get none. */}}
+{{/*
+etcd.platform.has: {context, switch, kind}. "true" if the object is enabled and the cluster serves its kind. Values of an older release
+lack the switch, which counts as disabled.
+*/}}
 {{- define "etcd.platform.has" -}}
 {{- if and (get (.context.Values.platform | default dict) .switch | default false) (.context.Capabilities.APIVersions.Has .kind) -}}
 true
 {{- end -}}
 {{- end }}
 
-{{/* etcd.platform.scrapes: rules without the series of the scrape would call for nothing, or for ever. */}}
+{{/* etcd.platform.scrapes: without scraped series, alerts would fire always or never. */}}
 {{- define "etcd.platform.scrapes" -}}
 {{- include "etcd.platform.has" (dict "context" . "switch" "scrape" "kind" "operator.victoriametrics.com/v1beta1/VMPodScrape") -}}
 {{- end }}
 
-{{/* etcd.platform.tenants: a tenant's namespace and those above it, as Cozystack names them: tenant-a-b lies in tenant-a, and all in tenant-root. */}}
+{{/* etcd.platform.tenants: a tenant's namespace and its Cozystack ancestors: tenant-a-b, tenant-a, tenant-root. */}}
 {{- define "etcd.platform.tenants" -}}
 {{- $above := list -}}
 {{- if hasPrefix "tenant-" .Release.Namespace -}}

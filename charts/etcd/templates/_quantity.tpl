@@ -1,5 +1,5 @@
 {{/*
-Quantities with the whole grammar of Kubernetes and exact arithmetic. Templates have only int64 and float64, so numbers travel as strings of decimal digits of any length.
+Kubernetes quantities with exact arithmetic. Templates have only int64 and float64, so numbers are passed as strings of digits.
 */}}
 
 {{/*
@@ -43,7 +43,7 @@ etcd.quantity.whole: {field, value, decimals} as a whole number of units of 10^-
 {{- $whole -}}
 {{- end }}
 
-{{/* etcd.quantity.meant: an amount of bytes as people write it ("4GB", "4 gib", "512 MBytes") in the spelling of Kubernetes; nothing for another text. */}}
+{{/* etcd.quantity.meant: converts a size such as "4GB", "4 gib" or "512 MBytes" to a Kubernetes quantity; empty for other text. */}}
 {{- define "etcd.quantity.meant" -}}
 {{- $text := . | lower | nospace -}}
 {{- $number := regexFind "^([0-9]+[.]?[0-9]*|[.][0-9]+)" $text -}}
@@ -54,9 +54,7 @@ etcd.quantity.whole: {field, value, decimals} as a whole number of units of 10^-
 {{- end -}}
 {{- end }}
 
-{{/*
-etcd.quantity.exponent: the power of ten of a decimal suffix. Beyond three digits it stands for "far outside of anything", which the callers treat alike.
-*/}}
+{{/* etcd.quantity.exponent: the power of ten of a decimal suffix. Exponents with more than three digits are capped at 999. */}}
 {{- define "etcd.quantity.exponent" -}}
 {{- if regexMatch "^[eE].+" . -}}
   {{- $sign := ternary "-" "" (contains "-" .) -}}

@@ -1,5 +1,6 @@
 {{/*
-etcd.resources: what the tenant gives are limits. Memory is requested in full; CPU is shared, so the request is the limit divided by the platform's allocation ratio.
+etcd.resources: the values are limits. Memory is requested in full; the CPU request is the limit divided by the platform's allocation
+ratio.
 */}}
 {{- define "etcd.resources" -}}
 {{- $limits := dict -}}
@@ -31,7 +32,7 @@ etcd.resources: what the tenant gives are limits. Memory is requested in full; C
   {{- $ratio = 10 -}}
 {{- end -}}
 {{- if not (regexMatch "^[0-9]+([.][0-9]+)?$" (include "etcd.quantity.text" $ratio)) -}}
-  {{- fail (printf "_cluster.cpu-allocation-ratio: %s is no plain number; write for example 10" (toJson $ratio)) -}}
+  {{- fail (printf "_cluster.cpu-allocation-ratio: %s is not a plain number; write for example 10" (toJson $ratio)) -}}
 {{- end -}}
 {{- $perMille := include "etcd.quantity.whole" (dict "field" "_cluster.cpu-allocation-ratio" "value" $ratio "decimals" 3 "example" "10") -}}
 {{- if or (lt (len $perMille) 4) (gt (len $perMille) 9) -}}
@@ -41,8 +42,8 @@ etcd.resources: what the tenant gives are limits. Memory is requested in full; C
 {{- end }}
 
 {{/*
-etcd.memoryMissing: the memory in MiB that goes with the quota, where the members have less. An eighth holds the index of the keys, what etcd keeps of its log and the
-lists that Kubernetes asks for page by page; a full database with less is killed over and over.
+etcd.memoryMissing: the memory in MiB that the quota requires, if the members have less. An eighth of the quota holds the key index,
+the raft log and paginated lists. With less, members with a full database are OOM-killed repeatedly.
 */}}
 {{- define "etcd.memoryMissing" -}}
 {{- $quota := include "etcd.quotaBackendBytes" . | int64 -}}
@@ -56,7 +57,7 @@ lists that Kubernetes asks for page by page; a full database with less is killed
 {{- end -}}
 {{- end }}
 
-{{/* etcd.checkMemory: 512m is half a byte and an easy slip for 512Mi; etcd does not start below some MiB. */}}
+{{/* etcd.checkMemory: 512m is half a byte, and a common typo for 512Mi. */}}
 {{- define "etcd.checkMemory" -}}
 {{- $bytes := include "etcd.quantity.whole" (dict "field" "resources.memory" "value" . "example" "512Mi") -}}
 {{- if include "etcd.digits.less" (dict "a" $bytes "b" "16777216") -}}

@@ -1,12 +1,12 @@
 {{/*
-etcd.topologySpread: the spread that the platform asks of all its applications, counted over members. What the platform tells is not the tenant's to mend, so a constraint
-that the API server would refuse in each member's Pod is left out, and the notes say so.
+etcd.topologySpread: the platform's spread constraints, with a selector for members. Tenants cannot fix the platform's values, so an
+invalid constraint is left out and reported in the notes.
 */}}
 {{- define "etcd.topologySpread" -}}
 {{- $constraints := list -}}
 {{- $kinds := list -}}
-{{- range include "etcd.topologySpread.told" . | fromYamlArray -}}
-  {{- if include "etcd.topologySpread.fits" . -}}
+{{- range include "etcd.topologySpread.configured" . | fromYamlArray -}}
+  {{- if include "etcd.topologySpread.valid" . -}}
     {{- $kind := list .topologyKey .whenUnsatisfiable -}}
     {{- if not (has $kind $kinds) -}}
       {{- $constraint := dict "labelSelector" (dict "matchLabels" (include "etcd.memberLabels" $ | fromYaml)) -}}
@@ -23,23 +23,26 @@ that the API server would refuse in each member's Pod is left out, and the notes
 {{- end -}}
 {{- end }}
 
-{{/* etcd.topologySpread.told: the list in _cluster.scheduling.globalAppTopologySpreadConstraints, which is a string with YAML; [null] where there is something else. */}}
-{{- define "etcd.topologySpread.told" -}}
+{{/*
+etcd.topologySpread.configured: the list in the YAML string _cluster.scheduling.globalAppTopologySpreadConstraints; [null] if it is not
+a list.
+*/}}
+{{- define "etcd.topologySpread.configured" -}}
 {{- $scheduling := (.Values._cluster | default dict).scheduling -}}
 {{- $text := "" -}}
 {{- if kindIs "map" $scheduling -}}
   {{- $text = $scheduling.globalAppTopologySpreadConstraints | default "" -}}
 {{- end -}}
-{{- $told := (toString $text | fromYaml).topologySpreadConstraints -}}
-{{- if kindIs "slice" $told -}}
-  {{- toYaml $told -}}
+{{- $configured := (toString $text | fromYaml).topologySpreadConstraints -}}
+{{- if kindIs "slice" $configured -}}
+  {{- toYaml $configured -}}
 {{- else -}}
   {{- ternary "[]" "[null]" (empty $text) -}}
 {{- end -}}
 {{- end }}
 
-{{/* etcd.topologySpread.fits: by the API server's rules for Pods; the CRD of the EtcdCluster has none. */}}
-{{- define "etcd.topologySpread.fits" -}}
+{{/* etcd.topologySpread.valid: applies the API server's rules for Pods, because the EtcdCluster CRD has none. */}}
+{{- define "etcd.topologySpread.valid" -}}
 {{- if kindIs "map" . -}}
   {{- $number := "^[1-9][0-9]{0,4}$" -}}
   {{- $policies := list "Honor" "Ignore" -}}

@@ -1,14 +1,17 @@
-{{/* etcd.storageBytes: the size in bytes. 10 is ten bytes and an easy slip for 10Gi: some storage drivers round it up, but the quota would follow it. */}}
+{{/*
+etcd.storageBytes: the size in bytes. 10 is a common typo for 10Gi: some storage drivers round it up, but the quota would be ten bytes.
+*/}}
 {{- define "etcd.storageBytes" -}}
 {{- $bytes := include "etcd.quantity.whole" (dict "field" "size" "value" .Values.size "example" "4Gi") -}}
 {{- if include "etcd.digits.less" (dict "a" $bytes "b" "1048576") -}}
-  {{- fail (printf "size: %q is %s bytes, which leaves no room for a database; write for example 4Gi" (.Values.size | toString) $bytes) -}}
+  {{- fail (printf "size: %q is %s bytes, which is too small for a database; write for example 4Gi" (.Values.size | toString) $bytes) -}}
 {{- end -}}
 {{- $bytes -}}
 {{- end }}
 
 {{/*
-etcd.storageClassName: the key and its value, or nothing. An empty name would switch dynamic provisioning off for good, because the field is immutable; whoever wants that writes "-".
+etcd.storageClassName: the field, or nothing. An empty name would permanently disable dynamic provisioning, because the field is
+immutable; the value "-" requests that.
 */}}
 {{- define "etcd.storageClassName" -}}
 {{- if eq (.Values.storageClass | default "") "-" -}}
@@ -19,8 +22,8 @@ storageClassName: {{ .Values.storageClass | quote }}
 {{- end }}
 
 {{/*
-etcd.quotaBackendBytes: the tenant's own figure, else what fits the volume; but never less than a running cluster has, since its data may need it, and the next
-member with less would stop the writes to all. etcd reads 0 as "2 GiB", so 0 never leaves here.
+etcd.quotaBackendBytes: the configured value, or else what fits the volume. The default is never below the quota of a running cluster:
+a new member with a smaller quota than the data would stop all writes. The result is never 0, which etcd reads as 2 GiB.
 */}}
 {{- define "etcd.quotaBackendBytes" -}}
 {{- $given := include "etcd.quota.given" . -}}
@@ -44,7 +47,7 @@ member with less would stop the writes to all. etcd reads 0 as "2 GiB", so 0 nev
     {{- fail (printf "quotaBackendBytes: %s (%s bytes) is larger than the volume, size %s (%s bytes); lower it or grow size" $given $quota (.Values.size | toString) $volume) -}}
   {{- end -}}
   {{- if include "etcd.digits.less" (dict "a" $quota "b" "1048576") -}}
-    {{- fail (printf "quotaBackendBytes: %s is %s bytes, which the first keys fill; write for example 2Gi, or leave it empty for what fits size" $given $quota) -}}
+    {{- fail (printf "quotaBackendBytes: %s is %s bytes, which is too small; write for example 2Gi, or leave it empty for what fits size" $given $quota) -}}
   {{- end -}}
   {{- $quota -}}
 {{- end -}}

@@ -1,5 +1,6 @@
 {{/*
-etcd.tls.names: every name that anybody dials or that a reverse look-up of a member gives. A wildcard covers one label, so each form stands here by itself.
+etcd.tls.names: every name that a client dials or a reverse lookup of a member returns. A wildcard covers only one label, so each form
+is listed.
 */}}
 {{- define "etcd.tls.names" -}}
 dnsNames:
@@ -30,8 +31,11 @@ subject:
     - {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* etcd.tls.authority: the fields of a CA Certificate. Its key never changes by itself: leaves of the old key would be refused by members that have reloaded. */}}
-{{- define "etcd.tls.authority" -}}
+{{/*
+etcd.tls.ca: the fields of a CA Certificate. Its key is never rotated: members that had reloaded would reject certificates of the old
+key.
+*/}}
+{{- define "etcd.tls.ca" -}}
 isCA: true
 {{ include "etcd.tls.subject" . }}
 duration: {{ .Values.certificates.ca.duration }}

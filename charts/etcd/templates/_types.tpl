@@ -1,6 +1,6 @@
 {{/*
-etcd.types: the kind of each value, whether null stands for "not given", and an example. The schema lets any type through, because all that it can say of a wrong
-one is its type; a test compares the two.
+etcd.types: the type of each value, whether null means "unset", and an example. The schema accepts any type, because its errors cannot
+name a remedy; a test compares the two.
 */}}
 {{- define "etcd.types" -}}
 _cluster: [map, null, "{cluster-domain: cozy.local}"]
@@ -82,7 +82,7 @@ version: [string, needed, '"3.6.11"']
 {{- if eq .want "quantity" -}}
   {{- $fits = or (eq $is "string") (eq $is "number") -}}
 {{- else if eq .path "changes" -}}
-  {{- $fits = or (eq $is "string") (eq (toString .value) "false") -}}{{/* which is what YAML makes of Off without quotes */}}
+  {{- $fits = or (eq $is "string") (eq (toString .value) "false") -}}{{/* YAML parses an unquoted Off as false */}}
 {{- else if eq .want "whole number" -}}
   {{- $fits = and (eq $is "number") (regexMatch "^-?[0-9]+([.]0+)?$" (include "etcd.quantity.text" .value)) -}}
 {{- else if eq .want "duration" -}}
@@ -90,13 +90,16 @@ version: [string, needed, '"3.6.11"']
   {{- $example = include "etcd.duration.meant" (toString .value) | default $example -}}
 {{- end -}}
 {{- if not (or $fits (and .optional (eq $is "null"))) -}}
-  {{- /* The defaults of a newer chart are not there either where an upgrade reuses the values of an older one. */}}
-  {{- $reused := ternary "; or, where an upgrade has --reuse-values, give it --reset-then-reuse-values" "" (eq $is "null") -}}
-  {{- fail (printf "%s: %s is no %s; write for example %s: %s%s" .path (toJson .value) (.want | replace "duration" "duration in hours, minutes and seconds") (splitList "." .path | last) $example $reused) -}}
+  {{- /* With --reuse-values, the defaults of a newer chart are missing too. */}}
+  {{- $reused := ternary "; or replace --reuse-values with --reset-then-reuse-values" "" (eq $is "null") -}}
+  {{- fail (printf "%s: %s is not a %s; write for example %s: %s%s" .path (toJson .value) (.want | replace "duration" "duration in hours, minutes and seconds") (splitList "." .path | last) $example $reused) -}}
 {{- end -}}
 {{- end }}
 
-{{/* etcd.duration.meant: a duration as people write it ("90 days", "1.5d", "2 hours 30 min") in hours, minutes and seconds, which is all that anything here reads; nothing for another text. */}}
+{{/*
+etcd.duration.meant: converts a duration such as "90 days", "1.5d" or "2 hours 30 min" to hours, minutes and seconds; empty for other
+text.
+*/}}
 {{- define "etcd.duration.meant" -}}
 {{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
 {{- $text := regexReplaceAll "([0-9])M($|[0-9 ])" . "${1}mo${2}" | lower | nospace -}}{{/* 3M are months, 3m are minutes */}}

@@ -16,10 +16,10 @@ spec:
     - name: etcd
       rules:
         {{- range list
-          (list "EtcdQuorumLost" "critical" "3m" (printf "%s < %d" $up (add1 (div $replicas 2))) (printf "too few of %d members answer: nothing can be written" $replicas))
-          (list "EtcdMemberMissing" "warning" "15m" (printf "%s < %d" $up $replicas) (printf "fewer than %d members answer: the next failure may stop all writes" $replicas))
-          (list "EtcdNoLeader" "critical" "1m" (printf "etcd_server_has_leader{%s} == 0" $job) (printf "member %s sees no leader" $pod))
-          (list "EtcdLeaderChanges" "warning" "15m" (printf "increase(etcd_server_leader_changes_seen_total{%s}[15m]) > 3" $job) (printf "member %s saw more than 3 changes of the leader in 15 minutes" $pod))
+          (list "EtcdQuorumLost" "critical" "3m" (printf "%s < %d" $up (add1 (div $replicas 2))) (printf "too few of %d members respond, so writes fail" $replicas))
+          (list "EtcdMemberMissing" "warning" "15m" (printf "%s < %d" $up $replicas) (printf "fewer than %d members respond: the next failure may stop all writes" $replicas))
+          (list "EtcdNoLeader" "critical" "1m" (printf "etcd_server_has_leader{%s} == 0" $job) (printf "member %s has no leader" $pod))
+          (list "EtcdLeaderChanges" "warning" "15m" (printf "increase(etcd_server_leader_changes_seen_total{%s}[15m]) > 3" $job) (printf "member %s saw more than 3 leader changes in 15 minutes" $pod))
           (list "EtcdDatabaseNearlyFull" "warning" "10m" (printf "etcd_mvcc_db_total_size_in_bytes{%s} / etcd_server_quota_backend_bytes{%s} > 0.8" $job $job) (printf "the database of member %s takes more than 80 %% of its quota; at 100 %% writes stop" $pod))
           (list "EtcdDiskSlow" "warning" "10m" (printf "histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{%s}[5m])) > 0.5" $job) (printf "the disk of member %s takes more than half a second for a write" $pod))
         }}

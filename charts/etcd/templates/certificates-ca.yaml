@@ -13,5 +13,5 @@ metadata:
 spec:
   commonName: {{ $name }}
   secretName: {{ $name }}-tls
-  {{- include "etcd.tls.authority" $ | nindent 2 }}
+  {{- include "etcd.tls.ca" $ | nindent 2 }}
 {{- end }}

@@ -17,7 +17,7 @@ metadata:
   annotations:
     {{- include "etcd.tls.syncWave" $ | nindent 4 }}
     {{- if eq .name "etcd-client" }}
-    # By this the next upgrade knows which DataStore it would delete.
+    # The next upgrade reads this to find the DataStore that it would delete.
     cozy-etcd.io/datastore: {{ ternary (include "etcd.dataStoreName" $) "" $.Values.dataStore.enabled | quote }}
     {{- end }}
 spec:

@@ -1,4 +1,4 @@
 {{- include "etcd.checks.types" . -}}
-{{- /* Renders no object: the place where the checks run. */}}
+{{- /* Renders no object; it only runs the checks. */}}
 {{- include "etcd.checks" . }}
 {{- include "etcd.live.checks" . }}

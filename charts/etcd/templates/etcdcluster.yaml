@@ -7,7 +7,7 @@
 {{- if .Values.allowDowntime }}
 {{- $_ := set $annotations "cozy-etcd.io/allow-downtime" "true" }}
 {{- end }}
-{{- /* Argo CD must not prune it when gitops.enabled takes it out of the render. It still goes with its Application. */}}
+{{- /* Argo CD must not prune it when gitops.enabled removes it from the manifests. It is still deleted with its Application. */}}
 {{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
 {{- if (.Values.gitops | default dict).enabled }}
 {{- $_ := set $annotations "helm.sh/resource-policy" "keep" }}

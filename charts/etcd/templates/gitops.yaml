@@ -9,7 +9,7 @@ metadata:
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
   annotations:
-    # Argo CD makes it before it deletes anything, and the controller then marks a running EtcdCluster as one to keep.
+    # Argo CD creates it before pruning, so the controller can set the keep policy on a running EtcdCluster first.
     argocd.argoproj.io/sync-wave: "-1"
     cozy-etcd.io/deletion-policy: {{ $gitops.deletionPolicy | default "Keep" }}
     {{- with $gitops.backupClassName }}

@@ -44,7 +44,7 @@ tests:
   - it: a weight that no Pod may have
     set: {affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: a}}, {weight: 1000, podAffinityTerm: {topologyKey: b}}]}}}
     asserts:
-      - failedTemplate: {errorPattern: "affinity: weight 1000 is no whole number from 1 to 100"}
+      - failedTemplate: {errorPattern: "affinity: weight 1000 is not a whole number from 1 to 100"}
   - it: an operator in small letters
     set: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}, {key: b, operator: in, values: [c]}]}]}}}}
     asserts:

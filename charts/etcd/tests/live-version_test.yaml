@@ -77,7 +77,7 @@ tests:
   - it: "C52: before every member runs 3.5.26"
     set: {version: 3.6.11}
     asserts:
-      - failedTemplate: {errorPattern: 'members run 3.5.9, these values give 3.6.11, and from 3.5 before 3.5.26.*take 3.5.26 or a later 3.5 first'}
+      - failedTemplate: {errorPattern: 'members run 3.5.9, these values give 3.6.11, and from 3.5 before 3.5.26.*upgrade to 3.5.26 or a later 3.5 first'}
   - it: "C52: to the stepping stone"
     set: {version: 3.5.26}
     asserts:

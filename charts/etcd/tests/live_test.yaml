@@ -221,7 +221,7 @@ tests:
       objects:
         - {apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: default}, spec: {driver: etcd, endpoints: ["etcd-0.etcd.kamaji-system.svc:2379", "etcd-1.etcd.kamaji-system.svc:2379"]}}
     asserts:
-      - failedTemplate: {errorPattern: 'dataStore.name: DataStore "default" is there already and leads to etcd-0.etcd.kamaji-system.svc:2379, etcd-1'}
+      - failedTemplate: {errorPattern: 'dataStore.name: DataStore "default" already exists and points to etcd-0.etcd.kamaji-system.svc:2379, etcd-1'}
   - it: "one of no release that leads here already, as after kubectl apply or Argo CD"
     kubernetesProvider:
       scheme:
@@ -363,7 +363,7 @@ tests:
         - {apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: etcd-client, namespace: tenant-a, annotations: {cozy-etcd.io/datastore: shared}}}
         - {apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: shared, annotations: {meta.helm.sh/release-name: etcd, meta.helm.sh/release-namespace: tenant-a}}, status: {usedBy: [tenant-a/one]}}
     asserts:
-      - failedTemplate: {errorPattern: 'dataStore: these values give "tenant-a" and delete DataStore "shared", which tenant-a/one use.s.; put the former value back'}
+      - failedTemplate: {errorPattern: 'dataStore: these values give "tenant-a" and delete DataStore "shared", which tenant-a/one use.s.; revert the value'}
   - it: "C08: the name stays, with the DataStore in use"
     set: {dataStore: {name: shared}}
     kubernetesProvider:

@@ -50,7 +50,7 @@ tests:
     asserts:
       - equal: {path: "spec.groups[0].rules[0].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 3'}
       - equal: {path: "spec.groups[0].rules[1].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 5'}
-      - equal: {path: "spec.groups[0].rules[2].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} sees no leader"}
+      - equal: {path: "spec.groups[0].rules[2].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} has no leader"}
   - it: no rules for a parked cluster
     template: alerts.yaml
     set: {replicas: 0}

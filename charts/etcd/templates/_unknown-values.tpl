@@ -8,8 +8,8 @@ etcd.check.names: {values, prefix}. Refuses a key that this chart does not know,
   {{- $path := print $.prefix $name -}}
   {{- if or (has $path $ignored) (hasPrefix "x-" $path) (eq $path "affinity") -}}
   {{- else if or (not (hasKey $types $path)) (contains "." $name) -}}
-    {{- $advice := include "etcd.slips.advice" (dict "path" $path "value" $value) -}}
-    {{- $similar := include "etcd.slips.similar" (dict "name" $name "prefix" $.prefix "paths" (keys $types | sortAlpha)) -}}
+    {{- $advice := include "etcd.unknown.advice" (dict "path" $path "value" $value) -}}
+    {{- $similar := include "etcd.unknown.similar" (dict "name" $name "prefix" $.prefix "paths" (keys $types | sortAlpha)) -}}
     {{- fail (printf "%s: %s" $path ($advice | default $similar)) -}}
   {{- else if kindIs "map" $value -}}
     {{- include "etcd.check.names" (dict "values" $value "prefix" (print $path ".")) -}}
@@ -17,8 +17,8 @@ etcd.check.names: {values, prefix}. Refuses a key that this chart does not know,
 {{- end -}}
 {{- end }}
 
-{{/* etcd.slips.advice: {path, value}. What to do instead of a value that other charts have; nothing for any other name. */}}
-{{- define "etcd.slips.advice" -}}
+{{/* etcd.unknown.advice: {path, value}. What to do instead of a value that other charts have; nothing for any other name. */}}
+{{- define "etcd.unknown.advice" -}}
 {{- $mutate := "set it with a mutating admission policy on Pods labeled app.kubernetes.io/managed-by=etcd-operator" -}}
 {{- $given := ternary .value dict (kindIs "map" .value) -}}
 {{- if has .path (list "resources.limits" "resources.requests") -}}
@@ -44,13 +44,13 @@ etcd.check.names: {values, prefix}. Refuses a key that this chart does not know,
 {{- end -}}
 {{- end }}
 
-{{/* etcd.slips.similar: {name, prefix, paths}. Names the values that may have been meant, or else those that exist at that level. */}}
-{{- define "etcd.slips.similar" -}}
-{{- $plain := include "etcd.slips.plain" (splitList "." .name | last) -}}
+{{/* etcd.unknown.similar: {name, prefix, paths}. Names the values that may have been meant, or else those that exist at that level. */}}
+{{- define "etcd.unknown.similar" -}}
+{{- $plain := include "etcd.unknown.plain" (splitList "." .name | last) -}}
 {{- $meant := list -}}
 {{- $siblings := list -}}
 {{- range .paths -}}
-  {{- if and (ge (len $plain) 3) (hasPrefix $plain (include "etcd.slips.plain" (splitList "." . | last))) -}}
+  {{- if and (ge (len $plain) 3) (hasPrefix $plain (include "etcd.unknown.plain" (splitList "." . | last))) -}}
     {{- $meant = append $meant . -}}
   {{- end -}}
   {{- if and (hasPrefix $.prefix .) (not (contains "." (trimPrefix $.prefix .))) -}}
@@ -65,7 +65,7 @@ this chart has no such value.
 {{- if not .prefix }} (A key that only holds a YAML anchor begins with x-){{ end -}}
 {{- end }}
 
-{{/* etcd.slips.plain: a name without what people mix up: capitals, dashes, the plural. */}}
-{{- define "etcd.slips.plain" -}}
+{{/* etcd.unknown.plain: a name without case, separators and plural. */}}
+{{- define "etcd.unknown.plain" -}}
 {{- regexReplaceAll "[-_.]" (lower .) "" | trimSuffix "s" -}}
 {{- end }}
