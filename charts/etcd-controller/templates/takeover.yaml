@@ -1,6 +1,6 @@
 {{- /*
-Blocks Cozystack's built-in driver, which cannot exclude a kind, from etcd jobs. Each driver finishes the jobs that it started, and new
-jobs go to this controller. No other user is affected. The controller starts no job until these rules have rejected its own dry run.
+Blocks Cozystack's built-in driver, which cannot exclude a kind, from new etcd jobs. Each driver finishes the jobs that it started, and no
+other user is affected. The controller starts no job until these rules have rejected its own dry run.
 */ -}}
 {{- include "etcd-controller.normalize" . }}{{ if dig "enabled" true (.Values.takeover | default dict) }}
 {{- $driver := printf "system:serviceaccount:%s:backupstrategy-controller" .Values.controller.stockDriverNamespace }}
@@ -41,9 +41,8 @@ spec:
       message: {{ $message | quote }}
 ---
 {{- /*
-The application kind of a RestoreJob is in its Backup. Parameters are collected for every request, so with failurePolicy Fail an error
-would block all RestoreJobs. Every Backup in the namespace is evaluated, so jobs with the controller's label are skipped; the first
-policy covers them.
+A RestoreJob's application kind is in its Backup. Parameters are collected for every request, so with Fail an error would block all RestoreJobs.
+Every Backup in the namespace is evaluated, so jobs with the controller's label are skipped; the first policy covers them.
 */}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
