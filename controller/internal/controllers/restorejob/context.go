@@ -37,7 +37,7 @@ import (
 type Sources interface {
 	// Source returns the S3 object of a Backup. A terminal error says why it must not be read.
 	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
-	// Method returns the default restore method of the BackupClass, or "".
+	// RestoreMethod returns the default restore method of the BackupClass, or "".
 	Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
 }
 
