@@ -1,5 +1,5 @@
-// Package env brings up a whole platform on loopback for tests, the demo and benchmarks: a real Kubernetes API with its garbage collector, cert-manager's
-// own controllers and a real S3 server. What stands in for the rest of a platform is a double and called so in its package.
+// Package env runs a complete platform on loopback for tests, the demo and benchmarks: a real Kubernetes API server and garbage collector,
+// cert-manager's own controllers and a real S3 server. All other components are fakes, as their packages state.
 package env
 
 import (
@@ -23,24 +23,25 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// Options shape an environment; the zero value starts everything.
+// Options configures an environment. The zero value starts every component.
 type Options struct {
 	Name  string // appears in error messages; default "env"
-	Dir   string // scratch folder, kept at Stop; default is a temporary one, removed at Stop
-	Bin   string // folder of the binaries; default $COZY_ETCD_BIN, else bin in the repository
+	Dir   string // working directory, kept by Stop; default is a temporary directory that Stop removes
+	Bin   string // directory of the binaries; default $COZY_ETCD_BIN, or bin in the repository
 	Audit bool   // the API server writes an audit log at metadata level
-	// APIServerHeap is for a test with very many objects: kube.Options has more.
+	// APIServerHeap is for tests with very many objects. See kube.Options.
 	APIServerHeap string
 	CRDDirs       []string          // default: CRDDirs of the repository
-	Progress      func(part string) // told when a part is up; may be called from several goroutines, one at a time
+	Progress      func(part string) // called when a component is up; calls are serialized, but may come from different goroutines
 
-	// FluxMode is the generation of Flux to play; Charts maps chart names of HelmReleases to folders and has "etcd", the tenant chart, by default.
+	// FluxMode is the Flux generation to simulate. Charts maps the chart names in HelmReleases to directories. By
+	// default it contains "etcd", the tenant chart.
 	FluxMode helmcontroller.Mode
 	Charts   map[string]string
 
-	KamajiMode kamaji.Mode // the generation of Kamaji to play
+	KamajiMode kamaji.Mode // the Kamaji generation to simulate
 
-	// Operator chooses which etcd-operator is played; its Config, Router, Bin and Dir are filled in.
+	// Operator configures the fake etcd-operator. Start sets its Config, Router, Bin and Dir.
 	Operator etcdoperator.Options
 
 	NoOperator, NoFlux, NoKamaji, NoCertManager, NoS3 bool
@@ -59,7 +60,7 @@ type Env struct {
 	Kube     *kube.Cluster
 	S3       *s3.Server // nil with NoS3
 	Front    *front.Router
-	Helm     *helm.Client               // what a person does with the helm command
+	Helm     *helm.Client               // equivalent of the helm command
 	Operator *etcdoperator.Operator     // nil with NoOperator
 	Flux     *helmcontroller.Controller // nil with NoFlux
 	Kamaji   *kamaji.Controller         // nil with NoKamaji
@@ -71,10 +72,10 @@ type Env struct {
 	detach   func() bool
 }
 
-// Start brings an environment up. It ends when ctx does, or at Stop. A failed start names the part and the end of its log and leaves nothing running.
-// Whoever wants controller-runtime's log sets a logger before.
+// Start starts an environment, which runs until ctx is cancelled or Stop is called. If a component fails to start, the error names it and
+// includes the end of its log, and nothing is left running. To see controller-runtime's log, set a logger before calling Start.
 func Start(ctx context.Context, o Options) (*Env, error) {
-	// Without any logger controller-runtime prints a warning with a stack; a logger that was set earlier stays.
+	// Without a logger, controller-runtime prints a warning and a stack trace. A logger that was set earlier is kept.
 	ctrllog.SetLogger(logr.Discard())
 	e, err := prepare(o)
 	if err != nil {
@@ -88,7 +89,7 @@ func Start(ctx context.Context, o Options) (*Env, error) {
 	return e, nil
 }
 
-// Stop ends everything that Start began and removes the scratch folder unless the caller named it. It may be called more than once.
+// Stop stops all components and removes the working directory, unless the caller provided it. It is safe to call more than once.
 func (e *Env) Stop() {
 	if e.detach != nil {
 		e.detach()
@@ -124,7 +125,7 @@ func prepare(o Options) (*Env, error) {
 	return e, os.MkdirAll(e.Dir, 0o700)
 }
 
-// start runs what does not need each other side by side: two cores are busy for the whole start, and it is the API server that takes long.
+// start starts independent components in parallel. Startup keeps two cores busy, and the API server takes longest.
 func (e *Env) start(ctx context.Context) error {
 	group, gctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return e.startControlPlane(gctx, ctx) })
@@ -133,10 +134,10 @@ func (e *Env) start(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	return e.startDoubles(ctx)
+	return e.startFakes(ctx)
 }
 
-// startControlPlane takes two contexts: one ends with the start, the other with the environment.
+// startControlPlane takes two contexts: one for the startup and one for the lifetime of the environment.
 func (e *Env) startControlPlane(starting, running context.Context) error {
 	if err := e.part("kubernetes", true, func() error { return e.startKube(starting) }); err != nil {
 		return err
@@ -154,13 +155,13 @@ func (e *Env) startControlPlane(starting, running context.Context) error {
 	return group.Wait()
 }
 
-// part runs one step of the start, names it in its error and reports it when it is done.
+// part starts one component, adds its name to any error, and reports progress.
 func (e *Env) part(name string, wanted bool, start func() error) error {
 	if !wanted {
 		return nil
 	}
 	if err := start(); err != nil {
-		return fmt.Errorf("part %q did not start: %w", name, err)
+		return fmt.Errorf("component %q did not start: %w", name, err)
 	}
 	if e.opts.Progress != nil {
 		e.progress.Lock()
@@ -170,7 +171,7 @@ func (e *Env) part(name string, wanted bool, start func() error) error {
 	return nil
 }
 
-// stack runs functions in reverse order of their arrival.
+// stack runs functions in the reverse order in which they were added.
 type stack struct {
 	mu  sync.Mutex
 	all []func()

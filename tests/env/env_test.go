@@ -25,21 +25,21 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// bare is an environment without doubles: what is real in it can be tested alone.
-func bare(name string) Options {
+// withoutFakes returns options for an environment that has only the real components.
+func withoutFakes(name string) Options {
 	return Options{Name: name, NoOperator: true, NoFlux: true, NoKamaji: true}
 }
 
-// TestTwoAtOnce uses two environments that started side by side for all that can be seen in a healthy one.
-func TestTwoAtOnce(t *testing.T) {
-	plain, whole := startBoth(t, bare("plain"), Options{Name: "whole"})
-	t.Run("share nothing", func(t *testing.T) { sharesNothing(t, plain, whole) })
+// Two environments start in parallel and are shared by all checks of a healthy environment.
+func TestTwoEnvironmentsRunInParallel(t *testing.T) {
+	plain, full := startBoth(t, withoutFakes("plain"), Options{Name: "full"})
+	t.Run("share nothing", func(t *testing.T) { sharesNothing(t, plain, full) })
 	t.Run("CA issuer", func(t *testing.T) { issuesFromCA(t, plain) })
 	t.Run("cascade", func(t *testing.T) { cascades(t, plain) })
 	t.Run("S3", func(t *testing.T) { storesObjects(t, plain) })
 	t.Run("Helm", func(t *testing.T) { runsHelm(t, plain) })
-	t.Run("tenant", func(t *testing.T) { tenantComesUp(t, whole) })
-	for _, e := range []*Env{plain, whole} {
+	t.Run("tenant", func(t *testing.T) { tenantComesUp(t, full) })
+	for _, e := range []*Env{plain, full} {
 		addrs := []string{e.Kube.Address(), strings.TrimPrefix(e.S3.Endpoint, "http://"), e.Front.Addr()}
 		e.Stop()
 		e.Stop()
@@ -82,7 +82,9 @@ func issuesFromCA(t *testing.T, e *Env) {
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 	for _, obj := range []client.Object{
 		&cmapi.Issuer{ObjectMeta: meta("self"), Spec: cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{SelfSigned: &cmapi.SelfSignedIssuer{}}}},
-		&cmapi.Issuer{ObjectMeta: meta("ca"), Spec: cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{CA: &cmapi.CAIssuer{SecretName: "ca-tls"}}}},
+		&cmapi.Issuer{
+			ObjectMeta: meta("ca"), Spec: cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{CA: &cmapi.CAIssuer{SecretName: "ca-tls"}}},
+		},
 		&cmapi.Certificate{ObjectMeta: meta("ca"), Spec: cmapi.CertificateSpec{
 			SecretName: "ca-tls", IsCA: true, CommonName: "ca", PrivateKey: key, IssuerRef: cmmeta.IssuerReference{Name: "self"},
 		}},
@@ -100,7 +102,7 @@ func issuesFromCA(t *testing.T, e *Env) {
 	t.Logf("a leaf of a new CA is there after %s", time.Since(began).Round(time.Millisecond))
 }
 
-// cascades deletes an EtcdCluster that owns a member that owns a claim and a Pod, as the operator lays them out.
+// cascades deletes an EtcdCluster and expects its member, claim and Pod to be garbage collected. Ownership is as the operator sets it.
 func cascades(t *testing.T, e *Env) {
 	const ns = "cascade"
 	ctx := t.Context()
@@ -137,7 +139,8 @@ func cascades(t *testing.T, e *Env) {
 func owned(ns, name string, owner client.Object, kind string) metav1.ObjectMeta {
 	yes := true
 	return metav1.ObjectMeta{Namespace: ns, Name: name, OwnerReferences: []metav1.OwnerReference{{
-		APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: kind, Name: owner.GetName(), UID: owner.GetUID(), Controller: &yes, BlockOwnerDeletion: &yes,
+		APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: kind, Name: owner.GetName(),
+		UID: owner.GetUID(), Controller: &yes, BlockOwnerDeletion: &yes,
 	}}}
 }
 
@@ -151,9 +154,9 @@ func storesObjects(t *testing.T, e *Env) {
 	require.NoError(t, err)
 	require.Equal(t, "content", string(got))
 	require.NoError(t, e.S3.Delete(ctx, "a/b.db"))
-	there, err := e.S3.Exists(ctx, "a/b.db")
+	exists, err := e.S3.Exists(ctx, "a/b.db")
 	require.NoError(t, err)
-	require.False(t, there)
+	require.False(t, exists)
 }
 
 func runsHelm(t *testing.T, e *Env) {
@@ -164,7 +167,7 @@ func runsHelm(t *testing.T, e *Env) {
 	require.NoError(t, err)
 	chart := filepath.Join(root, "charts", "etcd")
 	_, err = e.Helm.Install(ctx, ns, "wrong", chart, nil)
-	require.ErrorContains(t, err, "etcd", "the chart's own refusal arrives")
+	require.ErrorContains(t, err, "etcd", "the chart's validation error is returned")
 
 	values := map[string]any{"replicas": 1}
 	_, err = e.Helm.Install(ctx, ns, "etcd", chart, values)
@@ -187,25 +190,25 @@ func runsHelm(t *testing.T, e *Env) {
 	require.True(t, apierrors.IsNotFound(e.Client.Get(ctx, key, cluster)))
 }
 
-func TestFailedStartNamesThePart(t *testing.T) {
+func TestFailedStartNamesTheComponent(t *testing.T) {
 	for part, file := range map[string]string{
 		"kubernetes": "kube-apiserver", "kube-controller-manager": "kube-controller-manager", "s3": "versitygw",
 	} {
 		t.Run(part, func(t *testing.T) {
-			o := bare("broken")
+			o := withoutFakes("broken")
 			o.NoCertManager = true
 			o.Bin = binWithout(t, file)
 			_, err := Start(t.Context(), o)
-			require.ErrorContains(t, err, fmt.Sprintf("part %q did not start", part))
+			require.ErrorContains(t, err, fmt.Sprintf("component %q did not start", part))
 			require.ErrorContains(t, err, "broken: no such thing", "the log is shown")
 			require.Empty(t, children(t))
 		})
 	}
 }
 
-func TestEndOfContextStopsEverything(t *testing.T) {
+func TestContextCancellationStopsEverything(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	o := bare("cancelled")
+	o := withoutFakes("cancelled")
 	o.NoCertManager = true
 	e, err := Start(ctx, o)
 	require.NoError(t, err)
@@ -213,7 +216,7 @@ func TestEndOfContextStopsEverything(t *testing.T) {
 	require.Eventually(t, func() bool { return !listening(e.Kube.Address()) && len(children(t)) == 0 }, time.Minute, 50*time.Millisecond)
 }
 
-// binWithout is a copy of bin, by links, in which one program only complains.
+// binWithout returns a directory of symlinks to bin, in which one program is replaced by a script that fails.
 func binWithout(t *testing.T, name string) string {
 	t.Setenv("KUBEBUILDER_ASSETS", "")
 	root, err := Root()
@@ -250,7 +253,7 @@ func children(t *testing.T) []string {
 		if err != nil {
 			continue
 		}
-		// "pid (name) state ppid ...": the name may hold anything, so fields count from its last bracket.
+		// The format is "pid (name) state ppid ...". The name may contain anything, so count fields from the last parenthesis.
 		_, rest, _ := strings.Cut(string(b[strings.LastIndexByte(string(b), ')'):]), " ")
 		if f := strings.Fields(rest); len(f) > 1 && f[1] == strconv.Itoa(os.Getpid()) {
 			all = append(all, string(b))

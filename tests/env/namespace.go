@@ -12,10 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// CredentialsName is the Secret with the S3 credentials that Namespace makes.
+// CredentialsName is the name of the S3 credentials Secret that Namespace creates.
 const CredentialsName = "backup-creds"
 
-// Namespace creates a namespace, waits until Pods may be created in it, and puts the S3 credentials there as CredentialsName if the environment has an S3 server.
+// Namespace creates a namespace and waits until Pods can be created in it. If the environment has an S3 server, it
+// also creates the Secret CredentialsName.
 func (e *Env) Namespace(ctx context.Context, name string) error {
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	if err := e.Client.Create(ctx, ns); err != nil && !apierrors.IsAlreadyExists(err) {
@@ -38,7 +39,7 @@ func (e *Env) Namespace(ctx context.Context, name string) error {
 	return e.CredentialsSecret(ctx, name, CredentialsName)
 }
 
-// CredentialsSecret puts the S3 credentials into a Secret in the form that the operator and our strategy read.
+// CredentialsSecret creates a Secret with the S3 credentials, in the format that the operator and our strategy read.
 func (e *Env) CredentialsSecret(ctx context.Context, namespace, name string) error {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},

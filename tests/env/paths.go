@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 )
 
-// Root is the folder of the repository: the nearest one above the working folder, else above this source file, that holds tests/env.
+// Root returns the repository root: the nearest parent of the working directory, or else of this source file, that contains tests/env.
 func Root() (string, error) {
 	var starts []string
 	if wd, err := os.Getwd(); err == nil {
@@ -32,10 +32,10 @@ func Root() (string, error) {
 			}
 		}
 	}
-	return "", errors.New("the repository is not above the working folder: run from inside it")
+	return "", errors.New("repository root not found: run this from inside the repository")
 }
 
-// Bin is the folder of the built tools.
+// Bin returns the directory of the built tools.
 func Bin() (string, error) {
 	root, err := Root()
 	return defaultBin(root), err
@@ -48,7 +48,7 @@ func defaultBin(root string) string {
 	return filepath.Join(root, "bin")
 }
 
-// CRDDirs are the folders of the CRDs that we own and of those that we mirror.
+// CRDDirs returns the directories of our own and of the mirrored CRDs.
 func CRDDirs(root string) []string {
 	return []string{
 		filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
@@ -57,7 +57,7 @@ func CRDDirs(root string) []string {
 	}
 }
 
-// Scheme is what Env.Client speaks: our kinds, the mirrors, Kubernetes' own and cert-manager's.
+// Scheme returns the scheme of Env.Client: our kinds, the mirrored kinds, and those of Kubernetes and cert-manager.
 func Scheme() *k8sruntime.Scheme {
 	s := api.NewScheme()
 	utilruntime.Must(cmapi.AddToScheme(s))

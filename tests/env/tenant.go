@@ -10,9 +10,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 )
 
-// TenantAPIServer runs a real API server on the etcd behind a DataStore, as Kamaji would for a tenant: with a certificate signed by the
-// DataStore's authority, under the key prefix /<tenant>/. It reaches the cluster namespace/etcd through the front and so outlives a re-creation of that cluster. The
-// environment stops it if the caller does not. Controllers are those that StartControllers adds to the usual ones; none runs before.
+// TenantAPIServer runs a real API server on a DataStore's etcd, as Kamaji would for a tenant: with a certificate
+// signed by the DataStore's CA, under the key prefix /<tenant>/. It connects to the cluster namespace/etcd through
+// the front, so it survives a recreation of that cluster. The environment stops it if the caller does not. No
+// controllers run until StartControllers is called, which adds the given ones to the defaults.
 func (e *Env) TenantAPIServer(ctx context.Context, tenant, dataStore, namespace string, controllers ...string) (*kube.Cluster, error) {
 	ca, cert, key, err := kamaji.PEMFromDataStore(ctx, e.Client, dataStore, kamaji.RootUser)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 )
 
-// tenantComesUp lets every part of the environment meet: Helm installs the tenant chart, cert-manager signs, the operator's double runs real etcd, Kamaji's double
-// accepts the DataStore, and a real API server keeps its objects behind it.
+// tenantComesUp exercises all components together: Helm installs the tenant chart, cert-manager issues certificates, the fake operator runs
+// real etcd, the fake Kamaji accepts the DataStore, and a real API server stores its objects there.
 func tenantComesUp(t *testing.T, e *Env) {
 	const ns = "tenant-a"
 	ctx := t.Context()
@@ -27,7 +27,8 @@ func tenantComesUp(t *testing.T, e *Env) {
 	require.NoError(t, err)
 	began := time.Now()
 	_, err = e.Helm.Install(ctx, ns, "etcd", filepath.Join(root, "charts", "etcd"), map[string]any{
-		"replicas": 3, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}, // RSA keys take long now and then
+		// RSA key generation can be slow
+		"replicas": 3, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
 	})
 	require.NoError(t, err)
 	cluster := &etcdv1alpha2.EtcdCluster{}
@@ -58,7 +59,7 @@ func tenantAPIServer(t *testing.T, e *Env, ns string) {
 	defer func() { _ = etcd.Close() }()
 	got, err := etcd.Get(ctx, "/shop/configmaps/default/mine", clientv3.WithKeysOnly())
 	require.NoError(t, err)
-	require.Len(t, got.Kvs, 1, "the tenant's object lies in the tenant's etcd under the tenant's prefix")
+	require.Len(t, got.Kvs, 1, "the tenant's object is stored in the tenant's etcd under the tenant's prefix")
 
 	require.NoError(t, tenant.RestartAPIServer(ctx))
 	_, err = maps.Get(ctx, "mine", metav1.GetOptions{})

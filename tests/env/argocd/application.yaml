@@ -1,4 +1,4 @@
-# What the examples use of an Application of Argo CD, which does not run here.
+# The fields of an Argo CD Application that the examples use. Argo CD does not run here.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: applications.argoproj.io}

@@ -1,4 +1,4 @@
-// Package certmanager runs cert-manager's own controllers inside this process: Certificates, CertificateRequests and the issuers ca and selfsigned.
+// Package certmanager runs cert-manager's controllers in this process: Certificates, CertificateRequests, and CA and self-signed issuers.
 // There is no ACME and no webhook: requests are approved by cert-manager's own approver, and only the CRD schemas validate.
 package certmanager
 
@@ -33,15 +33,15 @@ import (
 	"k8s.io/klog/v2/textlogger"
 )
 
-// A package of the API server, which cert-manager imports, turns gRPC's log on for the whole process: every connection to an etcd member that is not up yet would be
-// a line on the terminal of whoever runs a test.
+// An API server package that cert-manager imports enables gRPC logging for the whole process. Without this, every connection to an etcd
+// member that is not up yet would print a line in the test output.
 func init() {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, os.Stderr))
 }
 
 const module = "github.com/cert-manager/cert-manager"
 
-// names of the controllers as cert-manager registers them.
+// names lists the controllers to run, as cert-manager registers them.
 var names = []string{
 	issuers.ControllerName, clusterissuers.ControllerName,
 	trigger.ControllerName, keymanager.ControllerName, requestmanager.ControllerName, issuing.ControllerName, readiness.ControllerName,
@@ -49,7 +49,7 @@ var names = []string{
 	approver.ControllerName, requestsca.CRControllerName, requestsselfsigned.CRControllerName,
 }
 
-// Options say which API server to serve and where to log.
+// Options selects the API server and the log destination.
 type Options struct {
 	Kubeconfig string
 	Log        io.Writer
@@ -61,7 +61,7 @@ type Manager struct {
 	done   sync.WaitGroup
 }
 
-// CRDs is the folder of the CRDs in cert-manager's module, at the version that go.mod names.
+// CRDs returns the CRD directory in cert-manager's module, at the version in go.mod.
 func CRDs(ctx context.Context, root string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module)
 	cmd.Dir = root
@@ -80,7 +80,7 @@ func CRDs(ctx context.Context, root string) (string, error) {
 	return filepath.Join(dir, "deploy", "crds"), nil
 }
 
-// Start runs the controllers until ctx ends or Stop. The CRDs must be established.
+// Start runs the controllers until ctx is cancelled or Stop is called. The CRDs must be established.
 func Start(ctx context.Context, o Options) (*Manager, error) {
 	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(o.Log)))
 	ctx, cancel := context.WithCancel(ctx)
@@ -128,24 +128,24 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 
 const workers = 5
 
-// awaitSync returns when every cache is filled, so that a start against an unfit API server fails here and not in a silent worker.
+// awaitSync waits for all caches to sync, so that an unusable API server fails the start instead of silently blocking a worker.
 func awaitSync(ctx context.Context, base *controller.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for kind, ok := range base.SharedInformerFactory.WaitForCacheSync(ctx.Done()) {
 		if !ok {
-			return fmt.Errorf("the cache of %s was not filled", kind)
+			return fmt.Errorf("the cache of %s did not sync", kind)
 		}
 	}
 	for kind, ok := range base.KubeSharedInformerFactory.WaitForCacheSync(ctx.Done()) {
 		if !ok {
-			return fmt.Errorf("the cache of %s was not filled", kind)
+			return fmt.Errorf("the cache of %s did not sync", kind)
 		}
 	}
 	return nil
 }
 
-// Stop ends the controllers and waits for them.
+// Stop stops the controllers and waits for them to exit.
 func (m *Manager) Stop() {
 	m.cancel()
 	m.done.Wait()

@@ -1,5 +1,5 @@
-// Package cozystack makes of an environment what a running Cozystack is to this project: a tenant whose etcd Cozystack's own chart has installed, the class of its backups with their credentials, and the
-// double of its backup driver. What its packages render is that of v1.6.2, recorded on a real node.
+// Package cozystack sets up an environment like a running Cozystack: a tenant with an etcd installed by Cozystack's own chart, the
+// BackupClass with its credentials, and the fake backup driver. The manifests were recorded from v1.6.2 on a real node.
 package cozystack
 
 import (
@@ -26,13 +26,13 @@ import (
 // Tenant is the recorded tenant's namespace.
 const Tenant = "tenant-r"
 
-// FormerService is the headless Service of the chart below which the tenant's members have their names, until a restore makes others: the platform was upgraded, and etcd-migrate took them over
-// from the former generation of the etcd-operator.
+// FormerService is the chart's headless Service, which gives the tenant's members their DNS names until a restore replaces them. It
+// simulates an upgraded platform, where etcd-migrate adopted the members from the previous generation of the etcd-operator.
 const FormerService = "etcd-headless"
 
 const (
-	theirChart = "cozystack-etcd-application-default-etcd"
-	ourChart   = "cozy-etcd-tenant" // of examples/cozystack
+	cozystackChart = "cozystack-etcd-application-default-etcd"
+	ourChart       = "cozy-etcd-tenant" // of examples/cozystack
 )
 
 //go:embed recorded
@@ -41,24 +41,25 @@ var recorded embed.FS
 func read(file string) string {
 	raw, err := recorded.ReadFile("recorded/" + file)
 	if err != nil {
-		panic(err) // it is part of this package
+		panic(err) // the file is embedded
 	}
 	return string(raw)
 }
 
-// CRDDirs are those of an environment that serves all kinds of the recorded objects.
+// CRDDirs returns the CRD directories that cover all kinds in the recorded manifests.
 func CRDDirs(root string) []string {
 	return append(env.CRDDirs(root), filepath.Join(root, "tests", "env", "cozystack", "crds"))
 }
 
-// Release is the tenant's HelmRelease, as the chart of its parent renders it with each upgrade of the platform.
+// Release returns the tenant's HelmRelease, as its parent chart renders it on each platform upgrade.
 func Release() string { return read("helmrelease.yaml") }
 
-// WriteChart makes a chart that renders what Cozystack's own left in the tenant, and returns that. Its keys are small, for the sake of time.
+// WriteChart writes a chart that renders the recorded tenant objects, and returns their manifest. It uses small keys for speed.
 func WriteChart(dir string) (manifest string, err error) {
 	manifest = read("tenant.yaml")
 	for _, rotation := range []string{"Never", "Always"} {
-		manifest = strings.ReplaceAll(manifest, "algorithm: RSA, rotationPolicy: "+rotation+", size: 4096", "algorithm: ECDSA, rotationPolicy: "+rotation+", size: 256")
+		manifest = strings.ReplaceAll(manifest, "algorithm: RSA, rotationPolicy: "+rotation+", size: 4096",
+			"algorithm: ECDSA, rotationPolicy: "+rotation+", size: 256")
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "templates"), 0o700); err != nil {
 		return "", err
@@ -69,13 +70,13 @@ func WriteChart(dir string) (manifest string, err error) {
 	return manifest, os.WriteFile(filepath.Join(dir, "templates", "tenant.yaml"), []byte(manifest), 0o600)
 }
 
-// Platform is an environment with its stock driver.
+// Platform is an environment with a fake of Cozystack's built-in driver.
 type Platform struct {
 	*env.Env
 	Driver *stockdriver.Driver
 }
 
-// Start brings up an environment, installs the platform's part of it and lets Flux install the tenant's etcd, for which it does not wait.
+// Start starts an environment, installs the platform objects and has Flux install the tenant's etcd. It does not wait for that etcd.
 func Start(ctx context.Context, o env.Options) (*Platform, error) {
 	root, err := env.Root()
 	if err != nil {
@@ -87,7 +88,8 @@ func Start(ctx context.Context, o env.Options) (*Platform, error) {
 		return nil, err
 	}
 	p := &Platform{Env: e}
-	for _, name := range []string{"etcdopsrequests.ops.cozy-etcd.io", "etcds.gitops.cozy-etcd.io"} { // they come with our controller's chart only
+	// only our controller's chart installs these
+	for _, name := range []string{"etcdopsrequests.ops.cozy-etcd.io", "etcds.gitops.cozy-etcd.io"} {
 		if err := e.Client.Delete(ctx, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
 			e.Stop()
 			return nil, err
@@ -95,23 +97,23 @@ func Start(ctx context.Context, o env.Options) (*Platform, error) {
 	}
 	if err := p.install(ctx, root); err != nil {
 		e.Stop()
-		return nil, fmt.Errorf("make environment %s a Cozystack: %w", e.Name, err)
+		return nil, fmt.Errorf("set up Cozystack in environment %s: %w", e.Name, err)
 	}
 	return p, nil
 }
 
-// Stop ends the driver, wherever it is, and the environment.
+// Stop stops the driver, even in the middle of a job, and then the environment.
 func (p *Platform) Stop() {
 	p.Driver.Stop()
 	p.Env.Stop()
 }
 
 func (p *Platform) install(ctx context.Context, root string) error {
-	chart := filepath.Join(p.Dir, theirChart)
+	chart := filepath.Join(p.Dir, cozystackChart)
 	if _, err := WriteChart(chart); err != nil {
 		return err
 	}
-	p.Flux.SetChart(theirChart, chart)
+	p.Flux.SetChart(cozystackChart, chart)
 	p.Flux.SetChart(ourChart, filepath.Join(root, "charts", "etcd"))
 	p.Flux.SetChart("charts/etcd-controller", filepath.Join(root, "charts", "etcd-controller"))
 	for _, namespace := range []string{stockdriver.SourceNamespace, Tenant} {
@@ -127,7 +129,8 @@ func (p *Platform) install(ctx context.Context, root string) error {
 			return FormerService
 		}
 	})
-	filled := strings.NewReplacer("ENDPOINT", p.S3.Endpoint, "BUCKET", p.S3.Bucket, "ACCESS", p.S3.AccessKey, "SECRET", p.S3.SecretKey).Replace(read("platform.yaml"))
+	filled := strings.NewReplacer("ENDPOINT", p.S3.Endpoint, "BUCKET", p.S3.Bucket, "ACCESS", p.S3.AccessKey, "SECRET",
+		p.S3.SecretKey).Replace(read("platform.yaml"))
 	if err := p.create(ctx, filled+"\n---\n"+Release()); err != nil {
 		return err
 	}

@@ -13,15 +13,16 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// rootUser is the one user that the operator makes, and the role that etcd has built in for it.
+// rootUser is the only user that the operator creates, and also the name of etcd's built-in role for it.
 const rootUser = "root"
 
 func wantsAuth(c *etcdv1alpha2.EtcdCluster) bool { return c.Spec.Auth != nil && c.Spec.Auth.Enabled }
 
-// awaitsAuth tells that etcd is still to ask for a password, as far as the operator knows.
+// awaitsAuth reports whether authentication is requested but, according to the status, not enabled yet.
 func awaitsAuth(c *etcdv1alpha2.EtcdCluster) bool { return wantsAuth(c) && !c.Status.AuthEnabled }
 
-// login is how the operator introduces itself: not at all until the status says that authentication is on, whatever etcd thinks of it.
+// login returns the operator's credentials. They are empty until the status reports that authentication is enabled,
+// regardless of etcd's actual state.
 func (o *Operator) login(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (user, password string, err error) {
 	if !wantsAuth(c) || awaitsAuth(c) {
 		return "", "", nil
@@ -30,10 +31,11 @@ func (o *Operator) login(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (user
 	return rootUser, password, err
 }
 
-// rootPassword is read anew for each connection, so a corrected Secret counts at once.
+// rootPassword reads the Secret for each connection, so a corrected password takes effect immediately.
 func (o *Operator) rootPassword(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (string, error) {
 	secret := &corev1.Secret{}
-	if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.Auth.RootCredentialsSecretRef.Name}, secret); err != nil {
+	if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.Auth.RootCredentialsSecretRef.Name},
+		secret); err != nil {
 		return "", err
 	}
 	password := secret.Data[corev1.BasicAuthPasswordKey]
@@ -43,14 +45,14 @@ func (o *Operator) rootPassword(ctx context.Context, c *etcdv1alpha2.EtcdCluster
 	return string(password), nil
 }
 
-// asksForPassword tells that etcd refuses somebody without a name.
+// asksForPassword reports whether etcd rejected an unauthenticated client.
 func asksForPassword(err error) bool {
 	return errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrPermissionDenied)
 }
 
-// enableAuth turns authentication on once every member is there and ready. Where etcd has it already, as after a restore, users and passwords stay as they are. What fails is
-// tried again, and no condition tells of it: as long as it fails the pass ends here, before the status is refreshed.
-func (c clusters) enableAuth(ctx context.Context, p *picture) error {
+// enableAuth enables authentication once all members are ready. If it is already enabled, as after a restore, users and passwords are not
+// changed. Failures are retried without setting a condition, and the status is not refreshed until it succeeds.
+func (c clusters) enableAuth(ctx context.Context, p *clusterState) error {
 	err := c.withEtcd(ctx, p.cluster, p.running, func(call context.Context, etcd *clientv3.Client) error {
 		status, err := etcd.AuthStatus(call)
 		if asksForPassword(err) || err == nil && status.Enabled {
@@ -73,7 +75,7 @@ func (c clusters) enableAuth(ctx context.Context, p *picture) error {
 		return err
 	})
 	if err != nil {
-		return nil //nolint:nilerr // tried again at the next look, as the real one does
+		return nil //nolint:nilerr // retried in the next reconcile, as in the real operator
 	}
 	p.cluster.Status.AuthEnabled = true
 	return c.save(ctx, p)

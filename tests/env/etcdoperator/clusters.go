@@ -16,11 +16,11 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// clusters drives each EtcdCluster one step a pass.
+// clusters reconciles EtcdClusters, one step per reconcile.
 type clusters struct{ *Operator }
 
-// picture is one cluster with its members.
-type picture struct {
+// clusterState is an EtcdCluster with its members.
+type clusterState struct {
 	cluster  *etcdv1alpha2.EtcdCluster
 	before   *etcdv1alpha2.EtcdCluster
 	running  []etcdv1alpha2.EtcdMember // neither deleted nor dormant, oldest first
@@ -28,9 +28,9 @@ type picture struct {
 	deleting bool // a member is being deleted
 }
 
-func (p *picture) desired() int { return int(p.cluster.Status.Observed.Replicas) }
+func (p *clusterState) desired() int { return int(p.cluster.Status.Observed.Replicas) }
 
-func (p *picture) seed() *etcdv1alpha2.EtcdMember {
+func (p *clusterState) seed() *etcdv1alpha2.EtcdMember {
 	for i := range p.running {
 		if p.running[i].Spec.Bootstrap {
 			return &p.running[i]
@@ -39,7 +39,7 @@ func (p *picture) seed() *etcdv1alpha2.EtcdMember {
 	return nil
 }
 
-func (p *picture) ready() int {
+func (p *clusterState) ready() int {
 	n := 0
 	for i := range p.running {
 		if ready(&p.running[i]) {
@@ -49,8 +49,8 @@ func (p *picture) ready() int {
 	return n
 }
 
-// complete says whether the latched target is reached.
-func (p *picture) complete() bool {
+// complete reports whether the latched target has been reached.
+func (p *clusterState) complete() bool {
 	if p.desired() == 0 {
 		return len(p.running) == 0
 	}
@@ -58,10 +58,10 @@ func (p *picture) complete() bool {
 }
 
 func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if c.Faults.now().Frozen {
-		return c.soon(), nil
+	if c.Faults.current().Frozen {
+		return c.requeue(), nil
 	}
-	p, err := c.look(ctx, req.NamespacedName)
+	p, err := c.loadState(ctx, req.NamespacedName)
 	if err != nil || p == nil {
 		return ctrl.Result{}, err
 	}
@@ -73,8 +73,9 @@ func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 		return c.latch(ctx, p, etcdv1alpha2.ReasonInitialSnapshot, "snapshotted initial spec into status.observed")
 	}
 	done := p.complete()
-	hasty := c.Faults.now().GiveUp
-	if deadline := p.cluster.Status.ProgressDeadline; !done && deadline != nil && (time.Now().After(deadline.Time) || hasty != nil && hasty(req.Namespace, req.Name)) {
+	expireNow := c.Faults.current().GiveUp
+	if deadline := p.cluster.Status.ProgressDeadline; !done && deadline != nil &&
+		(time.Now().After(deadline.Time) || expireNow != nil && expireNow(req.Namespace, req.Name)) {
 		return c.giveUp(ctx, p)
 	}
 	if done && !latched(p.cluster) {
@@ -82,13 +83,13 @@ func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 	}
 	result, err := c.step(ctx, p)
 	if apierrors.IsConflict(err) {
-		return c.soon(), nil
+		return c.requeue(), nil
 	}
 	return result, err
 }
 
 // step moves the cluster towards the latched target.
-func (c clusters) step(ctx context.Context, p *picture) (ctrl.Result, error) {
+func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if p.cluster.Status.ClusterID == "" && p.desired() > 0 {
 		if seed := p.seed(); seed == nil || seed.Spec.InitialCluster == "" {
 			return c.bootstrap(ctx, p)
@@ -97,7 +98,7 @@ func (c clusters) step(ctx context.Context, p *picture) (ctrl.Result, error) {
 	}
 	switch {
 	case p.deleting:
-		return c.soon(), nil
+		return c.requeue(), nil
 	case pending(p) != nil:
 		return c.grow(ctx, p)
 	case len(p.running) < p.desired():
@@ -106,19 +107,19 @@ func (c clusters) step(ctx context.Context, p *picture) (ctrl.Result, error) {
 		return c.shrink(ctx, p)
 	}
 	switch {
-	case p.desired() > 0 && p.ready() == 0 && waking(p):
-		return c.soon(), nil
-	case p.desired() > 0 && p.ready() > 0 && c.promote(ctx, p): // nobody could be asked while none is ready
-		return c.soon(), nil // the status is not refreshed while a member is being added
+	case p.desired() > 0 && p.ready() == 0 && resuming(p):
+		return c.requeue(), nil
+	case p.desired() > 0 && p.ready() > 0 && c.promote(ctx, p): // no member can be queried while none is ready
+		return c.requeue(), nil // the status is not refreshed while a member is being added
 	}
 	if p.desired() > 0 && p.complete() && awaitsAuth(p.cluster) {
-		return c.soon(), c.enableAuth(ctx, p)
+		return c.requeue(), c.enableAuth(ctx, p)
 	}
 	return c.report(ctx, p)
 }
 
-// waking tells that a member does not know yet that it is no longer parked: its loss is not told before.
-func waking(p *picture) bool {
+// resuming reports whether a member's status still says Paused after a scale-up. Until that changes, quorum loss is not reported.
+func resuming(p *clusterState) bool {
 	for i := range p.running {
 		ready := meta.FindStatusCondition(p.running[i].Status.Conditions, etcdv1alpha2.ConditionReady)
 		if ready != nil && ready.Reason == etcdv1alpha2.ReasonPaused {
@@ -128,7 +129,7 @@ func waking(p *picture) bool {
 	return false
 }
 
-func (c clusters) look(ctx context.Context, key client.ObjectKey) (*picture, error) {
+func (c clusters) loadState(ctx context.Context, key client.ObjectKey) (*clusterState, error) {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	if err := c.client.Get(ctx, key, cluster); err != nil {
 		return nil, client.IgnoreNotFound(err)
@@ -137,16 +138,17 @@ func (c clusters) look(ctx context.Context, key client.ObjectKey) (*picture, err
 		return nil, nil
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := c.client.List(ctx, list, client.InNamespace(key.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}); err != nil {
+	if err := c.client.List(ctx, list, client.InNamespace(key.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}); err != nil {
 		return nil, err
 	}
-	p := &picture{cluster: cluster, before: cluster.DeepCopy()}
+	p := &clusterState{cluster: cluster, before: cluster.DeepCopy()}
 	for _, m := range byAge(list.Items) {
 		switch {
 		case !m.DeletionTimestamp.IsZero():
 			p.deleting = true
 		case !metav1.IsControlledBy(&m, cluster):
-			return nil, fmt.Errorf("member %s belongs to an earlier cluster of this name", m.Name)
+			return nil, fmt.Errorf("member %s belongs to a previous cluster with the same name", m.Name)
 		case m.Spec.Dormant:
 			p.dormant = m.DeepCopy()
 		default:
@@ -163,11 +165,11 @@ func (c clusters) ensureServices(ctx context.Context, cluster *etcdv1alpha2.Etcd
 	return c.createOwned(ctx, cluster, clientService(cluster))
 }
 
-// createOwned creates an object unless one of its name exists.
+// createOwned creates an object unless one with the same name exists.
 func (o *Operator) createOwned(ctx context.Context, owner, child client.Object) error {
 	if child.GetName() != "" {
-		there, ok := child.DeepCopyObject().(client.Object)
-		if ok && o.client.Get(ctx, client.ObjectKeyFromObject(child), there) == nil {
+		existing, ok := child.DeepCopyObject().(client.Object)
+		if ok && o.client.Get(ctx, client.ObjectKeyFromObject(child), existing) == nil {
 			return nil
 		}
 	}
@@ -181,8 +183,8 @@ func (o *Operator) createOwned(ctx context.Context, owner, child client.Object) 
 	return err
 }
 
-// latch takes the spec as the target. Later edits wait until it is reached or the deadline has passed.
-func (c clusters) latch(ctx context.Context, p *picture, reason, message string) (ctrl.Result, error) {
+// latch adopts the spec as the target. Later edits wait until the target is reached or the deadline has passed.
+func (c clusters) latch(ctx context.Context, p *clusterState, reason, message string) (ctrl.Result, error) {
 	cluster := p.cluster
 	cluster.Status.Observed = observe(cluster.Spec)
 	limit := time.Duration(ptr.Deref(cluster.Spec.ProgressDeadlineSeconds, defaultDeadline)) * time.Second
@@ -194,8 +196,8 @@ func (c clusters) latch(ctx context.Context, p *picture, reason, message string)
 	return ctrl.Result{RequeueAfter: time.Millisecond}, nil
 }
 
-// giveUp is final before the first discovery. After it, a new spec is another try.
-func (c clusters) giveUp(ctx context.Context, p *picture) (ctrl.Result, error) {
+// giveUp handles an exceeded deadline. It is final before the first discovery. After that, a spec change starts another attempt.
+func (c clusters) giveUp(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if p.cluster.Status.ClusterID != "" && !latched(p.cluster) {
 		return c.latch(ctx, p, "RetryAfterDeadline", "adopting updated spec after previous deadline")
 	}
@@ -212,7 +214,7 @@ func (c clusters) giveUp(ctx context.Context, p *picture) (ctrl.Result, error) {
 }
 
 // save writes the status if it has changed.
-func (c clusters) save(ctx context.Context, p *picture) error {
+func (c clusters) save(ctx context.Context, p *clusterState) error {
 	p.cluster.Status.Selector = etcdv1alpha2.LabelCluster + "=" + p.cluster.Name
 	data, err := client.MergeFrom(p.before).Data(p.cluster)
 	if err != nil || string(data) == "{}" {

@@ -18,11 +18,13 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// callTimeout bounds each call to etcd; it is short, as the processes are near.
+// callTimeout limits each call to etcd. It is short because the members are local processes.
 const callTimeout = 1500 * time.Millisecond
 
 // withEtcd calls f with a client for the given members, which dials their real names and verifies them.
-func (o *Operator) withEtcd(ctx context.Context, c *etcdv1alpha2.EtcdCluster, ms []etcdv1alpha2.EtcdMember, f func(context.Context, *clientv3.Client) error) error {
+func (o *Operator) withEtcd(
+	ctx context.Context, c *etcdv1alpha2.EtcdCluster, ms []etcdv1alpha2.EtcdMember, f func(context.Context, *clientv3.Client) error,
+) error {
 	if len(ms) == 0 {
 		return errors.New("no member to dial")
 	}
@@ -56,7 +58,7 @@ func (o *Operator) dialMember(ctx context.Context, addr string) (net.Conn, error
 	return o.opts.Router.DialContext(ctx, host)
 }
 
-// operatorTLS is the operator's identity; the trust is the ca.crt of the server Secret.
+// operatorTLS returns the operator's client configuration. It trusts ca.crt of the server Secret.
 func (o *Operator) operatorTLS(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (*tls.Config, error) {
 	if c.Spec.TLS == nil || c.Spec.TLS.Client == nil || c.Spec.TLS.Client.ServerSecretRef == nil {
 		return nil, nil
@@ -69,7 +71,8 @@ func (o *Operator) operatorTLS(ctx context.Context, c *etcdv1alpha2.EtcdCluster)
 	if !roots.AppendCertsFromPEM(secret.Data["ca.crt"]) {
 		return nil, fmt.Errorf("no certificate in ca.crt of Secret %s", secret.Name)
 	}
-	config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.opts.Mutant == TLSNamesUnverified} //nolint:gosec // only the mutant
+	//nolint:gosec // only the mutant
+	config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.opts.Mutant == TLSNamesUnverified}
 	if ref := c.Spec.TLS.Client.OperatorClientSecretRef; ref != nil {
 		if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: ref.Name}, secret); err != nil {
 			return nil, err

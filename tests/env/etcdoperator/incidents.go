@@ -16,8 +16,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// EndPod ends a member's Pod in phase Succeeded or Failed, as a graceful node shutdown does, and returns when its status says so.
-// The Pod remains until a client deletes it: the operator only creates Pods that are missing.
+// EndPod ends a member's Pod in phase Succeeded or Failed, as a graceful node shutdown does, and waits for the status update. The Pod
+// remains until a client deletes it: the operator only creates Pods that are missing.
 func (o *Operator) EndPod(namespace, member string, phase corev1.PodPhase) error {
 	return o.node.End(namespace, member, phase)
 }

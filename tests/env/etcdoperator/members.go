@@ -20,12 +20,12 @@ import (
 // crashLimit is the number of restarts after which a member is replaced.
 const crashLimit = 5
 
-// members keeps Pod and claim of each EtcdMember.
+// members reconciles the Pod and the claim of each EtcdMember.
 type members struct{ *Operator }
 
 func (r members) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if r.Faults.now().Frozen {
-		return r.soon(), nil
+	if r.Faults.current().Frozen {
+		return r.requeue(), nil
 	}
 	m := &etcdv1alpha2.EtcdMember{}
 	if err := r.client.Get(ctx, req.NamespacedName, m); err != nil {
@@ -41,14 +41,14 @@ func (r members) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 	}
 	switch {
 	case m.Spec.InitialCluster == "":
-		return ctrl.Result{}, nil // its change wakes us
+		return ctrl.Result{}, nil // setting it triggers a reconcile
 	case m.Spec.Dormant:
-		return ctrl.Result{}, r.park(ctx, m)
+		return ctrl.Result{}, r.pause(ctx, m)
 	}
 	return r.run(ctx, m)
 }
 
-// run brings up what is missing and reports what is there.
+// run creates a missing claim or Pod and updates the member's status.
 func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Result, error) {
 	before := m.DeepCopy()
 	pod, err := r.pod(ctx, m)
@@ -57,7 +57,7 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 	}
 	if m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory {
 		if m.Status.PodUID != "" && (pod == nil || string(pod.UID) != m.Status.PodUID) {
-			return ctrl.Result{}, r.client.Delete(ctx, m) // its data went with the Pod
+			return ctrl.Result{}, r.client.Delete(ctx, m) // its data was lost with the Pod
 		}
 	} else if err := r.createOwned(ctx, m, claim(m)); err != nil {
 		return ctrl.Result{}, err
@@ -66,36 +66,36 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 	}
 	if pod == nil {
 		if !r.secretsExist(ctx, m) {
-			return r.soon(), nil
+			return r.requeue(), nil
 		}
 		pod = memberPod(m, r.generation(), r.formed(ctx, m))
 		if err := controllerutil.SetControllerReference(m, pod, r.scheme); err != nil {
 			return ctrl.Result{}, err
 		}
 		if err := r.client.Create(ctx, pod); err != nil {
-			return r.soon(), client.IgnoreAlreadyExists(err)
+			return r.requeue(), client.IgnoreAlreadyExists(err)
 		}
 	}
 	if !pod.DeletionTimestamp.IsZero() {
-		return r.soon(), nil // the status keeps what it said until the Pod is gone
+		return r.requeue(), nil // the status is unchanged until the Pod is gone
 	}
 	if err := r.labelRole(ctx, m, pod); err != nil {
 		return ctrl.Result{}, err
 	}
 	if replaced, err := r.replaceBroken(ctx, m, pod); replaced || err != nil {
-		return r.soon(), err
+		return r.requeue(), err
 	}
 	again := r.report(ctx, m, pod)
 	if err := r.client.Status().Patch(ctx, m, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
 		return ctrl.Result{}, err
 	}
 	if again {
-		return r.soon(), nil
+		return r.requeue(), nil
 	}
 	return ctrl.Result{}, nil
 }
 
-// pod is the member's Pod; one of another owner is an error until it is gone.
+// pod returns the member's Pod. It returns an error while a Pod with that name has another owner.
 func (r members) pod(ctx context.Context, m *etcdv1alpha2.EtcdMember) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
 	err := r.client.Get(ctx, client.ObjectKeyFromObject(m), pod)
@@ -103,12 +103,12 @@ func (r members) pod(ctx context.Context, m *etcdv1alpha2.EtcdMember) (*corev1.P
 		return nil, nil
 	}
 	if err == nil && !metav1.IsControlledBy(pod, m) {
-		err = fmt.Errorf("the Pod %s belongs to somebody else", pod.Name)
+		err = fmt.Errorf("the Pod %s has another owner", pod.Name)
 	}
 	return pod, err
 }
 
-// formed tells that the member's cluster has been seen: an empty data folder is a loss from then on.
+// formed reports whether the member's cluster has been discovered. From then on, an empty data directory means data loss.
 func (r members) formed(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	err := r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster)
@@ -128,7 +128,7 @@ func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 	}
 }
 
-// secretsExist is all that the operator asks of the Secrets that a Pod mounts.
+// secretsExist reports whether the Secrets that the Pod mounts exist. The operator does not check their content.
 func (r members) secretsExist(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	tls := tlsOf(m)
 	for _, ref := range []*corev1.LocalObjectReference{tls.ClientServerSecretRef, tls.PeerSecretRef} {
@@ -148,13 +148,15 @@ func (r members) labelRole(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod 
 	return client.IgnoreNotFound(r.client.Patch(ctx, pod, client.MergeFrom(before)))
 }
 
-// replaceBroken gives up a member whose etcd has crashed too often, if the others keep quorum without it. Pod and claim go with it, and the cluster grows anew.
+// replaceBroken deletes a member whose etcd has crashed too often, if the others keep quorum without it. Its Pod and claim are deleted with
+// it, and the cluster then adds a new member.
 func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) (bool, error) {
 	if node.PodReady(pod) || len(pod.Status.ContainerStatuses) == 0 || pod.Status.ContainerStatuses[0].RestartCount < crashLimit {
 		return false, nil
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
+	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
 		return false, err
 	}
 	others := 0
@@ -169,22 +171,25 @@ func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, 
 	return true, client.IgnoreNotFound(r.client.Delete(ctx, m))
 }
 
-// report says what the Pod amounts to; true means that more may be known soon without an event.
+// report derives the member's status from its Pod. It returns true if the member must be polled again.
 func (r members) report(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) bool {
 	s := &m.Status
 	s.PodName, s.PodUID, s.Replicas = pod.Name, string(pod.UID), 1
 	s.Selector = etcdv1alpha2.LabelCluster + "=" + m.Spec.ClusterName + "," + etcdv1alpha2.LabelComponent + "=" + m.Name
 	if !node.PodReady(pod) {
-		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPodNotReady, "pod phase: "+string(pod.Status.Phase)))
+		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPodNotReady,
+			"pod phase: "+string(pod.Status.Phase)))
 		return false
 	}
-	known := r.ask(ctx, m)
+	known := r.queryMember(ctx, m)
 	if m.Status.MemberID == "" {
-		return true // it is not Ready before the operator knows which of etcd's members it is
+		return true // a member is not Ready until the operator knows its ID
 	}
-	meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, true, etcdv1alpha2.ReasonPodReady, "etcd member is ready"))
+	meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, true,
+		etcdv1alpha2.ReasonPodReady, "etcd member is ready"))
 	if s.Version != "" && s.Version != m.Spec.Version {
-		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionVersionDrifted, true, etcdv1alpha2.ReasonVersionMismatch,
+		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionVersionDrifted, true,
+			etcdv1alpha2.ReasonVersionMismatch,
 			fmt.Sprintf("running etcd version %q does not match intended spec.version %q", s.Version, m.Spec.Version)))
 	} else {
 		meta.RemoveStatusCondition(&s.Conditions, etcdv1alpha2.ConditionVersionDrifted)
@@ -192,8 +197,9 @@ func (r members) report(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *co
 	return !known
 }
 
-// tooEarly keeps the order that slow probes give the real operator: the cluster is discovered before its seed is seen ready, and the last learner votes before it is
-// seen ready. A Pod is not held while the operator is down, and held for the next probe where the answer is unknown.
+// tooEarly delays Pod readiness to keep the order that slow probes give the real operator: the cluster is discovered before its seed is
+// ready, and the last learner is promoted before it is ready. Readiness is not delayed while the operator is down. On an error it is
+// delayed until the next probe.
 func (o *Operator) tooEarly(namespace, pod string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -231,7 +237,7 @@ func (o *Operator) early(ctx context.Context, namespace, pod string) (bool, erro
 	return err == nil && len(list.Items) == int(c.Status.Observed.Replicas), err
 }
 
-// givenUp tells that no discovery is to come.
+// givenUp reports whether the operator has stopped trying to discover the cluster.
 func givenUp(c *etcdv1alpha2.EtcdCluster) bool {
 	for _, cond := range c.Status.Conditions {
 		if cond.Reason == etcdv1alpha2.ReasonBootstrapFailed || cond.Reason == etcdv1alpha2.ReasonAuthRequiredNotConfigured {
@@ -241,8 +247,8 @@ func givenUp(c *etcdv1alpha2.EtcdCluster) bool {
 	return false
 }
 
-// ask learns ID and version from the member itself.
-func (r members) ask(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
+// queryMember reads the ID and version from the member itself, and reports whether it responded.
+func (r members) queryMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
 		return false
@@ -257,8 +263,8 @@ func (r members) ask(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	}) == nil
 }
 
-// park deletes the Pod and keeps everything else.
-func (r members) park(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
+// pause deletes the Pod and keeps everything else.
+func (r members) pause(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 	pod, err := r.pod(ctx, m)
 	if err != nil {
 		return err
@@ -275,7 +281,7 @@ func (r members) park(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 	return r.client.Status().Patch(ctx, m, client.MergeFrom(before))
 }
 
-// remove takes the member out of etcd before its object goes, unless the whole cluster goes.
+// remove removes the member from etcd before removing its finalizer, unless the entire cluster is being deleted.
 func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Result, error) {
 	if !controllerutil.ContainsFinalizer(m, etcdv1alpha2.MemberCleanupFinalizer) {
 		return ctrl.Result{}, nil
@@ -287,9 +293,9 @@ func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.R
 	}
 	if err == nil && cluster.DeletionTimestamp.IsZero() && metav1.IsControlledBy(m, cluster) {
 		if err := r.leave(ctx, cluster, m); err != nil {
-			return r.soon(), nil //nolint:nilerr // tried again, as the real one does; without quorum the member stays
+			return r.requeue(), nil //nolint:nilerr // retried, as in the real operator; without quorum the member stays
 		}
-		// The garbage collector would do it soon. On a busy machine etcd, which ends a second after its removal, would be sooner and seem to have crashed.
+		// Do not wait for the garbage collector: etcd exits a second after its removal, which on a busy machine would look like a crash.
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name}}
 		if err := r.client.Delete(ctx, pod); client.IgnoreNotFound(err) != nil {
 			return ctrl.Result{}, err
@@ -309,7 +315,7 @@ func (r members) quorumWithout(ctx context.Context, all []etcdv1alpha2.EtcdMembe
 			continue
 		}
 		voters++
-		if ready(&all[i]) || r.ask(ctx, all[i].DeepCopy()) {
+		if ready(&all[i]) || r.queryMember(ctx, all[i].DeepCopy()) {
 			up++
 		}
 	}
@@ -318,11 +324,12 @@ func (r members) quorumWithout(ctx context.Context, all []etcdv1alpha2.EtcdMembe
 
 func (r members) leave(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMember) error {
 	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
+	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
 		return err
 	}
 	if !r.quorumWithout(ctx, list.Items, m) {
-		return fmt.Errorf("etcd would refuse to remove %s: the rest has no quorum", m.Name)
+		return fmt.Errorf("etcd would refuse to remove %s: the remaining members have no quorum", m.Name)
 	}
 	var others []etcdv1alpha2.EtcdMember
 	for _, o := range list.Items {

@@ -16,7 +16,7 @@ import (
 
 const (
 	etcdContainer = "etcd"
-	// defaultDeadline applies where the cluster names none.
+	// defaultDeadline applies if the cluster does not set progressDeadlineSeconds.
 	defaultDeadline = 600
 	defaultReplicas = 3
 )
@@ -46,7 +46,7 @@ func annotations(extra *etcdv1alpha2.AdditionalMetadata) map[string]string {
 	return maps.Clone(extra.Annotations)
 }
 
-// headlessService gives members their names; it has the cluster's name and publishes members that are not ready.
+// headlessService returns the Service that gives members their DNS names. It is named after the cluster and publishes unready members.
 func headlessService(c *etcdv1alpha2.EtcdCluster) *corev1.Service {
 	s := service(c, c.Name, corev1.ServicePort{Name: "client", Port: 2379}, corev1.ServicePort{Name: "peer", Port: 2380})
 	s.Spec.ClusterIP, s.Spec.PublishNotReadyAddresses = corev1.ClusterIPNone, true
@@ -60,7 +60,8 @@ func clientService(c *etcdv1alpha2.EtcdCluster) *corev1.Service {
 func service(c *etcdv1alpha2.EtcdCluster, name string, ports ...corev1.ServicePort) *corev1.Service {
 	return &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: name, Labels: clusterLabels(c.Name, c.Spec.AdditionalMetadata), Annotations: annotations(c.Spec.AdditionalMetadata),
+			Namespace: c.Namespace, Name: name, Labels: clusterLabels(c.Name, c.Spec.AdditionalMetadata),
+			Annotations: annotations(c.Spec.AdditionalMetadata),
 		},
 		Spec: corev1.ServiceSpec{Selector: map[string]string{etcdv1alpha2.LabelCluster: c.Name}, Ports: ports},
 	}
@@ -83,15 +84,17 @@ func budget(c *etcdv1alpha2.EtcdCluster, voters int32) *policyv1.PodDisruptionBu
 	}
 }
 
-// newMember takes everything from the latched target, so edits of the cluster reach members made later only.
+// newMember builds a member from the latched target, so cluster edits only affect members that are created later.
 func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember {
 	o := c.Status.Observed
 	m := &etcdv1alpha2.EtcdMember{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, GenerateName: c.Name + "-", Labels: clusterLabels(c.Name, o.AdditionalMetadata), Annotations: annotations(o.AdditionalMetadata),
+			Namespace: c.Namespace, GenerateName: c.Name + "-", Labels: clusterLabels(c.Name, o.AdditionalMetadata),
+			Annotations: annotations(o.AdditionalMetadata),
 		},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
-			ClusterName: c.Name, ClusterToken: c.Status.ClusterToken, Bootstrap: seed, Version: o.Version, Storage: o.Storage, Resources: o.Resources,
+			ClusterName: c.Name, ClusterToken: c.Status.ClusterToken, Bootstrap: seed,
+			Version: o.Version, Storage: o.Storage, Resources: o.Resources,
 			Options: o.Options, TLS: memberTLS(c.Spec.TLS), Affinity: o.Affinity, TopologySpreadConstraints: o.TopologySpreadConstraints,
 			AdditionalMetadata: o.AdditionalMetadata, ImagePullSecrets: o.ImagePullSecrets,
 		},
@@ -104,7 +107,7 @@ func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember 
 
 func (c clusters) newMember(cluster *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember {
 	m := newMember(cluster, seed)
-	if adopts := c.Faults.now().Adopts; adopts != nil {
+	if adopts := c.Faults.current().Adopts; adopts != nil {
 		if service := adopts(cluster); service != "" {
 			metav1.SetMetaDataAnnotation(&m.ObjectMeta, annotationService, service)
 		}
@@ -129,7 +132,8 @@ func memberTLS(t *etcdv1alpha2.TLSSpec) *etcdv1alpha2.MemberTLS {
 func observe(s etcdv1alpha2.EtcdClusterSpec) *etcdv1alpha2.ObservedSpec {
 	return &etcdv1alpha2.ObservedSpec{
 		Version: s.Version, Replicas: ptr.Deref(s.Replicas, defaultReplicas), Storage: s.Storage, Resources: s.Resources, Options: s.Options,
-		Affinity: s.Affinity, TopologySpreadConstraints: s.TopologySpreadConstraints, AdditionalMetadata: s.AdditionalMetadata, ImagePullSecrets: s.ImagePullSecrets,
+		Affinity: s.Affinity, TopologySpreadConstraints: s.TopologySpreadConstraints,
+		AdditionalMetadata: s.AdditionalMetadata, ImagePullSecrets: s.ImagePullSecrets,
 	}
 }
 

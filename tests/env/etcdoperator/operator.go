@@ -32,13 +32,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 )
 
-// Operator is the running double: an operator that may die and come back, and a node that lives on meanwhile.
+// Operator is the running fake: an operator that can crash and restart, and a node that keeps running meanwhile.
 type Operator struct {
 	Faults Faults
 
 	opts   Options
 	scheme *runtime.Scheme
-	client client.Client // uncached: the double reads what is
+	client client.Client // uncached, to avoid stale reads
 	node   *node.Node
 	log    logr.Logger
 	file   *os.File
@@ -52,10 +52,10 @@ type Operator struct {
 
 var quiet sync.Once
 
-// Start runs node and operator until Stop.
+// Start runs the node and the operator until Stop is called.
 func Start(ctx context.Context, o Options) (*Operator, error) {
 	o = o.withDefaults()
-	// Refused connections are daily bread here, and gRPC would print each.
+	// Refused connections are normal here, and gRPC would log each one.
 	quiet.Do(func() { grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) })
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
@@ -67,15 +67,16 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	op := &Operator{opts: o, scheme: api.NewScheme(), log: zap.New(zap.WriteTo(file)), file: file}
 	op.SetMode(o.Mode)
 	if op.client, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
-		return nil, fmt.Errorf("client of the operator double: %w", err)
+		return nil, fmt.Errorf("client of the fake operator: %w", err)
 	}
-	play := agent.Agent{
+	fakeAgent := agent.Agent{
 		Dial: o.Router.DialContext, Bin: o.Bin, Etcdutl: op.etcdutl,
 		TrustAnyName: o.Mutant == TLSNamesUnverified, CheckHash: o.Mutant == RestoreWithHashCheck,
 	}
 	op.node, err = node.Start(ctx, node.Options{
-		Config: o.Config, Scheme: op.scheme, Router: o.Router, Agent: play, Bin: o.Bin, Dir: filepath.Join(o.Dir, "node"),
-		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified, Timing: o.Timing.Node, Hooks: op.hooks(), Log: op.log.WithName("node"),
+		Config: o.Config, Scheme: op.scheme, Router: o.Router, Agent: fakeAgent, Bin: o.Bin, Dir: filepath.Join(o.Dir, "node"),
+		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified,
+		Timing: o.Timing.Node, Hooks: op.hooks(), Log: op.log.WithName("node"),
 	})
 	if err != nil {
 		return nil, err
@@ -87,12 +88,12 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	return op, nil
 }
 
-// SetMode plays the roll-out of another generation of the operator: Pods that it makes and restores that begin from now on are of that one.
+// SetMode simulates rolling out another operator generation. It applies to Pods and restores that start afterwards.
 func (o *Operator) SetMode(m Mode) { o.mode.Store(m) }
 
 func (o *Operator) generation() Mode { return o.mode.Load().(Mode) }
 
-// etcdutl is the version in the operator's image, or empty.
+// etcdutl returns the etcdutl version in the operator's image, or "" if it has none.
 func (o *Operator) etcdutl() string {
 	if o.generation() == Later {
 		return ""
@@ -100,15 +101,15 @@ func (o *Operator) etcdutl() string {
 	return compiledEtcdutl
 }
 
-// hooks bring the faults that concern the node to it.
+// hooks passes the node-level faults to the node.
 func (o *Operator) hooks() node.Hooks {
 	return node.Hooks{
 		HoldReady:   o.tooEarly,
-		BlockClaim:  func(ns, claim string) bool { f := o.Faults.now().BlockPVC; return f != nil && f(ns, claim) },
-		HoldSecrets: func(ns, pod string) bool { f := o.Faults.now().HoldSecrets; return f != nil && f(ns, pod) },
-		Partition:   func(from, to string) bool { f := o.Faults.now().Partition; return f != nil && f(from, to) },
+		BlockClaim:  func(ns, claim string) bool { f := o.Faults.current().BlockPVC; return f != nil && f(ns, claim) },
+		HoldSecrets: func(ns, pod string) bool { f := o.Faults.current().HoldSecrets; return f != nil && f(ns, pod) },
+		Partition:   func(from, to string) bool { f := o.Faults.current().Partition; return f != nil && f(from, to) },
 		HoldContainer: func(ns, pod, container string) bool {
-			plan := o.Faults.now()
+			plan := o.Faults.current()
 			if plan.HoldContainer != nil && plan.HoldContainer(ns, pod, container) {
 				return true
 			}
@@ -122,30 +123,30 @@ func (o *Operator) hooks() node.Hooks {
 	}
 }
 
-// Recover starts the operator part, at first and after Crash. It knows nothing but what the objects say.
+// Recover starts the operator's controllers, initially and after Crash. They keep no state outside the API objects.
 func (o *Operator) Recover(ctx context.Context) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.cancel != nil {
-		return errors.New("the operator double runs already")
+		return errors.New("the fake operator is already running")
 	}
 	m, err := ctrl.NewManager(o.opts.Config, ctrl.Options{Scheme: o.scheme, Logger: o.log, Metrics: metricsserver.Options{BindAddress: "0"}})
 	if err != nil {
-		return fmt.Errorf("manager of the operator double: %w", err)
+		return fmt.Errorf("manager of the fake operator: %w", err)
 	}
 	if err := o.setup(m); err != nil {
-		return fmt.Errorf("controllers of the operator double: %w", err)
+		return fmt.Errorf("controllers of the fake operator: %w", err)
 	}
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	o.cancel, o.done = cancel, make(chan error, 1)
 	go func() { o.done <- m.Start(run) }()
 	if !m.GetCache().WaitForCacheSync(run) {
-		return errors.New("the operator double's caches do not fill: are its CRDs installed?")
+		return errors.New("the fake operator's caches did not sync: are its CRDs installed?")
 	}
 	return nil
 }
 
-// Crash ends the operator part at once. Members and Jobs run on, as they would.
+// Crash stops the operator's controllers immediately. Members and Jobs keep running.
 func (o *Operator) Crash() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -157,7 +158,7 @@ func (o *Operator) Crash() {
 	o.cancel = nil
 }
 
-// Stop ends the operator, the node and every child process. It may be called more than once.
+// Stop stops the operator, the node and all child processes. It is safe to call more than once.
 func (o *Operator) Stop() {
 	o.stop.Do(func() {
 		o.Crash()
@@ -166,20 +167,20 @@ func (o *Operator) Stop() {
 	})
 }
 
-// KillMember ends the process of a member as a crash would.
+// KillMember kills a member's process to simulate a crash.
 func (o *Operator) KillMember(namespace, member string) error { return o.node.Kill(namespace, member) }
 
-// MemberAddress is the loopback address of a member's client port.
+// MemberAddress returns the loopback address of a member's client port.
 func (o *Operator) MemberAddress(namespace, member string) (string, bool) {
 	return o.node.ClientAddress(namespace, member)
 }
 
-// PodLog is what a snapshot or restore Pod printed.
+// PodLog returns the output of a snapshot or restore Pod.
 func (o *Operator) PodLog(namespace, pod string) string { return o.node.Log(namespace, pod) }
 
 func (o *Operator) setup(m ctrl.Manager) error {
 	options := controller.Options{
-		// Each waits for an etcd that does not answer, and other clusters should not have to.
+		// A worker blocks on an unresponsive etcd, which must not delay other clusters.
 		SkipNameValidation: ptr.To(true), MaxConcurrentReconciles: 16,
 		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](50*time.Millisecond, time.Second),
 	}
@@ -197,4 +198,4 @@ func (o *Operator) setup(m ctrl.Manager) error {
 		Owns(&batchv1.Job{}).Complete(snapshots{o})
 }
 
-func (o *Operator) soon() ctrl.Result { return ctrl.Result{RequeueAfter: o.opts.Timing.Poll} }
+func (o *Operator) requeue() ctrl.Result { return ctrl.Result{RequeueAfter: o.opts.Timing.Poll} }

@@ -1,5 +1,5 @@
-// Package etcdoperator is a double of the cozystack etcd-operator (v1alpha2): its objects, conditions, order of events and awkward sides, over real etcd processes. The
-// facts it follows are checked one by one by tests/contract, which also runs against the real operator.
+// Package etcdoperator is a fake of the cozystack etcd-operator (v1alpha2) that runs real etcd processes. It reproduces the operator's
+// objects, conditions, order of events and quirks. tests/contract checks each of these, and also runs against the real operator.
 package etcdoperator
 
 import (
@@ -11,11 +11,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/front"
 )
 
-// Mode says which generation of the operator is played.
+// Mode selects the operator generation to simulate.
 type Mode string
 
 const (
-	// V054 restores with the etcdutl compiled into it and refuses every other minor in the init container, that is after a deletion.
+	// V054 restores with its built-in etcdutl. It rejects other minor versions in the init container, after the old cluster is deleted.
 	V054 Mode = "v0.5.4"
 	// Later restores with the target image's own etcdutl.
 	Later Mode = "later"
@@ -24,10 +24,10 @@ const (
 // compiledEtcdutl is the version inside v0.5.4.
 const compiledEtcdutl = "3.6.11"
 
-// Mutant is one deliberate fault of the double, for tests of the contract suite.
+// Mutant is a deliberate deviation from the real operator, used to test the contract suite.
 type Mutant string
 
-// Mutants.
+// The available mutants.
 const (
 	AvailableOnlyWhenWhole Mutant = "AvailableOnlyWhenWhole"
 	NoClientService        Mutant = "NoClientService"
@@ -35,27 +35,27 @@ const (
 	RestoreWithHashCheck   Mutant = "RestoreWithHashCheck"
 )
 
-// Mutants lists all of them.
+// Mutants returns all mutants.
 func Mutants() []Mutant {
 	return []Mutant{AvailableOnlyWhenWhole, NoClientService, TLSNamesUnverified, RestoreWithHashCheck}
 }
 
-// Options of the double.
+// Options configures the fake.
 type Options struct {
 	Config *rest.Config
 	Router *front.Router
-	Bin    string // folder with etcd-<version> and etcdutl-<version>
-	Dir    string // scratch
+	Bin    string // directory with etcd-<version> and etcdutl-<version>
+	Dir    string // working directory
 	Mode   Mode   // default V054
 	Mutant Mutant // default none
-	// ClusterDomain is what reverse DNS answers with; default cluster.local.
+	// ClusterDomain is the domain in reverse DNS names; default cluster.local.
 	ClusterDomain string
 	Timing        Timing
 }
 
-// Timing of the double; the zero value is fast. The node's part plays what a kubelet does in seconds.
+// Timing sets the fake's delays. The defaults are much shorter than those of a real operator and kubelet.
 type Timing struct {
-	Poll time.Duration // how often the operator looks at etcd while something is under way
+	Poll time.Duration // how often the operator polls etcd while a change is in progress
 	// AuthLatch is how long a snapshot waits for the cluster's authentication; default 15 minutes, as on a real operator.
 	AuthLatch time.Duration
 	Node      node.Timing
@@ -73,7 +73,7 @@ func (o Options) withDefaults() Options {
 	orDefault(&t.CrashBackOffTo, 3*time.Second)
 	orDefault(&t.JobBackOff, 300*time.Millisecond)
 	orDefault(&t.Relist, 700*time.Millisecond)
-	// Members that end together would each wait seven seconds for another to take its leadership.
+	// Members that stop together would each wait seven seconds for a leadership transfer.
 	orDefault(&t.StopGrace, time.Second)
 	return o
 }

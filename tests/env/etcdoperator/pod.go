@@ -22,10 +22,10 @@ const (
 	peerTLSPath     = "/etc/etcd/tls/peer"
 )
 
-// annotationService is on members that were adopted from the operator's former generation: the headless Service that they are known under.
+// annotationService is set on members adopted from the previous operator generation. It names their headless Service.
 const annotationService = "etcd-operator.cozystack.io/headless-service-name"
 
-// serviceOf is the headless Service below which a member has its name.
+// serviceOf returns the headless Service that gives a member its DNS name.
 func serviceOf(m *etcdv1alpha2.EtcdMember) string {
 	if name := m.Annotations[annotationService]; name != "" {
 		return name
@@ -59,7 +59,7 @@ func peerURL(m *etcdv1alpha2.EtcdMember) string {
 	return scheme(tlsOf(m).PeerSecretRef) + "://" + hostName(m) + ":2380"
 }
 
-// memberPod is built from the member's spec. Only a seed whose cluster has not formed may begin a new one.
+// memberPod builds a member's Pod. Only the seed of a cluster that has not formed yet may start a new cluster.
 func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 	labels := memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata)
 	if m.Status.IsVoter {
@@ -86,9 +86,12 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 		pod.Spec.InitContainers = []corev1.Container{restoreContainer(m, mode, mounts[0])}
 	}
 	pod.Spec.Containers = []corev1.Container{{
-		Name: etcdContainer, Image: imageRepository + ":v" + m.Spec.Version, ImagePullPolicy: corev1.PullIfNotPresent, Command: etcdCommand(m, formed), VolumeMounts: mounts,
+		Name: etcdContainer, Image: imageRepository + ":v" + m.Spec.Version, ImagePullPolicy: corev1.PullIfNotPresent,
+		Command: etcdCommand(m, formed), VolumeMounts: mounts,
 		Resources: resources(m),
-		Ports:     []corev1.ContainerPort{{Name: "client", ContainerPort: 2379}, {Name: "peer", ContainerPort: 2380}, {Name: "metrics", ContainerPort: 2381}},
+		Ports: []corev1.ContainerPort{
+			{Name: "client", ContainerPort: 2379}, {Name: "peer", ContainerPort: 2380}, {Name: "metrics", ContainerPort: 2381},
+		},
 		LivenessProbe: &corev1.Probe{
 			ProbeHandler:        corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(2380)}},
 			InitialDelaySeconds: 15, PeriodSeconds: 10,
@@ -101,12 +104,14 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 	return pod
 }
 
-// resources are small requests where the cluster names nothing at all.
+// resources returns the member's resources, or small requests if it sets none.
 func resources(m *etcdv1alpha2.EtcdMember) corev1.ResourceRequirements {
 	if !equality.Semantic.DeepEqual(m.Spec.Resources, corev1.ResourceRequirements{}) {
 		return m.Spec.Resources
 	}
-	return corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")}}
+	return corev1.ResourceRequirements{
+		Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
+	}
 }
 
 func dataVolume(m *etcdv1alpha2.EtcdMember) corev1.Volume {
@@ -172,7 +177,7 @@ func optionFlags(o *etcdv1alpha2.EtcdOptions) []string {
 	return flags
 }
 
-// restoreContainer is there at each rebuild of a restored seed, so each rebuild needs the credentials Secret.
+// restoreContainer is part of every Pod of a restored seed, so recreating that Pod needs the credentials Secret.
 func restoreContainer(m *etcdv1alpha2.EtcdMember, mode Mode, data corev1.VolumeMount) corev1.Container {
 	env := []corev1.EnvVar{
 		{Name: "ETCD_DATA_DIR", Value: dataPath}, {Name: "ETCD_MEMBER_NAME", Value: m.Name},
@@ -181,17 +186,19 @@ func restoreContainer(m *etcdv1alpha2.EtcdMember, mode Mode, data corev1.VolumeM
 	}
 	return corev1.Container{
 		Name: "restore", Image: operatorImage + ":" + string(mode), ImagePullPolicy: corev1.PullIfNotPresent,
-		Command: []string{"/manager", "restore-agent"}, Env: append(env, s3Env(m.Spec.Restore.Source.S3)...), VolumeMounts: []corev1.VolumeMount{data},
-		Resources: corev1.ResourceRequirements{Requests: restoreRequests},
+		Command: []string{"/manager", "restore-agent"}, Env: append(env, s3Env(m.Spec.Restore.Source.S3)...),
+		VolumeMounts: []corev1.VolumeMount{data},
+		Resources:    corev1.ResourceRequirements{Requests: restoreRequests},
 	}
 }
 
-// restoreRequests have no limits beside them, whatever the cluster has: a quota on limits refuses such a Pod.
+// restoreRequests are set without limits, whatever the cluster specifies, so a ResourceQuota on limits rejects the Pod.
 var restoreRequests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
 
 func s3Env(s *etcdv1alpha2.S3Location) []corev1.EnvVar {
 	env := []corev1.EnvVar{
-		{Name: "SNAPSHOT_DEST_KIND", Value: "s3"}, {Name: "S3_ENDPOINT", Value: s.Endpoint}, {Name: "S3_BUCKET", Value: s.Bucket}, {Name: "S3_KEY", Value: s.Key},
+		{Name: "SNAPSHOT_DEST_KIND", Value: "s3"}, {Name: "S3_ENDPOINT", Value: s.Endpoint},
+		{Name: "S3_BUCKET", Value: s.Bucket}, {Name: "S3_KEY", Value: s.Key},
 		{Name: "S3_REGION", Value: s.Region}, {Name: "S3_FORCE_PATH_STYLE", Value: strconv.FormatBool(s.ForcePathStyle)},
 	}
 	for _, key := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {

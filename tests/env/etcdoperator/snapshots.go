@@ -22,7 +22,7 @@ import (
 type snapshots struct{ *Operator }
 
 func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	plan := r.Faults.now()
+	plan := r.Faults.current()
 	s := &etcdv1alpha2.EtcdSnapshot{}
 	if err := r.client.Get(ctx, req.NamespacedName, s); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -30,13 +30,13 @@ func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result
 	if s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed || !s.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
-	if plan.Frozen || ask(plan.HoldSnapshot, s) {
-		return r.soon(), nil
+	if plan.Frozen || triggered(plan.HoldSnapshot, s) {
+		return r.requeue(), nil
 	}
 	if s.Status.Phase == "" {
 		before := s.DeepCopy()
 		s.Status.Phase = etcdv1alpha2.SnapshotPending
-		return r.soon(), r.client.Status().Patch(ctx, s, client.MergeFrom(before))
+		return r.requeue(), r.client.Status().Patch(ctx, s, client.MergeFrom(before))
 	}
 	if plan.FailSnapshot != nil {
 		if reason, message := plan.FailSnapshot(s); reason != "" {
@@ -58,16 +58,16 @@ func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result
 	return ctrl.Result{}, r.follow(ctx, s, cluster)
 }
 
-// awaitAuth makes no Job yet: its Pod would have no password for an etcd that is about to ask for one.
+// awaitAuth delays the Job, because its Pod would have no password for an etcd that is about to require one.
 func (r snapshots) awaitAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) (ctrl.Result, error) {
 	if time.Since(s.CreationTimestamp.Time) < r.opts.Timing.AuthLatch {
-		return r.soon(), nil
+		return r.requeue(), nil
 	}
 	return ctrl.Result{}, r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonAuthLatchTimeout,
 		fmt.Sprintf("authentication of cluster %q was not on within %s", s.Spec.ClusterRef.Name, r.opts.Timing.AuthLatch))
 }
 
-// follow creates the Job once and reports its end.
+// follow creates the Job once and reports its result.
 func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, cluster *etcdv1alpha2.EtcdCluster) error {
 	job := &batchv1.Job{}
 	err := r.client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name + "-snapshot"}, job)
@@ -97,7 +97,7 @@ func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, clu
 	return nil
 }
 
-// store learns the artifact from the log of the Job's Pod.
+// store reads the artifact from the log of the Job's Pod.
 func (r snapshots) store(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, job *batchv1.Job) error {
 	list := &corev1.PodList{}
 	if err := r.client.List(ctx, list, client.InNamespace(s.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job.Name}); err != nil {
@@ -109,25 +109,27 @@ func (r snapshots) store(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, job 
 			continue
 		}
 		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{URI: up.URI, SizeBytes: up.Size, Checksum: "sha256:" + up.SHA256}
-		if lie := r.Faults.now().SnapshotResult; lie != nil {
-			s.Status.Artifact = lie(s)
+		if override := r.Faults.current().SnapshotResult; override != nil {
+			s.Status.Artifact = override(s)
 		}
 		return r.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored, "snapshot captured and stored")
 	}
-	return fmt.Errorf("no Pod of Job %s says what it stored", job.Name)
+	return fmt.Errorf("no Pod of Job %s logged an upload", job.Name)
 }
 
-func (r snapshots) phase(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, phase etcdv1alpha2.EtcdSnapshotPhase, reason, message string) error {
+func (r snapshots) phase(
+	ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, phase etcdv1alpha2.EtcdSnapshotPhase, reason, message string,
+) error {
 	s.Status.Phase = phase
 	done := phase == etcdv1alpha2.SnapshotComplete
 	meta.SetStatusCondition(&s.Status.Conditions, condition(s.Generation, etcdv1alpha2.ConditionReady, done, reason, message))
 	return client.IgnoreNotFound(r.client.Status().Update(ctx, s))
 }
 
-// snapshotJob dials the client Service and carries the cluster's label, as its Pods do.
+// snapshotJob builds a Job that connects to the client Service. The Job and its Pods have the cluster label.
 func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode Mode) *batchv1.Job {
 	labels := map[string]string{etcdv1alpha2.LabelCluster: c.Name}
-	plane := "http"
+	urlScheme := "http"
 	env := []corev1.EnvVar{{Name: "SNAPSHOT_NAME", Value: s.Name}, {Name: "SNAPSHOT_UID", Value: string(s.UID)}}
 	var volumes []corev1.Volume
 	var mounts []corev1.VolumeMount
@@ -136,7 +138,7 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 		mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: path, ReadOnly: true})
 	}
 	if t := c.Spec.TLS; t != nil && t.Client != nil && t.Client.ServerSecretRef != nil {
-		plane = "https"
+		urlScheme = "https"
 		mount("etcd-ca", "/etc/etcd/pki/ca", t.Client.ServerSecretRef.Name)
 		env = append(env, corev1.EnvVar{Name: "ETCD_TLS_CA_PATH", Value: "/etc/etcd/pki/ca/ca.crt"})
 		if ref := t.Client.OperatorClientSecretRef; ref != nil {
@@ -146,11 +148,12 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 		}
 	}
 	if c.Status.AuthEnabled {
-		env = append(env, corev1.EnvVar{Name: "ETCD_USERNAME", Value: rootUser}, corev1.EnvVar{Name: "ETCD_PASSWORD", ValueFrom: &corev1.EnvVarSource{
-			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: *c.Spec.Auth.RootCredentialsSecretRef, Key: corev1.BasicAuthPasswordKey},
-		}})
+		env = append(env, corev1.EnvVar{Name: "ETCD_USERNAME", Value: rootUser},
+			corev1.EnvVar{Name: "ETCD_PASSWORD", ValueFrom: &corev1.EnvVarSource{
+				SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: *c.Spec.Auth.RootCredentialsSecretRef, Key: corev1.BasicAuthPasswordKey},
+			}})
 	}
-	env = append(env, corev1.EnvVar{Name: "ETCD_ENDPOINTS", Value: fmt.Sprintf("%s://%s-client.%s.svc:2379", plane, c.Name, c.Namespace)})
+	env = append(env, corev1.EnvVar{Name: "ETCD_ENDPOINTS", Value: fmt.Sprintf("%s://%s-client.%s.svc:2379", urlScheme, c.Name, c.Namespace)})
 	if s.Spec.Destination.S3 != nil {
 		env = append(env, s3Env(s.Spec.Destination.S3)...)
 	}
@@ -163,7 +166,8 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 				Spec: corev1.PodSpec{
 					RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: ptr.To(false), Volumes: volumes,
 					Containers: []corev1.Container{{
-						Name: "snapshot-agent", Image: operatorImage + ":" + string(mode), Command: []string{"/manager", "snapshot-agent"}, Env: env, VolumeMounts: mounts,
+						Name: "snapshot-agent", Image: operatorImage + ":" + string(mode),
+						Command: []string{"/manager", "snapshot-agent"}, Env: env, VolumeMounts: mounts,
 					}},
 				},
 			},

@@ -1,4 +1,4 @@
-// Package etcdserver runs a real etcd of one member over plain http, for tests that need data and no Kubernetes.
+// Package etcdserver runs a real single-member etcd over plain HTTP, for tests that need data but not Kubernetes.
 package etcdserver
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// Server is a running member with a client of its own.
+// Server is a running member and a client for it.
 type Server struct {
 	*clientv3.Client
 	Address string // host:port for clients
@@ -22,8 +22,9 @@ type Server struct {
 	child *process.Process
 }
 
-// Start runs the binary until it answers reads; it dies with its parent. The data folder may hold what etcdutl restored by its defaults, as the member is called
-// and addressed by these; its log is beside it. Nothing is synced to the disk. Further arguments are etcd's own.
+// Start runs the binary and waits until it serves reads. The process dies with its parent. The member uses etcdutl's default name and peer
+// URL, so data may be a directory that etcdutl restored with its defaults. The log is written next to that directory, and fsync is
+// disabled. args are passed to etcd.
 func Start(ctx context.Context, binary, data string, args ...string) (*Server, error) {
 	client, err := ports.Address()
 	if err != nil {
@@ -37,7 +38,8 @@ func Start(ctx context.Context, binary, data string, args ...string) (*Server, e
 		Name: filepath.Base(binary), Path: binary, Dir: filepath.Dir(data),
 		Args: append([]string{
 			"--name=default", "--data-dir=" + data, "--listen-client-urls=http://" + client, "--advertise-client-urls=http://" + client,
-			"--listen-peer-urls=http://" + peer, "--initial-advertise-peer-urls=http://localhost:2380", "--initial-cluster=default=http://localhost:2380",
+			"--listen-peer-urls=http://" + peer, "--initial-advertise-peer-urls=http://localhost:2380",
+			"--initial-cluster=default=http://localhost:2380",
 			"--unsafe-no-fsync", "--log-level=error", "--election-timeout=250", "--heartbeat-interval=50",
 		}, args...),
 		Ready: process.AnswersOK(http.DefaultClient, "http://"+client+"/readyz"),
@@ -53,7 +55,7 @@ func Start(ctx context.Context, binary, data string, args ...string) (*Server, e
 	return &Server{Client: c, Address: client, child: child}, nil
 }
 
-// Stop ends the member as a crash would.
+// Stop kills the member.
 func (s *Server) Stop() {
 	_ = s.Close()
 	s.child.Kill()

@@ -1,4 +1,4 @@
-// Package faults makes the doubles misbehave at the points that they pass.
+// Package faults injects faults into the fakes at defined points.
 package faults
 
 import (
@@ -7,13 +7,14 @@ import (
 	"sync"
 )
 
-// Set is what strikes at the points of one double. Its zero value strikes nowhere.
+// Set holds the active faults of one fake. The zero value is empty.
 type Set[P any] struct {
 	mu     sync.Mutex
 	active []*func(context.Context, P) error
 }
 
-// Inject adds a fault that is called at every point, and returns what removes it again. It delays the double by not returning and fails it with an error.
+// Inject adds a fault that is called at every point, and returns a function that removes it. The fault can delay the fake by blocking, or
+// fail it by returning an error.
 func (s *Set[P]) Inject(f func(ctx context.Context, at P) error) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -25,7 +26,7 @@ func (s *Set[P]) Inject(f func(ctx context.Context, at P) error) (remove func())
 	}
 }
 
-// Hold stops the double at a point. Entered is closed when it is there; release lets it go on.
+// Hold blocks the fake at matching points. entered is closed when it reaches one, and release unblocks it.
 func (s *Set[P]) Hold(here func(P) bool) (entered <-chan struct{}, release func()) {
 	in, out := make(chan struct{}), make(chan struct{})
 	var enter, leave sync.Once
@@ -44,7 +45,7 @@ func (s *Set[P]) Hold(here func(P) bool) (entered <-chan struct{}, release func(
 	return in, func() { leave.Do(func() { remove(); close(out) }) }
 }
 
-// Strike is called by the double at each of its points.
+// Strike runs the active faults. The fake calls it at each point.
 func (s *Set[P]) Strike(ctx context.Context, at P) error {
 	s.mu.Lock()
 	active := slices.Clone(s.active)

@@ -9,10 +9,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
 
-// ErrDead is the answer to all writes from the last one on that a Mortal client makes.
+// ErrDead is returned for the last write of a Mortal client and for all later ones.
 var ErrDead = errors.New("the process is dead")
 
-// Mortal is the client of a process that is killed after so many writes: the last one is carried out, and nobody hears of it.
+// Mortal returns a client that simulates a process killed after the given number of writes. The last write is applied, but returns ErrDead.
 func Mortal(c client.WithWatch, writes int) client.WithWatch {
 	var left atomic.Int64
 	left.Store(int64(writes))
@@ -36,7 +36,9 @@ func Mortal(c client.WithWatch, writes int) client.WithWatch {
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, options ...client.DeleteOption) error {
 			return write(func() error { return c.Delete(ctx, o, options...) })
 		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, patch client.Patch, options ...client.SubResourcePatchOption) error {
+		SubResourcePatch: func(
+			ctx context.Context, c client.Client, sub string, o client.Object, patch client.Patch, options ...client.SubResourcePatchOption,
+		) error {
 			return write(func() error { return c.SubResource(sub).Patch(ctx, o, patch, options...) })
 		},
 	})

@@ -1,5 +1,5 @@
-// Package front plays the names of etcd Services where there is no DNS: it forwards TLS connections on loopback by the server name the client asks for and never
-// terminates TLS, so certificates are verified end to end as on a real network.
+// Package front simulates the DNS names of etcd Services. It forwards TLS connections on loopback by SNI and never terminates TLS, so
+// certificates are verified end to end as on a real network.
 package front
 
 import (
@@ -44,10 +44,11 @@ func listen() (net.Listener, error) {
 	return l, nil
 }
 
-// Addr is the address for clients that send the Service's or member's host name as SNI.
+// Addr returns the address for clients that send a Service or member host name as SNI.
 func (r *Router) Addr() string { return r.listener.Addr().String() }
 
-// ClusterAddr is an address that reaches the ready members of one cluster whatever name the client sends. It survives the cluster.
+// ClusterAddr returns an address that reaches the ready members of one cluster regardless of SNI. It stays valid if
+// the cluster is recreated.
 func (r *Router) ClusterAddr(namespace, cluster string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +58,7 @@ func (r *Router) ClusterAddr(namespace, cluster string) string {
 	}
 	l, err := listen()
 	if err != nil || r.closed {
-		return "127.0.0.1:1" // refuses, as a Service without endpoints does
+		return "127.0.0.1:1" // connections are refused, as for a Service without endpoints
 	}
 	r.clusters[of] = l
 	r.wg.Go(func() {
@@ -79,7 +80,7 @@ func (r *Router) DialContext(ctx context.Context, host string) (net.Conn, error)
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// Stop closes all ports and connections and waits for the copying to end.
+// Stop closes all listeners and connections and waits for their goroutines.
 func (r *Router) Stop() {
 	r.mu.Lock()
 	r.closed = true
@@ -121,7 +122,7 @@ func (r *Router) routeByName(c net.Conn) (net.Conn, string, error) {
 	return replayed, addr, err
 }
 
-// serve closes the connection without a word where nobody stands behind the name: that is as near to "connection refused" as an accepted connection gets.
+// serve forwards a connection. If the name has no endpoint it just closes it, which is the closest it can get to "connection refused".
 func (r *Router) serve(c net.Conn, to route) {
 	client, addr, err := to(c)
 	if err != nil {

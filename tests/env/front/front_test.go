@@ -19,10 +19,11 @@ func backend(t *testing.T, name string) string {
 	return s.Listener.Addr().String()
 }
 
-// ask connects to addr with an SNI and returns who answered.
+// ask connects to addr with the given SNI and returns the name of the backend.
 func ask(addr, sni string) (string, error) {
 	d := net.Dialer{Timeout: 5 * time.Second}
-	c, err := tls.DialWithDialer(&d, "tcp", addr, &tls.Config{ServerName: sni, InsecureSkipVerify: true}) //nolint:gosec // the test asks who answers, not whether to trust it
+	//nolint:gosec // only routing is tested
+	c, err := tls.DialWithDialer(&d, "tcp", addr, &tls.Config{ServerName: sni, InsecureSkipVerify: true})
 	if err != nil {
 		return "", err
 	}
@@ -47,7 +48,7 @@ const cluster = "etcd-operator.cozystack.io/cluster"
 
 var ofEtcd = map[string]string{cluster: "etcd"}
 
-// member is a Pod of the cluster etcd as the operator makes it.
+// member returns a Pod of the cluster "etcd", as the operator creates it.
 func member(addr string, ready bool) Pod {
 	return Pod{Labels: map[string]string{cluster: "etcd", "more": "labels"}, Subdomain: "etcd", Addr: addr, Ready: ready}
 }
@@ -71,17 +72,17 @@ func TestNamesReachMembers(t *testing.T) {
 			require.NoError(t, err)
 			seen[got] = true
 		}
-		require.Equal(t, map[string]bool{"a": true, "b": true}, seen, "Services take turns among the ready members")
+		require.Equal(t, map[string]bool{"a": true, "b": true}, seen, "Services use the ready members round-robin")
 	}
 	r.SetPod("ns", "etcd-a", member(backend(t, "a"), false))
 	r.SetPod("ns", "etcd-b", member(backend(t, "b"), false))
 	_, err := ask(r.Addr(), "etcd.ns.svc")
-	require.NoError(t, err, "a Service that publishes Pods that are not ready leads to them")
+	require.NoError(t, err, "a Service that publishes unready Pods routes to them")
 	_, err = ask(r.Addr(), "etcd-client.ns.svc")
 	require.Error(t, err)
 }
 
-// Kubernetes gives a Pod one name: below the Service that its subdomain names, as long as that selects it.
+// Kubernetes gives a Pod one DNS name, under the Service named by its subdomain, and only while that Service selects it.
 func TestAMemberHasOneName(t *testing.T) {
 	r := start(t)
 	r.SetService("ns", "etcd", Service{Selector: ofEtcd, NotReady: true})
@@ -90,7 +91,9 @@ func TestAMemberHasOneName(t *testing.T) {
 	adopted.Subdomain = "etcd-headless"
 	r.SetPod("ns", "etcd-0", adopted)
 	r.SetPod("ns", "etcd-a", member(backend(t, "a"), true))
-	for name, want := range map[string]string{"etcd-0.etcd-headless.ns.svc": "o", "etcd-a.etcd.ns.svc": "a", "etcd-0.etcd.ns.svc": "", "etcd-a.etcd-headless.ns.svc": ""} {
+	for name, want := range map[string]string{
+		"etcd-0.etcd-headless.ns.svc": "o", "etcd-a.etcd.ns.svc": "a", "etcd-0.etcd.ns.svc": "", "etcd-a.etcd-headless.ns.svc": "",
+	} {
 		got, err := ask(r.Addr(), name)
 		require.Equal(t, want, got, name)
 		require.Equal(t, want == "", err != nil, name)
@@ -103,7 +106,7 @@ func TestAMemberHasOneName(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestNameWithoutEndpointFails(t *testing.T) {
 	r := start(t)
 	r.SetService("ns", "etcd", Service{Selector: ofEtcd, NotReady: true})
 	r.SetService("ns", "manual", Service{})
@@ -114,10 +117,10 @@ func TestNobodyAnswers(t *testing.T) {
 	}
 	r.RemoveService("ns", "etcd")
 	_, err := ask(r.Addr(), "etcd.ns.svc")
-	require.Error(t, err, "a deleted Service answers no more")
+	require.Error(t, err, "a deleted Service no longer resolves")
 }
 
-func TestClusterAddrNeedsNoNameAndSurvives(t *testing.T) {
+func TestClusterAddrNeedsNoSNIAndIsStable(t *testing.T) {
 	r := start(t)
 	addr := r.ClusterAddr("ns", "etcd")
 	_, err := ask(addr, "")
@@ -147,6 +150,6 @@ func TestStopEndsOpenConnections(t *testing.T) {
 	select {
 	case <-stopped:
 	case <-time.After(5 * time.Second):
-		t.Fatal("Stop waits for a connection that says nothing")
+		t.Fatal("Stop waits for an idle connection")
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 const helloTimeout = 10 * time.Second
 
-var errPeeked = errors.New("server name seen")
+var errPeeked = errors.New("server name was read")
 
 // peekServerName reads the ClientHello with the standard library's own parser and returns a connection that replays the bytes read.
 func peekServerName(c net.Conn) (string, net.Conn, error) {
@@ -33,7 +33,7 @@ func peekServerName(c net.Conn) (string, net.Conn, error) {
 	return name, replay{io.MultiReader(&seen, c), c}, nil
 }
 
-// readOnly swallows the alert that the parser wants to send.
+// readOnly discards the alert that the TLS parser sends.
 type readOnly struct {
 	io.Reader
 	net.Conn

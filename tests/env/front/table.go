@@ -11,10 +11,10 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// ErrNobody is wrapped when no endpoint stands behind a name.
+// ErrNobody is wrapped by the error for a name that has no endpoint.
 var ErrNobody = errors.New("no endpoint")
 
-// Pod is what Services and DNS know of a member.
+// Pod describes a member for Service selection and DNS.
 type Pod struct {
 	Labels    map[string]string
 	Subdomain string
@@ -22,10 +22,10 @@ type Pod struct {
 	Ready     bool
 }
 
-// Service leads to the Pods that it selects.
+// Service routes to the Pods that it selects.
 type Service struct {
 	Selector map[string]string
-	NotReady bool // also to those that are not ready
+	NotReady bool // also route to unready Pods
 }
 
 func (s Service) selects(p Pod) bool {
@@ -39,7 +39,7 @@ func (s Service) selects(p Pod) bool {
 
 type key struct{ namespace, name string }
 
-// table knows which Services and Pods exist and who answers for a name.
+// table holds the Services and Pods and resolves names to addresses.
 type table struct {
 	mu       sync.Mutex
 	pods     map[key]Pod
@@ -49,12 +49,12 @@ type table struct {
 
 func newTable() *table { return &table{pods: map[key]Pod{}, services: map[key]Service{}} }
 
-// SetPod adds a Pod or replaces what is known of it.
+// SetPod adds or replaces a Pod.
 func (r *Router) SetPod(namespace, name string, p Pod) {
 	r.table.change(func(t *table) { t.pods[key{namespace, name}] = p })
 }
 
-// Relabel changes the labels of a Pod that is known.
+// Relabel changes the labels of a registered Pod.
 func (r *Router) Relabel(namespace, name string, labels map[string]string) {
 	r.table.change(func(t *table) {
 		if p, ok := t.pods[key{namespace, name}]; ok {
@@ -64,7 +64,7 @@ func (r *Router) Relabel(namespace, name string, labels map[string]string) {
 	})
 }
 
-// RemovePod forgets a Pod.
+// RemovePod removes a Pod.
 func (r *Router) RemovePod(namespace, name string) {
 	r.table.change(func(t *table) { delete(t.pods, key{namespace, name}) })
 }
@@ -74,7 +74,7 @@ func (r *Router) SetService(namespace, name string, s Service) {
 	r.table.change(func(t *table) { t.services[key{namespace, name}] = s })
 }
 
-// RemoveService forgets a Service.
+// RemoveService removes a Service.
 func (r *Router) RemoveService(namespace, name string) {
 	r.table.change(func(t *table) { delete(t.services, key{namespace, name}) })
 }
@@ -85,8 +85,8 @@ func (t *table) change(f func(*table)) {
 	f(t)
 }
 
-// lookup resolves <service>.<namespace>.svc[.domain] and <pod>.<service>.<namespace>.svc[.domain]. As in Kubernetes, a Pod has a name under one Service only: the one
-// that its subdomain names and that selects it.
+// lookup resolves <service>.<namespace>.svc[.domain] and <pod>.<service>.<namespace>.svc[.domain]. As in Kubernetes, a Pod's name resolves
+// only under the Service that its subdomain names, and only if that Service selects it.
 func (t *table) lookup(host string) (string, error) {
 	labels := strings.Split(strings.TrimSuffix(host, "."), ".")
 	t.mu.Lock()
@@ -105,7 +105,7 @@ func (t *table) lookup(host string) (string, error) {
 	return "", fmt.Errorf("%w behind %q", ErrNobody, host)
 }
 
-// anyReady is a ready member of a cluster.
+// anyReady returns the address of a ready member of a cluster.
 func (t *table) anyReady(cluster key) (string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,7 +113,8 @@ func (t *table) anyReady(cluster key) (string, error) {
 	return t.any(cluster.namespace+"/"+cluster.name, cluster.namespace, members.selects)
 }
 
-// any takes turns among the Pods that fit. One that is not ready has its turn only where none is: a client that gets all addresses goes on to the next.
+// any picks a matching Pod round-robin. Unready Pods are used only if none is ready, because a real client would get
+// all addresses and try the next one.
 func (t *table) any(what, namespace string, fits func(Pod) bool) (string, error) {
 	var ready, others []string
 	for k, p := range t.pods {
@@ -131,7 +132,7 @@ func (t *table) any(what, namespace string, fits func(Pod) bool) (string, error)
 	if len(ready) == 0 {
 		return "", fmt.Errorf("%w behind %q", ErrNobody, what)
 	}
-	slices.Sort(ready) // the order of a map is random, and turns are fair only over a fixed order
+	slices.Sort(ready) // round-robin needs a stable order, and map order is random
 	t.next++
 	return ready[t.next%len(ready)], nil
 }

@@ -10,13 +10,13 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// getter hands the client's shared parts to Helm together with a default namespace.
+// getter gives Helm the client's shared configuration and a default namespace.
 type getter struct {
 	*Client
 	namespace string
 }
 
-// ToRESTConfig returns a copy, because kubectl's factory writes into what it gets.
+// ToRESTConfig returns a copy, because kubectl's factory modifies it.
 func (g *getter) ToRESTConfig() (*rest.Config, error) { return rest.CopyConfig(g.config), nil }
 
 // ToDiscoveryClient returns the shared client; Helm invalidates it before it computes capabilities.
@@ -27,14 +27,14 @@ func (g *getter) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error)
 // ToRESTMapper returns the shared mapper.
 func (g *getter) ToRESTMapper() (meta.RESTMapper, error) { return g.mapper, nil }
 
-// ToRawKubeConfigLoader tells the default namespace; there is no kubeconfig file.
+// ToRawKubeConfigLoader provides the default namespace. There is no kubeconfig file.
 func (g *getter) ToRawKubeConfigLoader() clientcmd.ClientConfig {
 	overrides := &clientcmd.ConfigOverrides{Context: clientcmdapi.Context{Namespace: g.namespace}}
 	return clientcmd.NewDefaultClientConfig(*clientcmdapi.NewConfig(), overrides)
 }
 
-// fieldManager writes under the helm command's name: the SDK would use the name of the running program, and its package variable would rename every Helm client of
-// this process.
+// fieldManager sets the field manager to that of the helm command. The SDK defaults to the program name, and its package variable would
+// affect every Helm client in this process.
 type fieldManager struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

@@ -1,4 +1,4 @@
-// Package helm is what a person does with the helm command, through its SDK and against one environment. Errors are Helm's own.
+// Package helm provides the helm commands for one environment through the Helm SDK. It returns Helm's errors unchanged.
 package helm
 
 import (
@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// FieldManager owns what the helm command writes.
+// FieldManager is the field manager of the helm command.
 const FieldManager = "helm"
 
 // Client runs Helm against one API server. It may be used from several goroutines.
@@ -26,7 +26,7 @@ type Client struct {
 	discovery discovery.CachedDiscoveryInterface
 }
 
-// New makes a client. Kinds are looked up when they are met first, so a chart that brings CRDs works too.
+// New returns a client. Kinds are discovered on first use, so charts that install CRDs work too.
 func New(config *rest.Config) (*Client, error) {
 	cfg := rest.CopyConfig(config)
 	cfg.QPS, cfg.UserAgent = -1, "Helm"
@@ -46,7 +46,7 @@ func New(config *rest.Config) (*Client, error) {
 	return &Client{config: cfg, mapper: mapper, discovery: memory.NewMemCacheClient(dc)}, nil
 }
 
-// Install is helm install without --wait. chart is a folder or an archive.
+// Install is helm install without --wait. chart is a directory or an archive.
 func (c *Client) Install(ctx context.Context, namespace, name, chart string, values map[string]any) (*release.Release, error) {
 	cfg, err := c.configuration(namespace)
 	if err != nil {
@@ -61,7 +61,7 @@ func (c *Client) Install(ctx context.Context, namespace, name, chart string, val
 	return install.RunWithContext(ctx, ch, values)
 }
 
-// Upgrade is helm upgrade with exactly these values: former ones are not reused.
+// Upgrade is helm upgrade with exactly these values. Previous values are not reused.
 func (c *Client) Upgrade(ctx context.Context, namespace, name, chart string, values map[string]any) (*release.Release, error) {
 	cfg, err := c.configuration(namespace)
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Client) Uninstall(namespace, name string) error {
 	return err
 }
 
-// Get is the newest revision of a release with its manifest and values.
+// Get returns the latest revision of a release, with its manifest and values.
 func (c *Client) Get(namespace, name string) (*release.Release, error) {
 	cfg, err := c.configuration(namespace)
 	if err != nil {

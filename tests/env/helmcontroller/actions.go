@@ -11,7 +11,7 @@ import (
 	"helm.sh/helm/v3/pkg/storage/driver"
 )
 
-// labelMethod on a release record tells how it was applied, as Helm 4 notes in the record itself.
+// labelMethod on a release record stores the apply method, which Helm 4 stores in the record itself.
 const labelMethod = "cozy-etcd.io/apply-method"
 
 func (r *run) storageNamespace() string {
@@ -56,8 +56,8 @@ func (r *run) configuration(ctx context.Context, s step, serverSide, migrate boo
 	})
 }
 
-// take runs one step and notes its end in the status. A Helm failure is an outcome, not an error of the pass.
-func (r *run) take(ctx context.Context, s step) error {
+// runStep runs one step and records its result in the status. A Helm failure is a result, not a reconcile error.
+func (r *run) runStep(ctx context.Context, s step) error {
 	before := len(r.hr.Status.History)
 	var err error
 	switch s {
@@ -82,13 +82,13 @@ func (r *run) take(ctx context.Context, s step) error {
 	if err != nil && len(r.hr.Status.History) == 0 && before == 0 && s == stepInstall {
 		r.count(s)
 		released(r.hr, s, err, err.Error())
-		return err // rendering failed before there was a record: try again with back-off, as a state it would look absent for ever
+		return err // rendering failed before a record was created, so the state would stay Absent; retry with back-off
 	}
-	r.note(s, err)
+	r.recordResult(s, err)
 	return nil
 }
 
-func (r *run) note(s step, err error) {
+func (r *run) recordResult(s step, err error) {
 	message := fmt.Sprintf("Helm %s succeeded for release %s/%s", s, r.namespace(), r.releaseName())
 	if err != nil {
 		message = fmt.Sprintf("Helm %s failed for release %s/%s: %v", s, r.namespace(), r.releaseName(), err)
@@ -186,7 +186,7 @@ func methodLabel(serverSide bool) map[string]string {
 	return map[string]string{labelMethod: "csa"}
 }
 
-// rollback goes back to the newest revision that was deployed before the failed one.
+// rollback rolls back to the latest revision that was deployed before the failed one.
 func (r *run) rollback(ctx context.Context) error {
 	target := previous(r.hr)
 	if target == nil {
@@ -222,7 +222,7 @@ func (r *run) uninstall(ctx context.Context) error {
 	return err
 }
 
-// unlock marks an interrupted action failed, so that the next one may begin.
+// unlock marks an interrupted action as failed, so that the next one can start.
 func (r *run) unlock(ctx context.Context) error {
 	cfg, err := r.configuration(ctx, stepUnlock, false, false)
 	if err != nil {

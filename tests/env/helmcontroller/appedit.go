@@ -14,17 +14,18 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// appPrefix marks the labels and annotations of a HelmRelease that belong to the application.
+// appPrefix is the prefix of the HelmRelease labels and annotations that belong to the application.
 const appPrefix = "apps.cozystack.io-"
 
-// AppEdit is how Cozystack's aggregated API behaves on an edit.
+// AppEdit selects how Cozystack's aggregated API handles an edit.
 type AppEdit struct {
-	// CarryOver keeps what is not the application's: the suspension, finalizers, owners, and the labels and annotations of others. Its newest versions do.
+	// CarryOver preserves spec.suspend, finalizers, owners, and other clients' labels and annotations, as the latest versions do.
 	CarryOver bool
 }
 
-// EditApplication changes the application's values as a tenant does through Cozystack's aggregated API. That API has only the HelmRelease to keep an application in and builds it anew on each edit: unless it
-// carries them over, suspend, annotations without its prefix and every finalizer vanish (helm-controller puts its own back).
+// EditApplication changes the application's values as a tenant does through Cozystack's aggregated API. That API stores an application only
+// as a HelmRelease, which it rebuilds on each edit. Without CarryOver this drops spec.suspend, all finalizers, and annotations that lack
+// the application prefix. helm-controller adds its own finalizer again.
 func EditApplication(ctx context.Context, c client.Client, namespace, name string, how AppEdit, edit func(values map[string]any)) error {
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		hr := &fluxv2.HelmRelease{}

@@ -16,7 +16,8 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 )
 
-// apply writes one rendered object with server-side apply, taking conflicting fields over, as Flux does since 2.7 with Helm 4. Fields that the object no longer has are released.
+// apply writes one rendered object with forced server-side apply, as Flux does since 2.7 with Helm 4. Fields that are
+// no longer rendered are released.
 func apply(info *resource.Info) error {
 	data, err := applyData(info.Object)
 	if err != nil {
@@ -31,7 +32,7 @@ func apply(info *resource.Info) error {
 	return info.Refresh(obj, true)
 }
 
-// applyData is the object without what the server adds, which an apply request must not carry.
+// applyData encodes the object without the server-set fields, which an apply request must not contain.
 func applyData(obj runtime.Object) ([]byte, error) {
 	obj = obj.DeepCopyObject()
 	m, err := meta.Accessor(obj)
@@ -57,7 +58,7 @@ func createAll(resources kube.ResourceList) (*kube.Result, error) {
 	return res, nil
 }
 
-// applyAll applies target and deletes what only original has, unless it is to be kept.
+// applyAll applies target and deletes the objects that are only in original, unless they have the keep policy.
 func (c *helmClient) applyAll(original, target kube.ResourceList) (*kube.Result, error) {
 	res := &kube.Result{}
 	var failed []error
@@ -95,21 +96,22 @@ func (c *helmClient) applyOne(info *resource.Info) (created bool, err error) {
 		return false, fmt.Errorf("get %s: %w", info.ObjectName(), err)
 	}
 	if c.opts.migrate {
-		if err := handOver(helper, info, live); err != nil {
+		if err := migrateManagedFields(helper, info, live); err != nil {
 			return false, err
 		}
 	}
 	return false, apply(info)
 }
 
-// handOver turns the fields that client-side releases own by Update into fields owned by Apply; without it a removed field would live on under the old entry.
-func handOver(helper *resource.Helper, info *resource.Info, live runtime.Object) error {
+// migrateManagedFields converts the Update entries of client-side releases to Apply. Otherwise the old entry would
+// keep a removed field alive.
+func migrateManagedFields(helper *resource.Helper, info *resource.Info, live runtime.Object) error {
 	patch, err := csaupgrade.UpgradeManagedFieldsPatch(live, sets.New(FieldManager), FieldManager)
 	if err != nil || patch == nil {
 		return err
 	}
 	if _, err := helper.Patch(info.Namespace, info.Name, types.JSONPatchType, patch, nil); err != nil {
-		return fmt.Errorf("hand managed fields of %s over to server-side apply: %w", info.ObjectName(), err)
+		return fmt.Errorf("migrate managed fields of %s to server-side apply: %w", info.ObjectName(), err)
 	}
 	return nil
 }
@@ -127,7 +129,8 @@ func prune(info *resource.Info) (bool, error) {
 		return false, nil
 	}
 	background := metav1.DeletePropagationBackground
-	_, err = resource.NewHelper(info.Client, info.Mapping).DeleteWithOptions(info.Namespace, info.Name, &metav1.DeleteOptions{PropagationPolicy: &background})
+	_, err = resource.NewHelper(info.Client, info.Mapping).DeleteWithOptions(info.Namespace, info.Name,
+		&metav1.DeleteOptions{PropagationPolicy: &background})
 	return err == nil, ignoreNotFound(err)
 }
 

@@ -23,7 +23,8 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// loadChart reads the chart anew. As Flux does for chart objects and the strategy Revision, the version carries a digest of the content, so an edit of the chart is a new chart.
+// loadChart reads the chart from disk. For chartRef and the Revision strategy it adds a content digest to the version, as Flux does, so
+// that editing the chart triggers an upgrade.
 func (c *Controller) loadChart(hr *fluxv2.HelmRelease) (*chart.Chart, error) {
 	name, revision := "", true
 	if hr.Spec.ChartRef != nil {
@@ -35,7 +36,7 @@ func (c *Controller) loadChart(hr *fluxv2.HelmRelease) (*chart.Chart, error) {
 	path := c.charts[name]
 	c.mu.Unlock()
 	if path == "" {
-		return nil, fmt.Errorf("chart %q is not known to the environment: give its folder in Options.Charts", name)
+		return nil, fmt.Errorf("chart %q is not known to the environment: add its directory to Options.Charts", name)
 	}
 	ch, err := loader.Load(path)
 	if err != nil {

@@ -15,22 +15,22 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 )
 
-// clientOptions say how one action writes.
+// clientOptions configures the writes of one action.
 type clientOptions struct {
 	serverSide bool // server-side apply with force instead of Helm 3's patches
-	migrate    bool // the release was client-side before: hand its fields over to the apply manager first
+	migrate    bool // the release was applied client-side, so migrate its managed fields first
 	log        func(format string, args ...any)
-	strike     func(Stage) error // place for faults
+	strike     func(Stage) error // fault injection point
 	health     health
 }
 
-// helmClient is Helm's Kubernetes client with the second apply method, quicker waits and a place for faults.
+// helmClient extends Helm's Kubernetes client with server-side apply, faster polling and fault injection.
 type helmClient struct {
 	*kube.Client
 	opts clientOptions
 }
 
-// Build parses without the client-side validation: any server of today validates fields itself, and then Helm 3's validation is only a download.
+// Build skips client-side validation. Current API servers validate fields themselves, so in Helm 3 it only costs a download.
 func (c *helmClient) Build(r io.Reader, _ bool) (kube.ResourceList, error) {
 	return c.Client.Build(r, false)
 }
@@ -45,7 +45,7 @@ func (c *helmClient) Create(resources kube.ResourceList) (*kube.Result, error) {
 	})
 }
 
-// Update brings the objects of original to target and deletes those that target no longer has.
+// Update updates the objects from original to target, and deletes those that are not in target.
 func (c *helmClient) Update(original, target kube.ResourceList, force bool) (*kube.Result, error) {
 	return c.write(func() (*kube.Result, error) {
 		if c.opts.serverSide {
@@ -55,7 +55,7 @@ func (c *helmClient) Update(original, target kube.ResourceList, force bool) (*ku
 	})
 }
 
-// UpdateThreeWayMerge is what Helm uses to adopt objects that exist already.
+// UpdateThreeWayMerge is called by Helm to adopt existing objects.
 func (c *helmClient) UpdateThreeWayMerge(original, target kube.ResourceList, force bool) (*kube.Result, error) {
 	return c.write(func() (*kube.Result, error) {
 		if c.opts.serverSide {
@@ -73,7 +73,7 @@ func (c *helmClient) DeleteWithPropagationPolicy(resources kube.ResourceList, po
 	return c.Client.DeleteWithPropagationPolicy(resources, policy)
 }
 
-// write never returns a nil result, because Helm reads it also after an error.
+// write never returns a nil result, because Helm reads it even after an error.
 func (c *helmClient) write(do func() (*kube.Result, error)) (*kube.Result, error) {
 	if err := c.opts.strike(BeforeWrites); err != nil {
 		return &kube.Result{}, err
@@ -88,7 +88,7 @@ func (c *helmClient) write(do func() (*kube.Result, error)) (*kube.Result, error
 	return res, c.opts.strike(AfterWrites)
 }
 
-// Wait waits for readiness in the manner of the Helm that the mode stands for.
+// Wait waits for readiness as the simulated Helm version does.
 func (c *helmClient) Wait(resources kube.ResourceList, timeout time.Duration) error {
 	return c.wait(resources, timeout, c.Client.Wait)
 }
@@ -105,12 +105,12 @@ func (c *helmClient) wait(resources kube.ResourceList, timeout time.Duration, le
 	return waitCurrent(resources, timeout, c.opts.health)
 }
 
-// WaitForDelete waits until none of the objects is there; Helm's own looks every two seconds.
+// WaitForDelete waits until all objects are gone. Helm's own implementation polls only every two seconds.
 func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Duration) error {
 	var left string
 	err := poll(timeout, func() (bool, error) {
 		for _, info := range resources {
-			// info.Get would ask for the namespace of each object that is gone, too.
+			// info.Get would also fetch the namespace of each deleted object.
 			if _, err := resource.NewHelper(info.Client, info.Mapping).Get(info.Namespace, info.Name); !apierrors.IsNotFound(err) {
 				left = info.ObjectName()
 				return false, err
@@ -124,7 +124,7 @@ func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Dur
 	return err
 }
 
-// poll looks often at first, for what takes a moment, and then as seldom as Helm, for what waits for somebody.
+// poll starts with short intervals and backs off to Helm's interval of two seconds.
 func poll(timeout time.Duration, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -1,5 +1,5 @@
-// Package helmcontroller is a double of Flux's helm-controller: it really runs Helm for every HelmRelease, and can be made to fail, wait, or act out of turn. What it leaves out: sources, kubeconfigs of other
-// clusters, impersonation, tests of a chart, post-renderers.
+// Package helmcontroller is a fake of Flux's helm-controller. It runs Helm for every HelmRelease, and tests can make it fail, block or
+// reconcile at any time. It does not implement sources, remote kubeconfigs, impersonation, chart tests or post-renderers.
 package helmcontroller
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/managed"
 )
 
-// Mode is the generation of Flux that is played.
+// Mode selects the Flux generation to simulate.
 type Mode int
 
 const (
@@ -34,21 +34,21 @@ const (
 	ClientSide
 )
 
-// Options of the double.
+// Options configures the fake.
 type Options struct {
 	Config *rest.Config
 	Mode   Mode
-	// Charts maps the name in spec.chart.spec.chart or spec.chartRef.name to a chart's folder.
+	// Charts maps the name in spec.chart.spec.chart or spec.chartRef.name to a chart's directory.
 	Charts map[string]string
-	// Log receives one line per action; nil drops them.
+	// Log receives one line per action. It may be nil.
 	Log func(format string, args ...any)
 }
 
-// Controller is the running double.
+// Controller is the running fake.
 type Controller struct {
 	opts   Options
 	sdk    *sdk
-	client client.Client // uncached: a stale status would look like a release of somebody else
+	client client.Client // uncached: with a stale status, our own release would look unmanaged
 	faults faults.Set[Point]
 
 	mu     sync.Mutex
@@ -59,7 +59,7 @@ type Controller struct {
 	done   <-chan struct{}
 }
 
-// New prepares the double; Start runs it.
+// New prepares the fake; Start runs it.
 func New(o Options) (*Controller, error) {
 	if o.Log == nil {
 		o.Log = func(string, ...any) {}
@@ -70,7 +70,7 @@ func New(o Options) (*Controller, error) {
 	}
 	cl, err := client.New(sdk.config, client.Options{Scheme: api.NewScheme(), Mapper: sdk.mapper})
 	if err != nil {
-		return nil, fmt.Errorf("client of the helm-controller double: %w", err)
+		return nil, fmt.Errorf("client of the fake helm-controller: %w", err)
 	}
 	c := &Controller{opts: o, sdk: sdk, client: cl, charts: map[string]string{}, locks: map[types.NamespacedName]*sync.Mutex{}}
 	for name, path := range o.Charts {
@@ -79,18 +79,18 @@ func New(o Options) (*Controller, error) {
 	return c, nil
 }
 
-// Start runs the double until Stop or the end of ctx and returns once it watches.
+// Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced.
 func (c *Controller) Start(ctx context.Context) error {
 	ctx, c.cancel = context.WithCancel(ctx)
 	mgr, err := ctrl.NewManager(c.sdk.config, ctrl.Options{Scheme: c.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}})
 	if err != nil {
 		c.cancel()
 		c.cancel = nil
-		return fmt.Errorf("manager of the helm-controller double: %w", err)
+		return fmt.Errorf("manager of the fake helm-controller: %w", err)
 	}
 	skip := true
 	err = ctrl.NewControllerManagedBy(mgr).Named("double-helmrelease").
-		For(&fluxv2.HelmRelease{}, builder.WithPredicates(asked)).
+		For(&fluxv2.HelmRelease{}, builder.WithPredicates(reconcileTriggers)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: 4,
 			SkipNameValidation:      &skip,
@@ -99,15 +99,15 @@ func (c *Controller) Start(ctx context.Context) error {
 	if err != nil {
 		c.cancel()
 		c.cancel = nil
-		return fmt.Errorf("controller of the helm-controller double: %w", err)
+		return fmt.Errorf("controller of the fake helm-controller: %w", err)
 	}
 	if c.done, err = managed.Run(ctx, mgr); err != nil {
-		return fmt.Errorf("run the helm-controller double: %w", err)
+		return fmt.Errorf("run the fake helm-controller: %w", err)
 	}
 	return nil
 }
 
-// Stop ends the double and waits for the action in progress.
+// Stop stops the fake and waits for the action in progress.
 func (c *Controller) Stop() {
 	if c.cancel != nil {
 		c.cancel()
@@ -115,14 +115,14 @@ func (c *Controller) Stop() {
 	}
 }
 
-// SetChart points a chart's name at another folder. Releases notice it at their next interval.
+// SetChart maps a chart name to another directory. Releases pick it up at their next interval.
 func (c *Controller) SetChart(name, path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.charts[name] = path
 }
 
-// lock keeps two actions on one release apart.
+// lock serializes the actions on one release.
 func (c *Controller) lock(key types.NamespacedName) (unlock func()) {
 	c.mu.Lock()
 	l := c.locks[key]

@@ -8,12 +8,12 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// state compares Helm's records with the HelmRelease, in helm-controller's own terms.
+// state is the result of comparing Helm's records with the HelmRelease. The names are helm-controller's.
 type state string
 
 const (
 	absent    state = "Absent"
-	unmanaged state = "Unmanaged" // somebody else changed the release since our last action
+	unmanaged state = "Unmanaged" // another client changed the release since our last action
 	outOfSync state = "OutOfSync" // chart or values differ
 	drifted   state = "Drifted"   // live objects differ, and drift detection is on
 	locked    state = "Locked"    // an action was interrupted
@@ -36,7 +36,7 @@ const (
 
 func (s step) remediates() bool { return s == stepRollback || s == stepUninstall }
 
-// kind groups the steps of which one pass takes at most one each.
+// kind returns the step's category. A reconcile runs at most one step of each.
 func (s step) kind() string {
 	switch {
 	case s.remediates():
@@ -50,7 +50,7 @@ func (s step) kind() string {
 // errExhausted stalls a release until its spec, chart or values change.
 var errExhausted = errors.New("retries exceeded")
 
-// nextStep says what helm-controller does in a state.
+// nextStep returns helm-controller's next action for a state.
 func nextStep(hr *fluxv2.HelmRelease, s state, forced bool) (step, error) {
 	switch s {
 	case absent:
@@ -100,7 +100,7 @@ func afterFailure(hr *fluxv2.HelmRelease, forced bool) (step, error) {
 	return stepRollback, nil
 }
 
-// remediation is what the strategy RemediateOnFailure comes to; nil stands for RetryOnFailure.
+// remediation holds the effective settings of the RemediateOnFailure strategy. It is nil for RetryOnFailure.
 type remediation struct {
 	retries   int
 	last      bool // also after the last failure
@@ -149,7 +149,7 @@ func retries(s *fluxv2.ActionStrategy) bool {
 	return s != nil && s.Name == fluxv2.StrategyRetryOnFailure
 }
 
-// activeRemediation belongs to the last attempted action.
+// activeRemediation returns the remediation and the failure count of the last attempted action.
 func activeRemediation(hr *fluxv2.HelmRelease) (*remediation, int64) {
 	switch step(hr.Status.LastAttemptedReleaseAction) {
 	case stepInstall:
@@ -160,7 +160,7 @@ func activeRemediation(hr *fluxv2.HelmRelease) (*remediation, int64) {
 	return nil, 0
 }
 
-// retryInterval is when a failed action of the strategy RetryOnFailure is tried again.
+// retryInterval returns the delay before a failed action is retried under RetryOnFailure.
 func retryInterval(hr *fluxv2.HelmRelease) time.Duration {
 	var s *fluxv2.ActionStrategy
 	if step(hr.Status.LastAttemptedReleaseAction) == stepInstall && hr.Spec.Install != nil {
@@ -174,7 +174,7 @@ func retryInterval(hr *fluxv2.HelmRelease) time.Duration {
 	return s.RetryInterval.Duration
 }
 
-// previous is the newest revision below the current one that was deployed once.
+// previous returns the latest revision before the current one that was deployed.
 func previous(hr *fluxv2.HelmRelease) *fluxv2.Snapshot {
 	for i := range hr.Status.History {
 		if s := &hr.Status.History[i]; i > 0 && (s.Status == "superseded" || s.Status == "deployed") {

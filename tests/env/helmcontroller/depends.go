@@ -12,16 +12,16 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// dependencyInterval is when a release that waits for others looks again. Helm-controller itself takes 30 seconds.
+// dependencyInterval is how often a release rechecks its dependencies. The real helm-controller uses 30 seconds.
 const dependencyInterval = 500 * time.Millisecond
 
-// dependencies tells which of the releases in spec.dependsOn is not ready. Expressions of their own (readyExpr) are not played.
+// dependencies returns an error if a release in spec.dependsOn is not ready. readyExpr is not implemented.
 func (c *Controller) dependencies(ctx context.Context, hr *fluxv2.HelmRelease) error {
-	whole := fluxv2.WholeRelease() // the type has only what the product reads
-	if err := c.client.Get(ctx, client.ObjectKeyFromObject(hr), whole); err != nil {
+	raw := fluxv2.WholeRelease() // the Go type has only the fields that the product reads
+	if err := c.client.Get(ctx, client.ObjectKeyFromObject(hr), raw); err != nil {
 		return err
 	}
-	list, _, err := unstructured.NestedSlice(whole.Object, "spec", "dependsOn")
+	list, _, err := unstructured.NestedSlice(raw.Object, "spec", "dependsOn")
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// A release that waits for another one runs no action, and keeps saying that it is about to.
+// A release that waits for a dependency runs no action and stays Reconciling.
 func TestReleaseWaitsForItsDependencies(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
@@ -23,13 +23,15 @@ func TestReleaseWaitsForItsDependencies(t *testing.T) {
 		return func(hr *fluxv2.HelmRelease) bool {
 			for _, c := range hr.Status.Conditions {
 				if c.Type == fluxv2.ConditionReady && c.Reason == "DependencyNotReady" {
-					return c.Message == message && condition(hr, fluxv2.ConditionReconciling) == metav1.ConditionTrue && hr.Status.ObservedGeneration < hr.Generation
+					return c.Message == message && condition(hr, fluxv2.ConditionReconciling) == metav1.ConditionTrue &&
+						hr.Status.ObservedGeneration < hr.Generation
 				}
 			}
 			return false
 		}
 	}
-	await(t, hr, "miss what it depends on", waiting("unable to get '"+ns+"/first' dependency: helmreleases.helm.toolkit.fluxcd.io \"first\" not found"))
+	await(t, hr, "report the missing dependency",
+		waiting("unable to get '"+ns+"/first' dependency: helmreleases.helm.toolkit.fluxcd.io \"first\" not found"))
 
 	first := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "first"}, Spec: *hr.Spec.DeepCopy()}
 	first.Spec.Suspend = true
@@ -52,7 +54,7 @@ func TestActionEndsAfterItsTimeout(t *testing.T) {
 		hr.Spec.Values = raw(t, map[string]any{"replicas": 3})
 	})
 	<-entered
-	await(t, hr, "give the upgrade up", stalled)
+	await(t, hr, "give up on the upgrade", stalled)
 	require.Equal(t, "failed", hr.Status.History[0].Status)
 	require.Equal(t, int32(1), *etcdCluster(t, ns).Spec.Replicas, "nothing was written")
 }

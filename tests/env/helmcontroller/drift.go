@@ -16,7 +16,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 )
 
-// difference is one object that is not as the release says; no patch means that it is gone.
+// difference is an object that differs from the release manifest. A nil patch means that it was deleted.
 type difference struct {
 	info  *resource.Info
 	patch []byte
@@ -91,7 +91,7 @@ func mergePatch(live, wanted runtime.Object) ([]byte, error) {
 	return jsonpatch.CreateMergePatch(sides[0], sides[1])
 }
 
-// correct puts drifted objects right without a new release.
+// correct repairs drifted objects without creating a new release.
 func (r *run) correct(ctx context.Context) error {
 	cfg, err := r.configuration(ctx, stepCorrect, false, false)
 	if err != nil {
@@ -119,7 +119,7 @@ func (r *run) correct(ctx context.Context) error {
 	return nil
 }
 
-// ownedBy adds Helm's ownership marks, which the stored manifest lacks.
+// ownedBy adds Helm's ownership label and annotations, which the stored manifest lacks.
 func ownedBy(obj runtime.Object, rel *release.Release) error {
 	m, err := meta.Accessor(obj)
 	if err != nil {

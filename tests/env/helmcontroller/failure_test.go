@@ -23,7 +23,7 @@ func remediation(strategy string, retries int) option {
 	}
 }
 
-// failUpgrade asks for three replicas and lets the next n upgrades fail after their writes.
+// failUpgrade sets three replicas and makes the next n upgrades fail after their writes.
 func failUpgrade(t *testing.T, hr *fluxv2.HelmRelease, n int) {
 	t.Helper()
 	flux.FailNext(hr.Namespace, hr.Name, "upgrade", helmcontroller.AfterWrites, n)
@@ -45,7 +45,7 @@ func TestFailedUpgradeWithoutRetriesStallsAndLeavesItsWrites(t *testing.T) {
 		require.Equal(t, hr.Generation, hr.Status.ObservedGeneration)
 		require.Equal(t, int32(3), *etcdCluster(t, ns).Spec.Replicas)
 		change(t, hr, func(hr *fluxv2.HelmRelease) { hr.Spec.Values = raw(t, map[string]any{"replicas": 5}) })
-		require.True(t, ready(hr), "a new generation is tried afresh")
+		require.True(t, ready(hr), "a new generation is tried again")
 		require.Zero(t, hr.Status.Failures)
 	})
 }
@@ -54,7 +54,7 @@ func TestFailedUpgradeRollsBackAndRetries(t *testing.T) {
 	eachMethod(t, func(t *testing.T, ns string, method option) {
 		hr := install(t, ns, nil, method, remediation("rollback", 1))
 		failUpgrade(t, hr, 1)
-		await(t, hr, "be upgraded in the end", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
+		await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
 		require.Equal(t, int32(3), *etcdCluster(t, ns).Spec.Replicas) // 1 install, 2 failed, 3 rollback, 4 upgrade
 	})
 }
@@ -70,13 +70,13 @@ func TestRollbackAfterTheLastFailureRestoresTheOldManifest(t *testing.T) {
 	})
 }
 
-func TestUninstallRemediationDeletesTheClusterAndInstallsAnew(t *testing.T) {
+func TestUninstallRemediationDeletesTheClusterAndReinstalls(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	hr := install(t, ns, nil, remediation("uninstall", 1))
 	was := etcdCluster(t, ns).UID
 	failUpgrade(t, hr, 1)
-	await(t, hr, "be installed anew", func(hr *fluxv2.HelmRelease) bool {
+	await(t, hr, "be reinstalled", func(hr *fluxv2.HelmRelease) bool {
 		return ready(hr) && hr.Status.LastAttemptedReleaseAction == "install"
 	})
 	require.NotEqual(t, was, etcdCluster(t, ns).UID, "such a release loses its data, which is why a restore refuses it")
@@ -86,13 +86,15 @@ func TestRetryOnFailureTriesAgainWithoutRemediation(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	strategy := func(hr *fluxv2.HelmRelease) {
-		hr.Spec.Upgrade.Strategy = &fluxv2.ActionStrategy{Name: fluxv2.StrategyRetryOnFailure, RetryInterval: &metav1.Duration{Duration: 500 * time.Millisecond}}
+		hr.Spec.Upgrade.Strategy = &fluxv2.ActionStrategy{
+			Name: fluxv2.StrategyRetryOnFailure, RetryInterval: &metav1.Duration{Duration: 500 * time.Millisecond},
+		}
 		remediation("uninstall", -1)(hr) // has no effect under this strategy
 	}
 	hr := install(t, ns, nil, strategy)
 	was := etcdCluster(t, ns).UID
 	failUpgrade(t, hr, 2)
-	await(t, hr, "be upgraded in the end", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
+	await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
 	require.Equal(t, was, etcdCluster(t, ns).UID)
 }
 
@@ -122,7 +124,7 @@ func readyMessage(hr *fluxv2.HelmRelease) string {
 	return ""
 }
 
-func TestForceReplacesClientSideOnlyAndIsRefusedWhereAFieldMustStay(t *testing.T) {
+func TestForceReplacesOnlyClientSideAndFailsOnAnImmutableField(t *testing.T) {
 	eachMethod(t, func(t *testing.T, ns string, method option) {
 		hr := install(t, ns, nil, method, func(hr *fluxv2.HelmRelease) { hr.Spec.Upgrade.Force = true })
 		restored(t, ns)
@@ -130,20 +132,25 @@ func TestForceReplacesClientSideOnlyAndIsRefusedWhereAFieldMustStay(t *testing.T
 		if *hr.Spec.Install.ServerSideApply {
 			require.True(t, ready(hr))
 		} else {
-			require.False(t, ready(hr), "a replacement would take spec.bootstrap away")
+			require.False(t, ready(hr), "a replacement would remove spec.bootstrap")
 		}
 		require.NotNil(t, etcdCluster(t, ns).Spec.Bootstrap)
 	})
 }
 
-// restored re-creates the cluster as a restore does: with a bootstrap that the chart does not render, and with the old ownership of the other fields.
+// restored recreates the cluster as a restore does: with a spec.bootstrap that the chart does not render, and with
+// the old labels and annotations.
 func restored(t *testing.T, ns string) {
 	t.Helper()
 	old := etcdCluster(t, ns)
 	require.NoError(t, cl.Delete(t.Context(), old.DeepCopy()))
-	ec := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations}, Spec: old.Spec}
+	ec := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations}, Spec: old.Spec,
+	}
 	ec.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: etcdv1alpha2.SnapshotLocation{
-		S3: &etcdv1alpha2.S3Location{Endpoint: "https://s3.test", Bucket: "b", Key: "k.db", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"}},
+		S3: &etcdv1alpha2.S3Location{
+			Endpoint: "https://s3.test", Bucket: "b", Key: "k.db", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
+		},
 	}}}
 	require.NoError(t, cl.Create(t.Context(), ec, client.FieldOwner("cozy-etcd")))
 }
@@ -164,7 +171,7 @@ func TestInterruptedActionIsUnlocked(t *testing.T) {
 	ns := namespace(t)
 	hr := install(t, ns, nil)
 	records := storage.Init(driver.NewSecrets(clients.CoreV1().Secrets(ns)))
-	patchSpec(t, hr, suspend) // so that nobody writes records meanwhile
+	patchSpec(t, hr, suspend) // keeps the controller from writing records meanwhile
 	last, err := records.Last("demo")
 	require.NoError(t, err)
 	last.SetStatus(release.StatusPendingUpgrade, "as a killed controller leaves it")

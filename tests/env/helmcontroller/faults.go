@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Stage is a point of a Helm action at which a fault can strike.
+// Stage is a point in a Helm action at which a fault can be injected.
 type Stage string
 
 const (
@@ -18,20 +18,20 @@ const (
 	AfterWrites Stage = "after-writes"
 )
 
-// Point is where a Helm action of one HelmRelease stands.
+// Point identifies a stage of a Helm action on one HelmRelease.
 type Point struct {
 	types.NamespacedName
 	Action string // install, upgrade, rollback or uninstall
 	Stage  Stage
 }
 
-// Fault is called at every point of every action. It delays the action by not returning and fails it with an error.
+// Fault is called at every point of every action. It can delay the action by blocking, or fail it by returning an error.
 type Fault func(ctx context.Context, at Point) error
 
-// ErrInjected is how an action that FailNext has picked fails.
+// ErrInjected is the error of an action failed by FailNext.
 var ErrInjected = errors.New("fault injected by the test environment")
 
-// Inject adds a fault and returns what removes it again.
+// Inject adds a fault and returns a function that removes it.
 func (c *Controller) Inject(f Fault) (remove func()) { return c.faults.Inject(f) }
 
 // FailNext makes the next n actions of that name fail at a stage.
@@ -49,7 +49,7 @@ func (c *Controller) FailNext(namespace, name, action string, stage Stage, n int
 	})
 }
 
-// Hold stops the next action of a HelmRelease before its first write. Entered is closed when it is there; release lets it go on.
+// Hold blocks the next action of a HelmRelease before its first write. entered is closed when it gets there, and release unblocks it.
 func (c *Controller) Hold(namespace, name string) (entered <-chan struct{}, release func()) {
 	return c.faults.Hold(func(at Point) bool { return at.Namespace == namespace && at.Name == name && at.Stage == BeforeWrites })
 }

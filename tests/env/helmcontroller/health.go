@@ -11,10 +11,10 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// health tells by spec.healthCheckExprs whether an object is ready, in Flux's dialect and order.
+// health holds spec.healthCheckExprs, which are evaluated with Flux's CEL options and in Flux's order.
 type health []fluxv2.HealthCheck
 
-// of finds the expressions for a kind; nil where the generic rules hold.
+// of returns the expressions for a kind, or nil if the generic rules apply.
 func (h health) of(kind schema.GroupVersionKind) *fluxv2.HealthCheck {
 	for i := range h {
 		if schema.FromAPIVersionAndKind(h[i].APIVersion, h[i].Kind).GroupKind() == kind.GroupKind() {
@@ -24,7 +24,8 @@ func (h health) of(kind schema.GroupVersionKind) *fluxv2.HealthCheck {
 	return nil
 }
 
-// pending tells why an object is not current yet; "" means it is. An expression that cannot be evaluated, such as for a field that is still to come, is asked again.
+// pending returns why an object is not current yet, or "" if it is. An expression that cannot be evaluated, for example because a field is
+// not set yet, counts as pending.
 func pending(check *fluxv2.HealthCheck, u *unstructured.Unstructured) (string, error) {
 	for _, c := range []struct{ expression, why string }{{check.InProgress, "in progress"}, {check.Failed, "failed"}, {check.Current, ""}} {
 		if c.expression == "" {
@@ -35,7 +36,7 @@ func pending(check *fluxv2.HealthCheck, u *unstructured.Unstructured) (string, e
 		case holds != yes && holds != no:
 			return holds, nil
 		case holds == yes && c.why == "failed":
-			return "", fmt.Errorf("%w: as the expression %q has it", errStalled, c.expression)
+			return "", fmt.Errorf("%w: according to the expression %q", errStalled, c.expression)
 		case holds == yes:
 			return c.why, nil
 		}
@@ -45,9 +46,11 @@ func pending(check *fluxv2.HealthCheck, u *unstructured.Unstructured) (string, e
 
 const yes, no = "true", "false"
 
-// evaluate answers yes or no, or says what is wrong with the expression.
+// evaluate returns "true", "false", or the expression's error message.
 func evaluate(expression string, object map[string]any) string {
-	env, err := cel.NewEnv(cel.HomogeneousAggregateLiterals(), cel.EagerlyValidateDeclarations(true), cel.DefaultUTCTimeZone(true), cel.CrossTypeNumericComparisons(true), cel.OptionalTypes(),
+	env,
+		err := cel.NewEnv(cel.HomogeneousAggregateLiterals(), cel.EagerlyValidateDeclarations(true), cel.DefaultUTCTimeZone(true),
+		cel.CrossTypeNumericComparisons(true), cel.OptionalTypes(),
 		ext.Strings(), ext.Sets(), ext.Encoders())
 	if err != nil {
 		return err.Error()

@@ -50,7 +50,9 @@ func run(m *testing.M) int {
 	must(err)
 	clients, err = kubernetes.NewForConfig(cluster.Config)
 	must(err)
-	flux, err = helmcontroller.New(helmcontroller.Options{Config: cluster.Config, Charts: map[string]string{"demo": "testdata/demo"}, Log: logf})
+	flux, err = helmcontroller.New(helmcontroller.Options{
+		Config: cluster.Config, Charts: map[string]string{"demo": "testdata/demo"}, Log: logf,
+	})
 	must(err)
 	must(flux.Start(ctx))
 	defer flux.Stop()
@@ -69,7 +71,7 @@ func must(err error) {
 	}
 }
 
-// method is how a release is applied; every test of Helm's effects runs in both ways.
+// eachMethod runs f with server-side and with client-side apply.
 func eachMethod(t *testing.T, f func(t *testing.T, ns string, method option)) {
 	for name, serverSide := range map[string]bool{"server-side": true, "client-side": false} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +146,7 @@ func condition(hr *fluxv2.HelmRelease, kind string) metav1.ConditionStatus {
 	return ""
 }
 
-// await waits until the live object meets the predicate, and leaves it in hr.
+// await waits until the live object satisfies the predicate, and stores it in hr.
 func await(t *testing.T, hr *fluxv2.HelmRelease, what string, ok func(*fluxv2.HelmRelease) bool) {
 	t.Helper()
 	require.Eventually(t, func() bool {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 )
 
-// errStalled ends a wait at once: the object says that it will not get there by itself.
+// errStalled ends a wait immediately, because the object reports that it cannot make progress.
 var errStalled = errors.New("stalled")
 
 // waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom resources too.
@@ -59,13 +59,13 @@ func pendingReason(info *resource.Info, checks health) (string, error) {
 	return why, nil
 }
 
-// generic tells why an object is not current yet; "" means it is. An object without status and conditions is current.
+// generic returns why an object is not current yet, or "" if it is. An object without a status is current.
 func generic(u *unstructured.Unstructured) (string, error) {
 	if observed, found, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration"); found && observed < u.GetGeneration() {
 		return fmt.Sprintf("generation %d is not observed yet (%d is)", u.GetGeneration(), observed), nil
 	}
 	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
-	unready := "" // counts only where neither Stalled nor Reconciling is True
+	unready := "" // only used if neither Stalled nor Reconciling is True
 	for _, c := range conditions {
 		condition, ok := c.(map[string]any)
 		if !ok {

@@ -18,12 +18,13 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// asked lets through what helm-controller reacts to: a new generation (a deletion is one too) or a new request annotation.
-var asked = predicate.Or(predicate.GenerationChangedPredicate{}, predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+// reconcileTriggers selects the events that helm-controller reacts to: a new generation, which includes deletion, or
+// a new reconcile annotation.
+var reconcileTriggers = predicate.Or(predicate.GenerationChangedPredicate{}, predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 	return e.ObjectOld.GetAnnotations()[fluxv2.AnnotationReconcile] != e.ObjectNew.GetAnnotations()[fluxv2.AnnotationReconcile]
 }})
 
-// reconcile does one pass over a HelmRelease.
+// reconcile reconciles one HelmRelease.
 func (c *Controller) reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	defer c.lock(req.NamespacedName)()
 	hr := &fluxv2.HelmRelease{}
@@ -41,24 +42,24 @@ func (c *Controller) reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if hr.Spec.Suspend {
 		return ctrl.Result{}, c.observe(ctx, hr)
 	}
-	return c.pass(ctx, hr, forceRequested(hr))
+	return c.reconcileRelease(ctx, hr, forceRequested(hr))
 }
 
-// observe notes the generation of a suspended release. Its conditions stay, also those of an action that is long over.
+// observe sets the observed generation of a suspended release. Its conditions are kept, even if they are outdated.
 func (c *Controller) observe(ctx context.Context, hr *fluxv2.HelmRelease) error {
 	before := hr.DeepCopy()
 	hr.Status.ObservedGeneration = hr.Generation
 	return client.IgnoreNotFound(c.client.Status().Patch(ctx, hr, client.MergeFrom(before)))
 }
 
-// forceRequested is true for a force annotation with the token of the reconcile annotation, once per token.
+// forceRequested reports whether the force annotation matches the reconcile annotation and has not been handled yet.
 func forceRequested(hr *fluxv2.HelmRelease) bool {
 	token := hr.Annotations[fluxv2.AnnotationForce]
 	return token != "" && token == hr.Annotations[fluxv2.AnnotationReconcile] && token != hr.Status.LastHandledForceAt
 }
 
-// pass brings the release to what the spec says, saving the status before and after each action.
-func (c *Controller) pass(ctx context.Context, hr *fluxv2.HelmRelease, forced bool) (ctrl.Result, error) {
+// reconcileRelease makes the release match the spec, saving the status before and after each action.
+func (c *Controller) reconcileRelease(ctx context.Context, hr *fluxv2.HelmRelease, forced bool) (ctrl.Result, error) {
 	saved := hr.DeepCopy()
 	save := func() error {
 		err := c.client.Status().Patch(ctx, hr, client.MergeFrom(saved))
@@ -89,13 +90,14 @@ func (c *Controller) pass(ctx context.Context, hr *fluxv2.HelmRelease, forced bo
 	return outcome.result, errors.Join(err, save())
 }
 
-// outcome is how a pass ended.
+// outcome is the result of a reconcile.
 type outcome struct {
 	result   ctrl.Result
 	observed bool // nothing is left to do for this generation
 }
 
-// finish uninstalls a deleted release unless it is suspended, and lets the object go. It does not ask whether its finalizer is still there: resumed while another finalizer holds the object, a release is uninstalled after all.
+// finish uninstalls a deleted release unless it is suspended, and removes the finalizer. It uninstalls even if the finalizer is already
+// gone, so a release that is resumed while another finalizer holds it is still uninstalled.
 func (c *Controller) finish(ctx context.Context, hr *fluxv2.HelmRelease) error {
 	if !hr.Spec.Suspend && hr.Status.StorageNamespace != "" {
 		if err := c.uninstallDeleted(ctx, hr); err != nil {
@@ -124,7 +126,7 @@ func (c *Controller) uninstallDeleted(ctx context.Context, hr *fluxv2.HelmReleas
 	return errors.Join(err, client.IgnoreNotFound(patched))
 }
 
-// patchFinalizer changes our finalizer only, with the list of the object it has read.
+// patchFinalizer adds or removes only our finalizer, with optimistic locking.
 func (c *Controller) patchFinalizer(ctx context.Context, hr *fluxv2.HelmRelease, change func(client.Object, string) bool) error {
 	before := hr.DeepCopy()
 	change(hr, fluxv2.Finalizer)
@@ -135,7 +137,8 @@ func (c *Controller) patchFinalizer(ctx context.Context, hr *fluxv2.HelmRelease,
 	return err
 }
 
-// ForceReconcile runs an upgrade now although nothing changed, even if the release is suspended: it plays a reconciliation that had begun before the suspension. It returns what Helm said.
+// ForceReconcile runs an upgrade immediately, even if nothing changed or the release is suspended. It simulates a reconcile that started
+// before the suspension, and returns Helm's error.
 func (c *Controller) ForceReconcile(ctx context.Context, namespace, name string) error {
 	key := types.NamespacedName{Namespace: namespace, Name: name}
 	defer c.lock(key)()
@@ -143,17 +146,17 @@ func (c *Controller) ForceReconcile(ctx context.Context, namespace, name string)
 	if err := c.client.Get(ctx, key, hr); err != nil {
 		return err
 	}
-	_, err := c.pass(ctx, hr, true)
+	_, err := c.reconcileRelease(ctx, hr, true)
 	if err == nil && !ready(hr) {
 		err = fmt.Errorf("HelmRelease %s: %s", key, readyMessage(hr))
 	}
 	return err
 }
 
-// Idle tells whether nothing is in progress and the newest generation is dealt with.
+// Idle reports whether the latest generation has been handled and no action is in progress.
 func Idle(hr *fluxv2.HelmRelease) bool {
 	return hr.Status.ObservedGeneration == hr.Generation && !reconciling(hr)
 }
 
-// interval of the release; the API server guarantees that it is set.
+// interval returns spec.interval, which is a required field.
 func interval(hr *fluxv2.HelmRelease) time.Duration { return hr.Spec.Interval.Duration }

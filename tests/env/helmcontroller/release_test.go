@@ -78,7 +78,7 @@ func TestNothingIsWrittenWhileNothingChanges(t *testing.T) {
 	require.Equal(t, before, configMap(t, ns, "demo").ResourceVersion)
 }
 
-// never looks from the test's own goroutine, so that a look may fail the test.
+// never polls in the test's own goroutine, so that cond may fail the test.
 func never(t *testing.T, d time.Duration, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -103,12 +103,12 @@ func TestUpgradeAppliesChangedValuesAndRemovesFieldsAndObjects(t *testing.T) {
 		require.Equal(t, map[string]string{"a": "changed"}, configMap(t, ns, "demo").Data)
 		ec := etcdCluster(t, ns)
 		require.Equal(t, int32(3), *ec.Spec.Replicas)
-		require.NotEqual(t, int32(60), *ec.Spec.ProgressDeadlineSeconds, "a value that is gone takes its field along and leaves the CRD's default")
+		require.NotEqual(t, int32(60), *ec.Spec.ProgressDeadlineSeconds, "removing a value resets its field to the CRD's default")
 		gone(t, extra)
 	})
 }
 
-func TestUpgradeKeepsFieldsOfOthersAndServerSideTakesItsOwnBack(t *testing.T) {
+func TestUpgradeKeepsForeignFieldsAndServerSideReclaimsItsOwn(t *testing.T) {
 	eachMethod(t, func(t *testing.T, ns string, method option) {
 		hr := install(t, ns, map[string]any{"data": map[string]any{"a": "one"}}, method)
 		m := configMap(t, ns, "demo")
@@ -161,7 +161,7 @@ func TestDeletedObjectComesBackOnlyWithAnUpgradeOrDriftDetection(t *testing.T) {
 		require.NoError(t, cl.Update(t.Context(), m))
 		require.Eventually(t, func() bool { return configMap(t, ns, "demo").Data["a"] == "one" }, time.Minute, 100*time.Millisecond)
 		require.NoError(t, cl.Get(t.Context(), client.ObjectKeyFromObject(hr), hr))
-		require.Equal(t, version, hr.Status.History[0].Version, "drift is put right without a new release")
+		require.Equal(t, version, hr.Status.History[0].Version, "drift is corrected without a new release")
 	})
 }
 

@@ -13,10 +13,10 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// backOff before the next attempt after a remediation; helm-controller's own begins there.
+// backOff is the delay before a retry after a remediation. It equals helm-controller's initial back-off.
 const backOff = 750 * time.Millisecond
 
-// run is one pass over one HelmRelease with its chart and values.
+// run is one reconcile of a HelmRelease, with its chart and values.
 type run struct {
 	c      *Controller
 	hr     *fluxv2.HelmRelease
@@ -37,14 +37,15 @@ func (c *Controller) newRun(ctx context.Context, hr *fluxv2.HelmRelease) (*run, 
 	r := &run{c: c, hr: hr, chart: ch, values: values, digest: configDigest(values)}
 	st := &hr.Status
 	st.StorageNamespace = r.storageNamespace()
-	if st.LastAttemptedGeneration != hr.Generation || st.LastAttemptedRevision != ch.Metadata.Version || st.LastAttemptedConfigDigest != r.digest {
+	if st.LastAttemptedGeneration != hr.Generation || st.LastAttemptedRevision != ch.Metadata.Version ||
+		st.LastAttemptedConfigDigest != r.digest {
 		st.Failures, st.InstallFailures, st.UpgradeFailures = 0, 0, 0
 	}
 	st.LastAttemptedGeneration, st.LastAttemptedRevision, st.LastAttemptedConfigDigest = hr.Generation, ch.Metadata.Version, r.digest
 	return r, nil
 }
 
-// toDesired takes steps until none is left. It takes each kind of step once: a release action, at most one remediation of it, and no more in this pass.
+// toDesired runs steps until none is left. One reconcile runs each kind of step at most once: a release action and one remediation.
 func (r *run) toDesired(ctx context.Context, forced bool, save func() error) (outcome, error) {
 	taken := map[string]bool{}
 	for {
@@ -72,7 +73,7 @@ func (r *run) toDesired(ctx context.Context, forced bool, save func() error) (ou
 		if err := save(); err != nil {
 			return outcome{}, err
 		}
-		if err := r.take(ctx, next); err != nil {
+		if err := r.runStep(ctx, next); err != nil {
 			return outcome{}, err
 		}
 		forced, taken[next.kind()] = false, true
@@ -94,7 +95,8 @@ func (r *run) begin(next step) {
 	r.c.opts.Log("HelmRelease %s/%s: %s", r.hr.Namespace, r.hr.Name, message)
 }
 
-// again ends a pass whose action failed: at once where a remediation left retries, after the retry interval under RetryOnFailure, never where the retries are used up.
+// again decides when to retry a failed action: after a short back-off if remediation has retries left, after the retry interval under
+// RetryOnFailure, and never if the retries are exhausted.
 func (r *run) again() outcome {
 	active, failures := activeRemediation(r.hr)
 	switch {
@@ -110,6 +112,7 @@ func (r *run) again() outcome {
 
 func (r *run) stalled(err error) outcome {
 	_, failures := activeRemediation(r.hr)
-	setStalled(r.hr, "RetriesExceeded", fmt.Sprintf("Failed to %s after %d attempt(s): %v", r.hr.Status.LastAttemptedReleaseAction, failures, err))
+	setStalled(r.hr, "RetriesExceeded", fmt.Sprintf("Failed to %s after %d attempt(s): %v",
+		r.hr.Status.LastAttemptedReleaseAction, failures, err))
 	return outcome{observed: true}
 }

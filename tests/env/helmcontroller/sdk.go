@@ -18,7 +18,7 @@ import (
 // FieldManager is the name under which Flux's helm-controller owns fields, in either apply method.
 const FieldManager = "helm-controller"
 
-// sdk reaches one API server through Helm's SDK. The mapper learns kinds as they are met and keeps them, so that an action costs its own requests and little else.
+// sdk connects Helm's SDK to one API server. The mapper discovers kinds on first use and caches them, which keeps actions cheap.
 type sdk struct {
 	config    *rest.Config
 	mapper    meta.RESTMapper
@@ -45,7 +45,8 @@ func newSDK(config *rest.Config) (*sdk, error) {
 	return &sdk{config: cfg, mapper: mapper, discovery: memory.NewMemCacheClient(dc)}, nil
 }
 
-// configuration is what one Helm action needs. Release records are Secrets in storageNamespace; objects without a namespace go to namespace.
+// configuration returns the configuration for one Helm action. Release records are Secrets in storageNamespace, and namespace is the
+// default for rendered objects.
 func (s *sdk) configuration(storageNamespace, namespace string, o clientOptions) (*action.Configuration, error) {
 	getter := &clientGetter{sdk: s, namespace: namespace}
 	cfg := &action.Configuration{}
@@ -58,16 +59,16 @@ func (s *sdk) configuration(storageNamespace, namespace string, o clientOptions)
 	return cfg, nil
 }
 
-// clientGetter hands the memoised parts to Helm.
+// clientGetter gives Helm the cached clients.
 type clientGetter struct {
 	*sdk
 	namespace string
 }
 
-// ToRESTConfig returns a copy, because kubectl's factory writes into what it gets.
+// ToRESTConfig returns a copy, because kubectl's factory modifies it.
 func (g *clientGetter) ToRESTConfig() (*rest.Config, error) { return rest.CopyConfig(g.config), nil }
 
-// ToDiscoveryClient returns the memoised client; Helm invalidates it before it computes the capabilities.
+// ToDiscoveryClient returns the cached client. Helm invalidates it before it computes the capabilities.
 func (g *clientGetter) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
 	return g.discovery, nil
 }
@@ -75,14 +76,14 @@ func (g *clientGetter) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, 
 // ToRESTMapper returns a mapper that looks an unknown kind up again, so CRDs installed later are found.
 func (g *clientGetter) ToRESTMapper() (meta.RESTMapper, error) { return g.mapper, nil }
 
-// ToRawKubeConfigLoader tells the default namespace; there is no kubeconfig file.
+// ToRawKubeConfigLoader provides the default namespace. There is no kubeconfig file.
 func (g *clientGetter) ToRawKubeConfigLoader() clientcmd.ClientConfig {
 	overrides := &clientcmd.ConfigOverrides{Context: clientcmdapi.Context{Namespace: g.namespace}}
 	return clientcmd.NewDefaultClientConfig(*clientcmdapi.NewConfig(), overrides)
 }
 
-// managerName makes Helm write under helm-controller's name. Helm 3 derives the field manager from the program's name unless a package variable says otherwise, and that variable would also rename
-// the other Helm clients of this process.
+// managerName sets the field manager to helm-controller's. Helm 3 defaults to the program name, and its package variable would affect every
+// Helm client in this process.
 type managerName struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

@@ -16,7 +16,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// state compares Helm's newest record with what this HelmRelease did last and wants now.
+// state compares Helm's latest record with the HelmRelease's history and spec.
 func (r *run) state(ctx context.Context) (state, error) {
 	cfg, err := r.configuration(ctx, "", false, false)
 	if err != nil {
@@ -50,7 +50,8 @@ func (r *run) state(ctx context.Context) (state, error) {
 
 func (r *run) deployedState(ctx context.Context, last *release.Release) (state, error) {
 	current := r.hr.Status.History[0]
-	if last.Chart.Metadata.Name != r.chart.Metadata.Name || last.Chart.Metadata.Version != r.chart.Metadata.Version || current.ConfigDigest != r.digest {
+	if last.Chart.Metadata.Name != r.chart.Metadata.Name || last.Chart.Metadata.Version != r.chart.Metadata.Version ||
+		current.ConfigDigest != r.digest {
 		return outOfSync, nil
 	}
 	if d := r.hr.Spec.DriftDetection; d == nil || (d.Mode != "enabled" && d.Mode != "warn") {
@@ -66,7 +67,7 @@ func (r *run) deployedState(ctx context.Context, last *release.Release) (state, 
 	return inSync, nil
 }
 
-// recordDigest covers what an action of somebody else would change in a record.
+// recordDigest hashes the parts of a record that another client's action would change.
 func recordDigest(rel *release.Release) string {
 	b, err := json.Marshal(struct {
 		Name, Namespace, Manifest string
@@ -81,7 +82,7 @@ func recordDigest(rel *release.Release) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// observe takes Helm's records into the history, newest first. Records from before this HelmRelease stay out.
+// observe copies Helm's records to the history, newest first. It skips records that predate this HelmRelease.
 func (r *run) observe(ctx context.Context) error {
 	cfg, err := r.configuration(ctx, "", false, false)
 	if err != nil {
@@ -109,7 +110,8 @@ func (r *run) observe(ctx context.Context) error {
 func snapshot(rel *release.Release) fluxv2.Snapshot {
 	s := fluxv2.Snapshot{
 		Digest: recordDigest(rel), Name: rel.Name, Namespace: rel.Namespace, Version: rel.Version, Status: rel.Info.Status.String(),
-		ChartName: rel.Chart.Metadata.Name, ChartVersion: rel.Chart.Metadata.Version, AppVersion: rel.Chart.Metadata.AppVersion, ConfigDigest: configDigest(rel.Config),
+		ChartName: rel.Chart.Metadata.Name, ChartVersion: rel.Chart.Metadata.Version,
+		AppVersion: rel.Chart.Metadata.AppVersion, ConfigDigest: configDigest(rel.Config),
 		FirstDeployed: metav1.NewTime(rel.Info.FirstDeployed.Time), LastDeployed: metav1.NewTime(rel.Info.LastDeployed.Time),
 	}
 	if !rel.Info.Deleted.IsZero() {

@@ -15,7 +15,7 @@ func set(hr *fluxv2.HelmRelease, kind string, status metav1.ConditionStatus, rea
 	})
 }
 
-// bounded keeps a message below the API server's limit for conditions.
+// bounded truncates a message to fit in a condition.
 func bounded(s string) string {
 	const limit = 4096
 	if len(s) <= limit {
@@ -61,7 +61,7 @@ func summarise(hr *fluxv2.HelmRelease) {
 	setReady(hr, status, source.Reason, source.Message)
 }
 
-// released notes the end of an install or upgrade.
+// released records the result of an install or upgrade.
 func released(hr *fluxv2.HelmRelease, s step, err error, message string) {
 	meta.RemoveStatusCondition(&hr.Status.Conditions, fluxv2.ConditionRemediated)
 	name := map[step]string{stepInstall: "Install", stepUpgrade: "Upgrade"}[s]
@@ -73,7 +73,7 @@ func released(hr *fluxv2.HelmRelease, s step, err error, message string) {
 	summarise(hr)
 }
 
-// remediated notes the end of a rollback or of an uninstall after a failure.
+// remediated records the result of a rollback, or of an uninstall after a failure.
 func remediated(hr *fluxv2.HelmRelease, s step, err error, message string) {
 	name := map[step]string{stepRollback: "Rollback", stepUninstall: "Uninstall"}[s]
 	if err == nil {

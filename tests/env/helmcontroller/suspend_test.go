@@ -47,7 +47,7 @@ func TestActionThatBeganBeforeTheSuspensionRunsToItsEnd(t *testing.T) {
 	patchSpec(t, hr, func(hr *fluxv2.HelmRelease) { hr.Spec.Values = raw(t, map[string]any{"replicas": 3}) })
 	<-entered
 	patchSpec(t, hr, suspend)
-	require.False(t, helmcontroller.Idle(hr), "the condition tells that an action is in progress")
+	require.False(t, helmcontroller.Idle(hr), "the condition shows that an action is in progress")
 	release()
 	require.Eventually(t, func() bool { return *etcdCluster(t, ns).Spec.Replicas == 3 }, time.Minute, 50*time.Millisecond)
 }
@@ -92,7 +92,8 @@ func TestEditOfTheApplicationDropsSuspensionAnnotationsAndForeignFinalizers(t *t
 		hold(hr)
 		hr.Annotations = map[string]string{"cozy-etcd.io/x": "ours", "apps.cozystack.io-note": "the application's"}
 	})
-	require.NoError(t, helmcontroller.EditApplication(t.Context(), cl, ns, "demo", helmcontroller.AppEdit{}, func(values map[string]any) { values["replicas"] = 3 }))
+	require.NoError(t, helmcontroller.EditApplication(t.Context(), cl, ns, "demo", helmcontroller.AppEdit{},
+		func(values map[string]any) { values["replicas"] = 3 }))
 	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 2 })
 	require.False(t, hr.Spec.Suspend)
 	require.Equal(t, []string{fluxv2.Finalizer}, hr.Finalizers)
@@ -100,7 +101,7 @@ func TestEditOfTheApplicationDropsSuspensionAnnotationsAndForeignFinalizers(t *t
 	require.Equal(t, int32(3), *etcdCluster(t, ns).Spec.Replicas)
 }
 
-func TestNewerApplicationAPILeavesWhatIsNotTheApplications(t *testing.T) {
+func TestNewerApplicationAPIPreservesForeignFields(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	hr := install(t, ns, nil)
@@ -119,7 +120,7 @@ func TestNewerApplicationAPILeavesWhatIsNotTheApplications(t *testing.T) {
 	unhold(t, hr)
 }
 
-func TestForcedReconcileBringsADeletedObjectBackDespiteTheSuspension(t *testing.T) {
+func TestForcedReconcileRecreatesADeletedObjectWhileSuspended(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	hr := install(t, ns, nil)

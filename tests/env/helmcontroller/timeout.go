@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// timeout is how long each wait of a Helm action may take.
+// timeout returns the limit for each wait of a Helm action.
 func (r *run) timeout() time.Duration {
 	if r.hr.Spec.Timeout != nil {
 		return r.hr.Spec.Timeout.Duration
@@ -15,7 +15,7 @@ func (r *run) timeout() time.Duration {
 	return 5 * time.Minute
 }
 
-// strike lets a fault have its way, but no longer than the timeout: an action that is held fails then, as one that waits for the cluster does.
+// strike runs the injected faults, limited by the timeout. A blocked action then fails like one that waits too long for the cluster.
 func (r *run) strike(ctx context.Context, s step, at Stage) error {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout())
 	defer cancel()

@@ -18,16 +18,17 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// Resolve gives the address to dial for an endpoint's host; the certificate is still verified for the host. Nil dials the host itself.
+// Resolve returns the address to dial for a host. The certificate is still verified against the host. If nil, the host is dialled directly.
 type Resolve func(host string) string
 
-// RootUser is the common name that etcd takes for root while auth is on, and any name while it is off.
+// RootUser is the common name of etcd's root user. It has no special meaning while authentication is disabled.
 const RootUser = "root"
 
 const dialTimeout = 5 * time.Second
 
-// ClientFromDataStore makes an etcd client from nothing but the live DataStore: it trusts the DataStore's certificateAuthority, asks for the endpoint's host by name, and presents a fresh certificate signed with the
-// DataStore's private key. That is what Kamaji does for a tenant, so a client made this way works exactly where a tenant would.
+// ClientFromDataStore builds an etcd client from the live DataStore alone. It trusts the DataStore's CA, verifies the
+// endpoint's host name, and presents a new certificate signed with the CA key. Kamaji does the same for a tenant, so
+// this client works exactly when a tenant's would.
 func ClientFromDataStore(ctx context.Context, c client.Reader, name string, resolve Resolve) (*clientv3.Client, error) {
 	return ClientForUser(ctx, c, name, RootUser, resolve)
 }
@@ -41,9 +42,9 @@ func ClientForUser(ctx context.Context, c client.Reader, name, commonName string
 	return dial(endpoints, cfg, resolve)
 }
 
-// TLSFromDataStore is the TLS side of ClientFromDataStore, with the DataStore's endpoints as host:port.
+// TLSFromDataStore returns the TLS configuration that ClientFromDataStore uses, and the DataStore's endpoints as host:port.
 func TLSFromDataStore(ctx context.Context, c client.Reader, name, commonName string) (*tls.Config, []string, error) {
-	ds, ca, err := liveAuthority(ctx, c, name)
+	ds, ca, err := liveCA(ctx, c, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,18 +56,20 @@ func TLSFromDataStore(ctx context.Context, c client.Reader, name, commonName str
 	return cfg, ds.Spec.Endpoints, err
 }
 
-// PEMFromDataStore is what a tenant's API server gets as files: the authority, and a fresh certificate for the common name with its key.
+// PEMFromDataStore returns the files that a tenant API server gets: the CA certificate, and a new certificate and key for commonName.
 func PEMFromDataStore(ctx context.Context, c client.Reader, name, commonName string) (ca, cert, key []byte, err error) {
-	_, authority, err := liveAuthority(ctx, c, name)
+	_, issuer, err := liveCA(ctx, c, name)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	cert, key, err = authority.issue(commonName)
-	return authority.pem, cert, key, err
+	cert, key, err = issuer.issue(commonName)
+	return issuer.pem, cert, key, err
 }
 
-// ownClient is Kamaji's own connection: with the DataStore's client certificate.
-func ownClient(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore, ca *authority, resolve Resolve) (*clientv3.Client, error) {
+// ownClient returns Kamaji's own client, which uses the DataStore's client certificate.
+func ownClient(
+	ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore, ca *certAuthority, resolve Resolve,
+) (*clientv3.Client, error) {
 	pair := ds.Spec.TLSConfig.ClientCertificate
 	if pair == nil {
 		return nil, errors.New("spec.tlsConfig.clientCertificate is missing")
@@ -89,7 +92,7 @@ func ownClient(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStor
 	return dial(ds.Spec.Endpoints, cfg, resolve)
 }
 
-// dial makes a client that connects lazily; the caller closes it.
+// dial returns a client that connects lazily. The caller must close it.
 func dial(endpoints []string, cfg *tls.Config, resolve Resolve) (*clientv3.Client, error) {
 	urls := make([]string, len(endpoints))
 	for i, e := range endpoints {
@@ -115,20 +118,20 @@ func dial(endpoints []string, cfg *tls.Config, resolve Resolve) (*clientv3.Clien
 	})
 }
 
-// liveAuthority reads the DataStore and the authority that it names.
-func liveAuthority(ctx context.Context, c client.Reader, name string) (*kamajiv1alpha1.DataStore, *authority, error) {
+// liveCA reads the DataStore and its CA.
+func liveCA(ctx context.Context, c client.Reader, name string) (*kamajiv1alpha1.DataStore, *certAuthority, error) {
 	ds := &kamajiv1alpha1.DataStore{}
 	if err := c.Get(ctx, types.NamespacedName{Name: name}, ds); err != nil {
 		return nil, nil, err
 	}
-	ca, err := authorityOf(ctx, c, ds)
+	ca, err := readCA(ctx, c, ds)
 	if err != nil {
 		return nil, nil, fmt.Errorf("DataStore %s: %w", name, err)
 	}
 	return ds, ca, nil
 }
 
-func authorityOf(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore) (*authority, error) {
+func readCA(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore) (*certAuthority, error) {
 	if ds.Spec.TLSConfig == nil || ds.Spec.TLSConfig.CertificateAuthority.PrivateKey == nil {
 		return nil, errors.New("spec.tlsConfig.certificateAuthority.privateKey is missing")
 	}
@@ -141,10 +144,10 @@ func authorityOf(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataSt
 	if err != nil {
 		return nil, fmt.Errorf("CA private key: %w", err)
 	}
-	return parseAuthority(certPEM, keyPEM)
+	return parseCA(certPEM, keyPEM)
 }
 
-// content reads bytes given in the spec or in a Secret. Empty bytes under a key that exists are no error, as in Kamaji.
+// content returns inline or Secret data. As in Kamaji, an empty value under an existing key is not an error.
 func content(ctx context.Context, c client.Reader, ref kamajiv1alpha1.ContentRef) ([]byte, error) {
 	if len(ref.Content) > 0 {
 		return ref.Content, nil

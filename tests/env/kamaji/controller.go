@@ -1,5 +1,5 @@
-// Package kamaji is a double of Kamaji as far as an etcd meets it: it judges DataStores, and for each TenantControlPlane it signs a client certificate, makes a user, a role and a key prefix in etcd, and keeps Pods in
-// the place of the tenant's API server. No API server runs in them.
+// Package kamaji is a fake of the parts of Kamaji that affect etcd. It validates DataStores. For each TenantControlPlane it signs a client
+// certificate, creates an etcd user, role and key prefix, and maintains placeholder Pods. No API server runs in those Pods.
 package kamaji
 
 import (
@@ -30,28 +30,30 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/managed"
 )
 
-// Mode is the generation of Kamaji that is played.
+// Mode selects the Kamaji generation to simulate.
 type Mode int
 
 const (
-	// Current is 26.6.1 and later: a DataStore may name Secrets that do not exist yet and becomes ready with them; when its CA changes, tenants get new certificates and their API servers are rolled.
+	// Current is 26.6.1 and later. A DataStore may reference missing Secrets, and becomes ready once they exist. When its CA changes, tenants
+	// get new certificates and their API servers are restarted.
 	Current Mode = iota
-	// Older is up to 26.3.1: a webhook refuses a DataStore whose Secrets are missing, and running API servers stay on the certificate they started with.
+	// Older is up to 26.3.1. A webhook rejects a DataStore whose Secrets are missing, and running API servers keep their old certificate.
 	Older
-	// Unwatching is 26.3.2 to 26.5: nothing is refused, but Secrets are not watched. A DataStore that came before them is not ready until it is changed itself.
+	// Unwatching is 26.3.2 to 26.5. Nothing is rejected, but Secrets are not watched, so a DataStore created before its
+	// Secrets stays unready until it is modified.
 	Unwatching
 )
 
-// Options of the double.
+// Options configures the fake.
 type Options struct {
 	Config  *rest.Config
 	Mode    Mode
 	Resolve Resolve // how to reach an endpoint's host
-	// Log receives one line per change; nil drops them.
+	// Log receives one line per change. It may be nil.
 	Log func(format string, args ...any)
 }
 
-// Controller is the running double.
+// Controller is the running fake.
 type Controller struct {
 	opts    Options
 	client  client.Client // uncached
@@ -64,7 +66,7 @@ type Controller struct {
 	refused map[types.NamespacedName]string // why a tenant could not be set up, for tests
 }
 
-// New prepares the double; Start runs it.
+// New prepares the fake; Start runs it.
 func New(o Options) (*Controller, error) {
 	if o.Log == nil {
 		o.Log = func(string, ...any) {}
@@ -73,12 +75,12 @@ func New(o Options) (*Controller, error) {
 	o.Config.QPS, o.Config.UserAgent = -1, "kamaji"
 	cl, err := client.New(o.Config, client.Options{Scheme: api.NewScheme()})
 	if err != nil {
-		return nil, fmt.Errorf("client of the Kamaji double: %w", err)
+		return nil, fmt.Errorf("client of the fake Kamaji: %w", err)
 	}
 	return &Controller{opts: o, client: cl, refused: map[types.NamespacedName]string{}}, nil
 }
 
-// Start runs the double until Stop or the end of ctx and returns once it watches.
+// Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced.
 func (c *Controller) Start(ctx context.Context) error {
 	ctx, c.cancel = context.WithCancel(ctx)
 	mgr, err := ctrl.NewManager(c.opts.Config, ctrl.Options{Scheme: c.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}})
@@ -91,15 +93,15 @@ func (c *Controller) Start(ctx context.Context) error {
 	if err != nil {
 		c.cancel()
 		c.cancel = nil
-		return fmt.Errorf("start the Kamaji double: %w", err)
+		return fmt.Errorf("start the fake Kamaji: %w", err)
 	}
 	if c.done, err = managed.Run(ctx, mgr); err != nil {
-		return fmt.Errorf("run the Kamaji double: %w", err)
+		return fmt.Errorf("run the fake Kamaji: %w", err)
 	}
 	return nil
 }
 
-// Stop ends the double; a webhook of it goes too, so that DataStores can be created without it.
+// Stop stops the fake and removes its webhook, so that DataStores can still be created.
 func (c *Controller) Stop() {
 	if c.cancel == nil {
 		return
@@ -115,7 +117,7 @@ func (c *Controller) setUp(mgr ctrl.Manager) error {
 	skip := true
 	options := controller.Options{
 		SkipNameValidation:      &skip,
-		MaxConcurrentReconciles: 8, // a tenant whose etcd is down holds its worker until the timeout
+		MaxConcurrentReconciles: 8, // a tenant whose etcd is down blocks a worker until the timeout
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 2*time.Second),
 	}
 	stores := ctrl.NewControllerManagedBy(mgr).Named("double-datastore").
@@ -138,7 +140,7 @@ func (c *Controller) setUp(mgr ctrl.Manager) error {
 	return tenants.Complete(reconcile.Func(c.reconcileTenant))
 }
 
-// Freeze stops the double from changing anything until thaw is called, as if Kamaji's Pod were down.
+// Freeze stops the fake from changing anything until thaw is called, as if Kamaji's Pod were down.
 func (c *Controller) Freeze() (thaw func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,13 +158,14 @@ func (c *Controller) isFrozen() bool {
 	return c.frozen
 }
 
-// changed leaves out the writes of a DataStore's status: they would only have the same looked at again.
+// changed ignores status updates of a DataStore, which would only cause a redundant reconcile.
 var changed = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 	was, is := e.ObjectOld, e.ObjectNew
-	return was.GetGeneration() != is.GetGeneration() || !maps.Equal(was.GetAnnotations(), is.GetAnnotations()) || !slices.Equal(was.GetFinalizers(), is.GetFinalizers())
+	return was.GetGeneration() != is.GetGeneration() || !maps.Equal(was.GetAnnotations(), is.GetAnnotations()) ||
+		!slices.Equal(was.GetFinalizers(), is.GetFinalizers())
 }}
 
-// storeOfTenant is the DataStore that a control plane uses, by its status.
+// storeOfTenant maps a control plane to the DataStore in its status.
 func storeOfTenant(_ context.Context, o client.Object) []reconcile.Request {
 	tcp, ok := o.(*kamajiv1alpha1.TenantControlPlane)
 	if !ok || tcp.Status.Storage.DataStoreName == "" {

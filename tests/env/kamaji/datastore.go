@@ -15,7 +15,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// reconcileStore keeps the finalizer and the status of a DataStore.
+// reconcileStore maintains the finalizer and the status of a DataStore.
 func (c *Controller) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	if c.isFrozen() {
 		return ctrl.Result{RequeueAfter: frozenRecheck}, nil
@@ -36,11 +36,11 @@ func (c *Controller) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl
 	if !ds.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, c.releaseStore(ctx, ds)
 	}
-	c.judge(ctx, ds)
+	c.validate(ctx, ds)
 	if equality.Semantic.DeepEqual(before, &ds.Status) {
 		return ctrl.Result{}, nil
 	}
-	// An update, because status.ready is required and a merge patch leaves a false one out.
+	// Use Update: status.ready is required, and a merge patch would omit it when false.
 	return ctrl.Result{}, c.client.Status().Update(ctx, ds)
 }
 
@@ -56,15 +56,19 @@ func (c *Controller) releaseStore(ctx context.Context, ds *kamajiv1alpha1.DataSt
 		return c.finalizer(ctx, ds, controllerutil.RemoveFinalizer, kamajiv1alpha1.DataStoreFinalizer)
 	}
 	meta.SetStatusCondition(&ds.Status.Conditions, metav1.Condition{
-		Type: kamajiv1alpha1.ConditionDataStoreAllowedDeletion, Status: metav1.ConditionFalse, Reason: "DataStoreStillUsed", ObservedGeneration: ds.Generation,
+		Type: kamajiv1alpha1.ConditionDataStoreAllowedDeletion, Status: metav1.ConditionFalse,
+		Reason: "DataStoreStillUsed", ObservedGeneration: ds.Generation,
 		Message: "The DataStore is still used by a TenantControlPlane.",
 	})
 	return c.client.Status().Update(ctx, ds)
 }
 
-// judge checks that what the spec names exists; whether it is of any use is not looked at.
-func (c *Controller) judge(ctx context.Context, ds *kamajiv1alpha1.DataStore) {
-	condition := metav1.Condition{Type: kamajiv1alpha1.ConditionDataStoreValidation, Status: metav1.ConditionTrue, Reason: "DataStoreIsValid", ObservedGeneration: ds.Generation}
+// validate checks that the referenced Secrets exist. It does not check their content.
+func (c *Controller) validate(ctx context.Context, ds *kamajiv1alpha1.DataStore) {
+	condition := metav1.Condition{
+		Type: kamajiv1alpha1.ConditionDataStoreValidation, Status: metav1.ConditionTrue,
+		Reason: "DataStoreIsValid", ObservedGeneration: ds.Generation,
+	}
 	if err := missing(ctx, c.client, ds); err != nil {
 		condition.Status, condition.Reason, condition.Message = metav1.ConditionFalse, "TLSConfigurationValidationFailed", err.Error()
 	}
@@ -94,7 +98,7 @@ type reference struct {
 	ref  kamajiv1alpha1.ContentRef
 }
 
-// references are the contents that an etcd DataStore needs.
+// references returns the content references that an etcd DataStore needs.
 func references(ds *kamajiv1alpha1.DataStore) []reference {
 	t := ds.Spec.TLSConfig
 	if t == nil {
@@ -105,12 +109,13 @@ func references(ds *kamajiv1alpha1.DataStore) []reference {
 		refs = append(refs, reference{"CA private key", *t.CertificateAuthority.PrivateKey})
 	}
 	if t.ClientCertificate != nil {
-		refs = append(refs, reference{"client certificate", t.ClientCertificate.Certificate}, reference{"client private key", t.ClientCertificate.PrivateKey})
+		refs = append(refs, reference{"client certificate", t.ClientCertificate.Certificate},
+			reference{"client private key", t.ClientCertificate.PrivateKey})
 	}
 	return refs
 }
 
-// missing returns the first reference that leads nowhere. That the Secret exists is enough: which keys it has shows only when a tenant is set up.
+// missing returns an error for the first reference whose Secret does not exist. Missing keys are only detected when a tenant is set up.
 func missing(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore) error {
 	for _, r := range references(ds) {
 		if len(r.ref.Content) > 0 {
@@ -123,7 +128,7 @@ func missing(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore)
 	return nil
 }
 
-// finalizer adds or removes one finalizer and touches no other.
+// finalizer adds or removes one finalizer and leaves the others unchanged.
 func (c *Controller) finalizer(ctx context.Context, obj client.Object, change func(client.Object, string) bool, name string) error {
 	before, ok := obj.DeepCopyObject().(client.Object)
 	if !ok || !change(obj, name) {

@@ -14,8 +14,8 @@ import (
 
 const etcdTimeout = 5 * time.Second
 
-// setUpEtcd makes the tenant's user and role where they are missing; both can be made while auth is off.
-func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *authority, p place) error {
+// setUpEtcd creates the tenant's user and role if they are missing. This also works while authentication is disabled.
+func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage) error {
 	return c.withEtcd(ctx, ds, ca, func(ctx context.Context, cl *clientv3.Client) error {
 		_, err := cl.UserAddWithOptions(ctx, p.user, "", &clientv3.UserAddOptions{NoPassword: true})
 		if err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
@@ -25,7 +25,8 @@ func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore
 			return fmt.Errorf("add role %s: %w", p.schema, err)
 		}
 		prefix := p.prefix()
-		if _, err := cl.RoleGrantPermission(ctx, p.schema, prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
+		if _, err := cl.RoleGrantPermission(ctx, p.schema, prefix, clientv3.GetPrefixRangeEnd(prefix),
+			clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
 			return fmt.Errorf("grant %s to role %s: %w", prefix, p.schema, err)
 		}
 		if _, err := cl.UserGrantRole(ctx, p.user, p.schema); err != nil {
@@ -36,7 +37,7 @@ func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore
 }
 
 // clearEtcd deletes the tenant's keys, user and role.
-func (c *Controller) clearEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *authority, p place) error {
+func (c *Controller) clearEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage) error {
 	return c.withEtcd(ctx, ds, ca, func(ctx context.Context, cl *clientv3.Client) error {
 		if _, err := cl.Delete(ctx, p.prefix(), clientv3.WithPrefix()); err != nil {
 			return fmt.Errorf("delete %s: %w", p.prefix(), err)
@@ -51,10 +52,12 @@ func (c *Controller) clearEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore
 	})
 }
 
-// prefix is what the tenant may touch.
-func (p place) prefix() string { return "/" + p.schema + "/" }
+// prefix returns the key prefix that the tenant may access.
+func (p tenantStorage) prefix() string { return "/" + p.schema + "/" }
 
-func (c *Controller) withEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *authority, do func(context.Context, *clientv3.Client) error) error {
+func (c *Controller) withEtcd(
+	ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, do func(context.Context, *clientv3.Client) error,
+) error {
 	cl, err := ownClient(ctx, c.client, ds, ca, c.opts.Resolve)
 	if err != nil {
 		return fmt.Errorf("DataStore %s: %w", ds.Name, err)

@@ -49,7 +49,7 @@ func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 	require.NoError(t, cl.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "etcd-client-tls"}}))
 	eventually(t, readiness(t, ds, true))
 	_, err := kamaji.ClientFromDataStore(t.Context(), cl, ds.Name, s.resolve)
-	require.ErrorContains(t, err, "CA certificate", "ready is a lie while the Secrets are empty")
+	require.ErrorContains(t, err, "CA certificate", "the DataStore is ready but unusable while the Secrets are empty")
 }
 
 func TestDataStoreBeforeItsSecretsWaitsForAChangeWhereSecretsAreNotWatched(t *testing.T) {
@@ -65,7 +65,7 @@ func TestDataStoreBeforeItsSecretsWaitsForAChangeWhereSecretsAreNotWatched(t *te
 	eventually(t, readiness(t, ds, true))
 }
 
-// touch changes an object without changing what it asks for.
+// touch changes an object without changing its spec.
 var touch = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"example.test/touched":"yes"}}}`))
 
 func TestOlderVersionRefusesDataStoreWithoutItsSecrets(t *testing.T) {
@@ -84,7 +84,7 @@ func TestClientsFromTheDataStore(t *testing.T) {
 	s := start(t, kamaji.Current)
 	s.secrets(t)
 	s.dataStore(t)
-	peer := newAuthority(t, "peer CA")
+	peer := newCA(t, "peer CA")
 	tlsSecret(t, s.ns, "etcd-peer-ca-tls", peer.pem, peer.keyPEM)
 
 	c, err := kamaji.ClientFromDataStore(t.Context(), cl, s.ns, s.resolve)
@@ -177,7 +177,7 @@ func TestUsedDataStoreIsHeldUntilItsTenantIsGone(t *testing.T) {
 			return err
 		}
 		if !meta.IsStatusConditionFalse(ds.Status.Conditions, kamajiv1alpha1.ConditionDataStoreAllowedDeletion) {
-			return errors.New("no condition tells that the deletion is held")
+			return errors.New("no condition reports that the deletion is blocked")
 		}
 		return nil
 	})
@@ -236,7 +236,7 @@ func TestEvictedAPIServerComesBackAndARestartAnnotationDoesNotLast(t *testing.T)
 	})
 }
 
-func TestNewAuthorityReissuesAndOnlyCurrentVersionsRoll(t *testing.T) {
+func TestRenewedCAReissuesCertificatesAndOnlyCurrentVersionsRestartPods(t *testing.T) {
 	for name, mode := range map[string]kamaji.Mode{"current": kamaji.Current, "older": kamaji.Older} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, mode)
@@ -255,7 +255,7 @@ func TestNewAuthorityReissuesAndOnlyCurrentVersionsRoll(t *testing.T) {
 					return err
 				}
 				if tcp.Status.Storage.Certificate.Checksum == was {
-					return fmt.Errorf("not issued anew: %s", s.double.TenantError(s.ns, "kube-a"))
+					return fmt.Errorf("not reissued: %s", s.fake.TenantError(s.ns, "kube-a"))
 				}
 				return nil
 			})
@@ -272,14 +272,14 @@ func TestNewAuthorityReissuesAndOnlyCurrentVersionsRoll(t *testing.T) {
 	}
 }
 
-// renew gives the authority another certificate for the same key, as a renewal does; the etcd of the test keeps trusting the key.
-func (s *tenancy) renew(t *testing.T) {
+// renew gives the CA a new certificate for the same key, so the test's etcd keeps trusting it.
+func (s *fixture) renew(t *testing.T) {
 	t.Helper()
 	s.etcd.renew(t)
 	tlsSecret(t, s.ns, "etcd-ca-tls", s.etcd.pem, s.etcd.keyPEM)
 }
 
-func (s *tenancy) allOn(t *testing.T, checksum string) func() error {
+func (s *fixture) allOn(t *testing.T, checksum string) func() error {
 	return func() error {
 		if err := s.runningPods(t, "kube-a")(); err != nil {
 			return err

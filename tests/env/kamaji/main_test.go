@@ -61,26 +61,26 @@ func must(err error) {
 	}
 }
 
-// tenancy is a namespace with a DataStore on an etcd of its own, and a double that looks after it.
-type tenancy struct {
-	ns     string
-	etcd   *authority
-	addr   string
-	double *kamaji.Controller
+// fixture is a namespace with a DataStore, its own etcd and a fake Kamaji.
+type fixture struct {
+	ns   string
+	etcd *certAuthority
+	addr string
+	fake *kamaji.Controller
 }
 
-func (s *tenancy) resolve(string) string { return s.addr }
+func (s *fixture) resolve(string) string { return s.addr }
 
-// start runs a double of a mode. Doubles of two tests must not run at once: each looks after every DataStore.
-func start(t *testing.T, mode kamaji.Mode) *tenancy {
+// start runs a fake in the given mode. Tests must not run in parallel, because each fake reconciles every DataStore.
+func start(t *testing.T, mode kamaji.Mode) *fixture {
 	t.Helper()
-	s := &tenancy{ns: namespace(t), etcd: newAuthority(t, "etcd CA")}
+	s := &fixture{ns: namespace(t), etcd: newCA(t, "etcd CA")}
 	s.addr = s.startEtcd(t)
-	double, err := kamaji.New(kamaji.Options{Config: config, Mode: mode, Resolve: s.resolve})
+	fake, err := kamaji.New(kamaji.Options{Config: config, Mode: mode, Resolve: s.resolve})
 	require.NoError(t, err)
-	require.NoError(t, double.Start(t.Context()))
-	t.Cleanup(double.Stop)
-	s.double = double
+	require.NoError(t, fake.Start(t.Context()))
+	t.Cleanup(fake.Stop)
+	s.fake = fake
 	return s
 }
 
@@ -91,10 +91,10 @@ func namespace(t *testing.T) string {
 	return ns.Name
 }
 
-func (s *tenancy) host() string { return "etcd." + s.ns + ".svc" }
+func (s *fixture) host() string { return "etcd." + s.ns + ".svc" }
 
-// startEtcd runs one real member that demands client certificates.
-func (s *tenancy) startEtcd(t *testing.T) string {
+// startEtcd runs one real member that requires client certificates.
+func (s *fixture) startEtcd(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	cert, key := s.etcd.issue(t, "etcd", s.host(), "localhost")
@@ -127,8 +127,8 @@ func freeAddr(t *testing.T) string {
 	return addr
 }
 
-// secrets makes the two Secrets that the DataStore names.
-func (s *tenancy) secrets(t *testing.T) {
+// secrets creates the two Secrets that the DataStore references.
+func (s *fixture) secrets(t *testing.T) {
 	t.Helper()
 	cert, key := s.etcd.issue(t, kamaji.RootUser)
 	tlsSecret(t, s.ns, "etcd-ca-tls", s.etcd.pem, s.etcd.keyPEM)
@@ -137,7 +137,10 @@ func (s *tenancy) secrets(t *testing.T) {
 
 func tlsSecret(t *testing.T, ns, name string, cert, key []byte) {
 	t.Helper()
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Type: corev1.SecretTypeTLS, Data: map[string][]byte{"tls.crt": cert, "tls.key": key}}
+	s := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Type: corev1.SecretTypeTLS,
+		Data: map[string][]byte{"tls.crt": cert, "tls.key": key},
+	}
 	err := cl.Create(t.Context(), s)
 	if apierrors.IsAlreadyExists(err) {
 		err = cl.Update(t.Context(), s)
@@ -145,7 +148,7 @@ func tlsSecret(t *testing.T, ns, name string, cert, key []byte) {
 	require.NoError(t, err)
 }
 
-func (s *tenancy) newDataStore() *kamajiv1alpha1.DataStore {
+func (s *fixture) newDataStore() *kamajiv1alpha1.DataStore {
 	ref := func(secret, key string) kamajiv1alpha1.ContentRef {
 		return kamajiv1alpha1.ContentRef{SecretReference: &kamajiv1alpha1.SecretReference{Name: secret, Namespace: s.ns, KeyPath: key}}
 	}
@@ -156,13 +159,15 @@ func (s *tenancy) newDataStore() *kamajiv1alpha1.DataStore {
 			Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{s.host() + ":2379"},
 			TLSConfig: &kamajiv1alpha1.TLSConfig{
 				CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: ref("etcd-ca-tls", "tls.crt"), PrivateKey: &caKey},
-				ClientCertificate:    &kamajiv1alpha1.ClientCertificate{Certificate: ref("etcd-client-tls", "tls.crt"), PrivateKey: ref("etcd-client-tls", "tls.key")},
+				ClientCertificate: &kamajiv1alpha1.ClientCertificate{
+					Certificate: ref("etcd-client-tls", "tls.crt"), PrivateKey: ref("etcd-client-tls", "tls.key"),
+				},
 			},
 		},
 	}
 }
 
-func (s *tenancy) dataStore(t *testing.T) *kamajiv1alpha1.DataStore {
+func (s *fixture) dataStore(t *testing.T) *kamajiv1alpha1.DataStore {
 	t.Helper()
 	ds := s.newDataStore()
 	require.NoError(t, cl.Create(t.Context(), ds))
@@ -171,7 +176,7 @@ func (s *tenancy) dataStore(t *testing.T) *kamajiv1alpha1.DataStore {
 }
 
 // tenant creates a control plane on the DataStore and waits until it is set up.
-func (s *tenancy) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantControlPlane {
+func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantControlPlane {
 	t.Helper()
 	replicas := int32(2)
 	tcp := &kamajiv1alpha1.TenantControlPlane{
@@ -192,14 +197,14 @@ func (s *tenancy) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 			return err
 		}
 		if tcp.Status.Storage.DataStoreName == "" {
-			return fmt.Errorf("status.storage is empty: %s", s.double.TenantError(s.ns, name))
+			return fmt.Errorf("status.storage is empty: %s", s.fake.TenantError(s.ns, name))
 		}
 		return nil
 	})
 	return tcp
 }
 
-// drop deletes an object whose etcd is gone by now, so that the double of the next test does not try to reach it.
+// drop force-deletes an object whose etcd is gone, so that the next test's fake does not try to connect to it.
 func drop(obj client.Object) {
 	_ = cl.Delete(context.Background(), obj)
 	_ = cl.Patch(context.Background(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`)))
@@ -216,14 +221,14 @@ func eventually(t *testing.T, check func() error) {
 	require.NoError(t, err)
 }
 
-func (s *tenancy) pods(t *testing.T, tenant string) []corev1.Pod {
+func (s *fixture) pods(t *testing.T, tenant string) []corev1.Pod {
 	t.Helper()
 	list := &corev1.PodList{}
 	require.NoError(t, cl.List(t.Context(), list, client.InNamespace(s.ns), client.MatchingLabels{kamaji.LabelTenant: tenant}))
 	return list.Items
 }
 
-func (s *tenancy) runningPods(t *testing.T, tenant string) func() error {
+func (s *fixture) runningPods(t *testing.T, tenant string) func() error {
 	return func() error {
 		n := 0
 		for _, p := range s.pods(t, tenant) {

@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-// authority signs client certificates as Kamaji does for each tenant.
-type authority struct {
+// certAuthority signs client certificates as Kamaji does for each tenant.
+type certAuthority struct {
 	pem  []byte
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-func parseAuthority(certPEM, keyPEM []byte) (*authority, error) {
+func parseCA(certPEM, keyPEM []byte) (*certAuthority, error) {
 	cert, err := parseCertificate(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("CA certificate: %w", err)
@@ -36,7 +36,7 @@ func parseAuthority(certPEM, keyPEM []byte) (*authority, error) {
 	if !ok || !public.Equal(key.Public()) {
 		return nil, errors.New("CA private key does not belong to the CA certificate")
 	}
-	return &authority{pem: certPEM, cert: cert, key: key}, nil
+	return &certAuthority{pem: certPEM, cert: cert, key: key}, nil
 }
 
 func parseCertificate(p []byte) (*x509.Certificate, error) {
@@ -69,8 +69,8 @@ func parseKey(p []byte) (crypto.Signer, error) {
 	return k, nil
 }
 
-// issue makes a key and a client certificate for a common name, both in PEM.
-func (a *authority) issue(commonName string) (certPEM, keyPEM []byte, err error) {
+// issue returns a new client certificate and key for a common name, both in PEM.
+func (a *certAuthority) issue(commonName string) (certPEM, keyPEM []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -95,22 +95,23 @@ func (a *authority) issue(commonName string) (certPEM, keyPEM []byte, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), nil
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), nil
 }
 
-// issued tells whether this authority, with this key, signed the certificate and it has not run out.
-func (a *authority) issued(certPEM []byte) bool {
+// issued reports whether the certificate was signed by this CA's key and has not expired.
+func (a *certAuthority) issued(certPEM []byte) bool {
 	cert, err := parseCertificate(certPEM)
 	return err == nil && cert.CheckSignatureFrom(a.cert) == nil && time.Now().Before(cert.NotAfter)
 }
 
-func (a *authority) pool() *x509.CertPool {
+func (a *certAuthority) pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
 	return pool
 }
 
-// clientTLS verifies the server by roots and presents the given pair; an empty pair presents nothing.
+// clientTLS verifies the server against roots and presents the given key pair, unless it is empty.
 func clientTLS(roots *x509.CertPool, certPEM, keyPEM []byte) (*tls.Config, error) {
 	cfg := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	if len(certPEM) == 0 {

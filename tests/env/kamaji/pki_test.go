@@ -16,28 +16,29 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// authority is a CA of the tests.
-type authority struct {
+// certAuthority is a test CA.
+type certAuthority struct {
 	name        string
 	cert        *x509.Certificate
 	key         crypto.Signer
 	pem, keyPEM []byte
 }
 
-func newAuthority(t *testing.T, name string) *authority {
+func newCA(t *testing.T, name string) *certAuthority {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	a := &authority{key: key, name: name, keyPEM: pemKey(t, key)}
+	a := &certAuthority{key: key, name: name, keyPEM: pemKey(t, key)}
 	a.renew(t)
 	return a
 }
 
-// renew makes another certificate for the same key and subject.
-func (a *authority) renew(t *testing.T) {
+// renew creates another certificate for the same key and subject.
+func (a *certAuthority) renew(t *testing.T) {
 	t.Helper()
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: a.name}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: a.name},
+		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, a.key.Public(), a.key)
@@ -47,8 +48,8 @@ func (a *authority) renew(t *testing.T) {
 	a.pem = pemOf("CERTIFICATE", der)
 }
 
-// issue makes a leaf for servers and clients; with names it also holds 127.0.0.1.
-func (a *authority) issue(t *testing.T, commonName string, names ...string) (certPEM, keyPEM []byte) {
+// issue returns a certificate for servers and clients. If names are given, it also covers 127.0.0.1.
+func (a *certAuthority) issue(t *testing.T, commonName string, names ...string) (certPEM, keyPEM []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)

@@ -19,11 +19,12 @@ import (
 const (
 	// LabelTenant is on the Deployment and the Pods of a tenant's API server, with the control plane's name.
 	LabelTenant = "kamaji.clastix.io/name"
-	// AnnotationCertificate on a Pod tells the certificate that its API server has loaded, as the checksum in status.storage.certificate.
+	// AnnotationCertificate on a Pod is the checksum of the certificate that its API server loaded, as in status.storage.certificate.
 	AnnotationCertificate = "component.kamaji.clastix.io/datastore-certificate"
 )
 
-// apiServer keeps the Deployment of the tenant's name and, since no deployment controller runs, its Pods. They belong to the Deployment directly; the ReplicaSet between them is left out.
+// apiServer maintains the tenant's Deployment and, because no deployment controller runs, its Pods. The Deployment
+// owns the Pods directly, without a ReplicaSet.
 func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, certificate string) error {
 	replicas := int32(2)
 	if r := tcp.Spec.ControlPlane.Deployment.Replicas; r != nil {
@@ -35,7 +36,7 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 		d.Labels, d.Spec.Replicas = labels, &replicas
 		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 		d.Spec.Template.Labels = labels
-		// Replaced as a whole, so what a rollout restart writes here does not last.
+		// The map is replaced, so the annotation of a rollout restart is reverted.
 		d.Spec.Template.Annotations = map[string]string{AnnotationCertificate: certificate}
 		image := "registry.k8s.io/kube-apiserver:" + tcp.Spec.Kubernetes.Version
 		if spec := &d.Spec.Template.Spec; len(spec.Containers) != 1 || spec.Containers[0].Image != image {
@@ -58,7 +59,7 @@ func (c *Controller) podsOnly(ctx context.Context, tcp *kamajiv1alpha1.TenantCon
 	return c.pods(ctx, d, int(*d.Spec.Replicas))
 }
 
-// pods takes one step towards the wanted number of Pods, all on the template's certificate; the event of that step brings the next.
+// pods takes one step towards the desired number of Pods with the template's certificate. The resulting event triggers the next step.
 func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) error {
 	list := &corev1.PodList{}
 	if err := c.client.List(ctx, list, client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels)); err != nil {
@@ -88,12 +89,13 @@ func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) e
 		return client.IgnoreNotFound(c.client.Delete(ctx, stale))
 	}
 	before := d.DeepCopy()
-	d.Status.ObservedGeneration, d.Status.Replicas, d.Status.ReadyReplicas, d.Status.AvailableReplicas = d.Generation, int32(len(live)), ready, ready
+	d.Status.ObservedGeneration, d.Status.Replicas, d.Status.ReadyReplicas, d.Status.AvailableReplicas = d.Generation,
+		int32(len(live)), ready, ready
 	d.Status.UpdatedReplicas = int32(len(live))
 	return c.client.Status().Patch(ctx, d, client.MergeFrom(before))
 }
 
-// staleOf finds a Pod to roll. Older versions leave API servers on the certificate they have loaded.
+// staleOf returns a Pod with an outdated certificate. Older versions do not restart such Pods.
 func (c *Controller) staleOf(d *appsv1.Deployment, live []*corev1.Pod) *corev1.Pod {
 	if c.opts.Mode == Older {
 		return nil
@@ -116,7 +118,7 @@ func (c *Controller) startPod(ctx context.Context, d *appsv1.Deployment) error {
 	if err := c.client.Create(ctx, p); err != nil {
 		return fmt.Errorf("pod of the API server: %w", err)
 	}
-	c.opts.Log("Pod %s/%s stands for an API server", p.Namespace, p.Name)
+	c.opts.Log("Pod %s/%s was created as a placeholder for an API server", p.Namespace, p.Name)
 	return nil
 }
 

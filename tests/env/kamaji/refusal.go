@@ -13,9 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// TLSWithoutCertificate trusts the DataStore's authority and presents nothing; an etcd with client authentication refuses it.
+// TLSWithoutCertificate trusts the DataStore's CA and presents no certificate. An etcd with client authentication rejects it.
 func TLSWithoutCertificate(ctx context.Context, c client.Reader, name string) (*tls.Config, []string, error) {
-	ds, ca, err := liveAuthority(ctx, c, name)
+	ds, ca, err := liveCA(ctx, c, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -23,9 +23,10 @@ func TLSWithoutCertificate(ctx context.Context, c client.Reader, name string) (*
 	return cfg, ds.Spec.Endpoints, err
 }
 
-// TLSOfOtherCA presents a certificate for root signed by another authority, such as the peer CA, whose Secret holds tls.crt and tls.key; an etcd with separate authorities refuses it.
+// TLSOfOtherCA presents a root user certificate signed by another CA, such as the peer CA, whose Secret holds tls.crt and tls.key. An etcd
+// with separate CAs rejects it.
 func TLSOfOtherCA(ctx context.Context, c client.Reader, name string, other types.NamespacedName) (*tls.Config, []string, error) {
-	ds, ca, err := liveAuthority(ctx, c, name)
+	ds, ca, err := liveCA(ctx, c, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,7 +34,7 @@ func TLSOfOtherCA(ctx context.Context, c client.Reader, name string, other types
 	if err := c.Get(ctx, other, secret); err != nil {
 		return nil, nil, err
 	}
-	foreign, err := parseAuthority(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
+	foreign, err := parseCA(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		return nil, nil, fmt.Errorf("secret %s: %w", other, err)
 	}
@@ -45,13 +46,13 @@ func TLSOfOtherCA(ctx context.Context, c client.Reader, name string, other types
 	if err != nil {
 		return nil, nil, err
 	}
-	// Go's client keeps a certificate to itself whose authority the server does not ask for, and is then refused for having none.
+	// Force the certificate: by default Go omits one whose CA the server does not list, and would be rejected for having none.
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cfg.Certificates[0], nil }
 	return cfg, ds.Spec.Endpoints, nil
 }
 
-// Refusal is the TLS alert with which the first endpoint's server ends the handshake; it is empty where the server speaks to such a client. A server that
-// cannot be reached, hangs, or is not trusted itself is an error, as nothing is shown by that.
+// Refusal returns the TLS alert with which the first endpoint ends the handshake, or "" if it accepts the client. A server that is
+// unreachable, hangs or is not trusted gives an error, because the result would be inconclusive.
 func Refusal(ctx context.Context, cfg *tls.Config, endpoints []string, resolve Resolve) (string, error) {
 	host, _, err := net.SplitHostPort(endpoints[0])
 	if err != nil {
@@ -63,7 +64,7 @@ func Refusal(ctx context.Context, cfg *tls.Config, endpoints []string, resolve R
 	defer cancel()
 	conn, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", resolve(host))
 	if err == nil {
-		// In TLS 1.3 the client is done before the server has seen its certificate, so the alert comes in the place of HTTP/2's first frame.
+		// In TLS 1.3 the client finishes before the server checks its certificate, so the alert replaces the first HTTP/2 frame.
 		defer func() { _ = conn.Close() }()
 		_ = conn.SetReadDeadline(time.Now().Add(dialTimeout))
 		_, err = conn.Read(make([]byte, 1))

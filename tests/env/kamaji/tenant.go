@@ -28,7 +28,7 @@ const AnnotationPaused = "kamaji.clastix.io/paused"
 
 const frozenRecheck = 200 * time.Millisecond
 
-// reconcileTenant gives a control plane its place in the DataStore and its Pods.
+// reconcileTenant sets up a control plane's etcd user, key prefix and Pods.
 func (c *Controller) reconcileTenant(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	if c.isFrozen() {
 		return ctrl.Result{RequeueAfter: frozenRecheck}, nil
@@ -44,7 +44,7 @@ func (c *Controller) reconcileTenant(ctx context.Context, req ctrl.Request) (ctr
 		return ctrl.Result{}, nil
 	}
 	if !tcp.DeletionTimestamp.IsZero() {
-		return ctrl.Result{}, c.remember(tcp, c.forget(ctx, tcp))
+		return ctrl.Result{}, c.recordError(tcp, c.tearDownTenant(ctx, tcp))
 	}
 	if err := c.finalizer(ctx, tcp, controllerutil.AddFinalizer, TenantFinalizer); err != nil {
 		return ctrl.Result{}, err
@@ -52,22 +52,22 @@ func (c *Controller) reconcileTenant(ctx context.Context, req ctrl.Request) (ctr
 	ds := &kamajiv1alpha1.DataStore{}
 	err := c.client.Get(ctx, types.NamespacedName{Name: tcp.Spec.DataStore}, ds)
 	if apierrors.IsNotFound(err) || (err == nil && !ds.Status.Ready) {
-		return ctrl.Result{}, c.remember(tcp, nil) // its watch wakes us
+		return ctrl.Result{}, c.recordError(tcp, nil) // the DataStore watch triggers another reconcile
 	}
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	return ctrl.Result{}, c.remember(tcp, c.settle(ctx, tcp, ds))
+	return ctrl.Result{}, c.recordError(tcp, c.setUpTenant(ctx, tcp, ds))
 }
 
-// TenantError tells why the last attempt to set a control plane up failed; "" after a success.
+// TenantError returns the error of the last attempt to set up a control plane, or "" if it succeeded.
 func (c *Controller) TenantError(namespace, name string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.refused[types.NamespacedName{Namespace: namespace, Name: name}]
 }
 
-func (c *Controller) remember(tcp *kamajiv1alpha1.TenantControlPlane, err error) error {
+func (c *Controller) recordError(tcp *kamajiv1alpha1.TenantControlPlane, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := client.ObjectKeyFromObject(tcp)
@@ -79,12 +79,12 @@ func (c *Controller) remember(tcp *kamajiv1alpha1.TenantControlPlane, err error)
 	return err
 }
 
-func (c *Controller) settle(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore) error {
-	ca, err := authorityOf(ctx, c.client, ds)
+func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore) error {
+	ca, err := readCA(ctx, c.client, ds)
 	if err != nil {
 		return fmt.Errorf("DataStore %s: %w", ds.Name, err)
 	}
-	p := c.placeOf(tcp)
+	p := c.storageOf(tcp)
 	if err := c.setUpEtcd(ctx, ds, ca, p); err != nil {
 		return err
 	}
@@ -114,38 +114,42 @@ func (c *Controller) settle(ctx context.Context, tcp *kamajiv1alpha1.TenantContr
 	return c.apiServer(ctx, tcp, st.Certificate.Checksum)
 }
 
-// forget removes a deleted control plane's traces from etcd. An etcd that cannot be reached any more holds the deletion up, as with Kamaji.
-func (c *Controller) forget(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
+// tearDownTenant removes a deleted control plane's data from etcd. As with Kamaji, an unreachable etcd blocks the deletion.
+func (c *Controller) tearDownTenant(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
 	if !controllerutil.ContainsFinalizer(tcp, TenantFinalizer) {
 		return nil
 	}
 	if name := tcp.Status.Storage.DataStoreName; name != "" {
-		ds, ca, err := liveAuthority(ctx, c.client, name)
+		ds, ca, err := liveCA(ctx, c.client, name)
 		if err != nil {
 			return err
 		}
-		if err := c.clearEtcd(ctx, ds, ca, c.placeOf(tcp)); err != nil {
+		if err := c.clearEtcd(ctx, ds, ca, c.storageOf(tcp)); err != nil {
 			return err
 		}
 	}
 	return c.finalizer(ctx, tcp, controllerutil.RemoveFinalizer, TenantFinalizer)
 }
 
-// place is a tenant's part of an etcd.
-type place struct{ schema, user string }
+// tenantStorage is a tenant's schema and user in etcd.
+type tenantStorage struct{ schema, user string }
 
-// placeOf follows what is set up already, then the spec. Where that says nothing, Kamaji takes the UID since 26.7.4-edge, and took namespace and name before:
-// there, a control plane that is recreated under its name gets the prefix and the user of its predecessor.
-func (c *Controller) placeOf(tcp *kamajiv1alpha1.TenantControlPlane) place {
+// storageOf returns the schema and user from the status, or else from the spec. The default is the UID since Kamaji 26.7.4-edge. Earlier
+// versions use namespace and name, so a control plane that is recreated with the same name gets its predecessor's prefix and user.
+func (c *Controller) storageOf(tcp *kamajiv1alpha1.TenantControlPlane) tenantStorage {
 	name, setup := string(tcp.UID), tcp.Status.Storage.Setup
 	if c.opts.Mode != Current {
 		name = strings.ReplaceAll(tcp.Namespace+"_"+tcp.Name, "-", "_")
 	}
-	return place{schema: cmp.Or(setup.Schema, tcp.Spec.DataStoreSchema, name), user: cmp.Or(setup.User, tcp.Spec.DataStoreUsername, name)}
+	return tenantStorage{
+		schema: cmp.Or(setup.Schema, tcp.Spec.DataStoreSchema, name), user: cmp.Or(setup.User, tcp.Spec.DataStoreUsername, name),
+	}
 }
 
-// certificate keeps the Secret with the tenant's client certificate, and issues anew when the authority has changed.
-func (c *Controller) certificate(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ca *authority, p place) (*corev1.Secret, error) {
+// certificate maintains the Secret with the tenant's client certificate, and reissues it when the CA changes.
+func (c *Controller) certificate(
+	ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ca *certAuthority, p tenantStorage,
+) (*corev1.Secret, error) {
 	s := c.secret(tcp, "datastore-certificate")
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, s, func() error {
 		if string(s.Data["ca.crt"]) == string(ca.pem) && ca.issued(s.Data["server.crt"]) {
@@ -161,10 +165,14 @@ func (c *Controller) certificate(ctx context.Context, tcp *kamajiv1alpha1.Tenant
 	return s, err
 }
 
-func (c *Controller) storageConfig(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore, p place) (*corev1.Secret, error) {
+func (c *Controller) storageConfig(
+	ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore, p tenantStorage,
+) (*corev1.Secret, error) {
 	s := c.secret(tcp, "datastore-config")
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, s, func() error {
-		s.Data = map[string][]byte{"DB_CONNECTION_STRING": []byte(strings.Join(ds.Spec.Endpoints, ",")), "DB_SCHEMA": []byte(p.schema), "DB_USER": []byte(p.user)}
+		s.Data = map[string][]byte{
+			"DB_CONNECTION_STRING": []byte(strings.Join(ds.Spec.Endpoints, ",")), "DB_SCHEMA": []byte(p.schema), "DB_USER": []byte(p.user),
+		}
 		return controllerutil.SetControllerReference(tcp, s, c.client.Scheme())
 	})
 	return s, err

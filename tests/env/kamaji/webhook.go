@@ -26,7 +26,7 @@ import (
 
 const webhookName = "double-kamaji-datastore"
 
-// webhook is the validating webhook of older versions, served on loopback: a policy in the API server could not look Secrets up.
+// webhook is the validating webhook of older versions, served on loopback. An admission policy could not look up Secrets.
 type webhook struct{ server *http.Server }
 
 func startWebhook(ctx context.Context, c client.Client) (*webhook, error) {
@@ -56,7 +56,9 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 			ClientConfig: admissionregistrationv1.WebhookClientConfig{URL: &url, CABundle: ca},
 			Rules: []admissionregistrationv1.RuleWithOperations{{
 				Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create, admissionregistrationv1.Update},
-				Rule:       admissionregistrationv1.Rule{APIGroups: []string{kamajiv1alpha1.GroupVersion.Group}, APIVersions: []string{"*"}, Resources: []string{"datastores"}},
+				Rule: admissionregistrationv1.Rule{
+					APIGroups: []string{kamajiv1alpha1.GroupVersion.Group}, APIVersions: []string{"*"}, Resources: []string{"datastores"},
+				},
 			}},
 		}},
 	}
@@ -64,7 +66,9 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 	if !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	if err := c.Delete(ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: webhookName}}); err != nil {
+	if err := c.Delete(
+		ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: webhookName}},
+	); err != nil {
 		return err
 	}
 	hook.ResourceVersion = ""
@@ -78,7 +82,7 @@ func (w *webhook) stop(c client.Client) {
 	_ = w.server.Close()
 }
 
-// review refuses a DataStore whose Secrets are missing; one that is on its way out passes.
+// review rejects a DataStore whose Secrets are missing, unless it is being deleted.
 func review(c client.Reader) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		in := &admissionv1.AdmissionReview{}
@@ -107,8 +111,10 @@ func loopbackCertificate() ([]byte, tls.Certificate, error) {
 		return nil, tls.Certificate{}, err
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(24 * time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IsCA: true, BasicConstraintsValid: true,
+		SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(24 * time.Hour),
+		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// auditPolicy records who did what to which object once, when the answer is complete.
+// auditPolicy logs each request once, at metadata level, when the response is complete.
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -20,13 +20,14 @@ rules:
 - level: Metadata
 `
 
-// roomy lets the API server, which is where most of the processor time of a test goes, collect garbage a quarter as often as by default, up to this heap. One whose objects
-// alone take more does little else than collect garbage.
-func (o Options) roomy() []string {
+// gcEnv makes the API server, which uses most of a test's CPU time, collect garbage a quarter as often as by default, up to the heap limit.
+// If its live objects exceed that limit, it spends most of its time collecting garbage.
+func (o Options) gcEnv() []string {
 	return []string{"GOGC=400", "GOMEMLIMIT=" + cmp.Or(o.APIServerHeap, "1GiB")}
 }
 
-// Sleep ends the API server and the controllers, as scaling their Deployment to 0 does. RestartAPIServer and StartControllers bring them back.
+// Sleep stops the API server and the controllers, as scaling their Deployment to zero does. RestartAPIServer and
+// StartControllers start them again.
 func (c *Cluster) Sleep() {
 	for _, child := range []*process.Process{c.manager, c.apiserver} {
 		if child != nil {
@@ -35,7 +36,7 @@ func (c *Cluster) Sleep() {
 	}
 }
 
-// RestartAPIServer kills the API server, as a crash would, and starts it again on its port. Watches break; objects stay.
+// RestartAPIServer kills the API server and starts it again on the same port. Watches break, and objects are kept.
 func (c *Cluster) RestartAPIServer(ctx context.Context) error {
 	c.apiserver.Kill()
 	return c.startAPIServer(ctx)
@@ -56,7 +57,7 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 		args = append(args, "--audit-log-path="+c.AuditLog, "--audit-policy-file="+filepath.Join(c.pki, "audit.yaml"), "--audit-log-maxsize=0")
 	}
 	c.apiserver, err = process.Start(ctx, process.Spec{
-		Name: "kube-apiserver", Path: path, Dir: c.opts.Dir, Args: args, Env: c.opts.roomy(), StartTimeout: 2 * time.Minute,
+		Name: "kube-apiserver", Path: path, Dir: c.opts.Dir, Args: args, Env: c.opts.gcEnv(), StartTimeout: 2 * time.Minute,
 		Ready: process.AnswersOK(client, c.Config.Host+"/readyz"),
 	})
 	return err
@@ -70,7 +71,7 @@ func (c *Cluster) apiServerArgs() []string {
 		"--service-account-key-file=" + pki("sa.pub"), "--service-account-signing-key-file=" + pki("sa.key"),
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--authorization-mode=RBAC", "--allow-privileged=true", "--service-cluster-ip-range=10.96.0.0/16",
-		// Nobody dials the Service "kubernetes" here, and its reconciler refuses loopback.
+		// Nothing here uses the "kubernetes" Service, and its reconciler rejects loopback addresses.
 		"--endpoint-reconciler-type=none",
 		"--profiling=false",
 	}

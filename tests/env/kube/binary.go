@@ -22,7 +22,8 @@ func Binary(bin, name string) (string, error) {
 		}
 		tried = append(tried, path)
 	}
-	return "", fmt.Errorf("there is no %s: build it with hack/build-tools.sh or set KUBEBUILDER_ASSETS (tried %s)", name, strings.Join(tried, ", "))
+	return "", fmt.Errorf("%s not found: build it with hack/build-tools.sh or set KUBEBUILDER_ASSETS (tried %s)",
+		name, strings.Join(tried, ", "))
 }
 
 // EtcdBinary finds the etcd behind the API server: the one in KUBEBUILDER_ASSETS, else the newest 3.6 in bin.
@@ -46,7 +47,7 @@ func EtcdBinary(bin string) (string, error) {
 		}
 	}
 	if path == "" {
-		return "", fmt.Errorf("there is no etcd-3.6.* in %s: build it with hack/build-tools.sh etcd", bin)
+		return "", fmt.Errorf("etcd-3.6.* not found in %s: build it with hack/build-tools.sh etcd", bin)
 	}
 	return path, nil
 }

@@ -20,8 +20,8 @@ import (
 // pair is a PEM certificate with its PEM key.
 type pair struct{ cert, key []byte }
 
-// authority is the CA of one API server; it lives as long as the environment.
-type authority struct {
+// certAuthority is the CA of one API server. It lives as long as the environment.
+type certAuthority struct {
 	cert        *x509.Certificate
 	key         crypto.Signer
 	pem, keyPEM []byte
@@ -29,7 +29,7 @@ type authority struct {
 
 const validity = 24 * time.Hour
 
-func newAuthority(name string) (*authority, error) {
+func newCA(name string) (*certAuthority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -45,17 +45,17 @@ func newAuthority(name string) (*authority, error) {
 		return nil, err
 	}
 	keyPEM, err := encodeKey(key)
-	return &authority{cert: cert, key: key, pem: encode("CERTIFICATE", der), keyPEM: keyPEM}, err
+	return &certAuthority{cert: cert, key: key, pem: encode("CERTIFICATE", der), keyPEM: keyPEM}, err
 }
 
-// authorityOf reads the CA of a folder, or makes one where there is none.
-func authorityOf(dir string) (*authority, error) {
-	cert, key, err := former(dir, "ca.crt", "ca.key")
+// loadOrCreateCA reads the CA from dir, or creates one if there is none.
+func loadOrCreateCA(dir string) (*certAuthority, error) {
+	cert, key, err := readKeyPair(dir, "ca.crt", "ca.key")
 	if err != nil {
 		return nil, err
 	}
 	if cert == nil {
-		return newAuthority("kubernetes")
+		return newCA("kubernetes")
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
@@ -65,11 +65,11 @@ func authorityOf(dir string) (*authority, error) {
 	if !ok {
 		return nil, fmt.Errorf("a %T cannot sign", pair.PrivateKey)
 	}
-	return &authority{cert: pair.Leaf, key: signer, pem: cert, keyPEM: key}, nil
+	return &certAuthority{cert: pair.Leaf, key: signer, pem: cert, keyPEM: key}, nil
 }
 
-// issue signs a server's certificate for loopback and further names.
-func (a *authority) issue(subject pkix.Name, names ...string) (pair, error) {
+// issue signs a server certificate for loopback and the given names.
+func (a *certAuthority) issue(subject pkix.Name, names ...string) (pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return pair{}, err
@@ -103,16 +103,16 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return encode("PRIVATE KEY", der), nil
 }
 
-// signingKeyOf reads the key pair of a folder that signs service account tokens, or makes one where there is none.
-func signingKeyOf(dir string) (private, public []byte, err error) {
-	if public, private, err = former(dir, "sa.pub", "sa.key"); err != nil || public != nil {
+// loadOrCreateSigningKey reads the service account signing key pair from dir, or creates one if there is none.
+func loadOrCreateSigningKey(dir string) (private, public []byte, err error) {
+	if public, private, err = readKeyPair(dir, "sa.pub", "sa.key"); err != nil || public != nil {
 		return private, public, err
 	}
 	return signingKey()
 }
 
-// former reads a pair of files; both are nil where there are none.
-func former(dir, public, private string) (first, second []byte, err error) {
+// readKeyPair reads a public and a private file. It returns nil for both if the public one does not exist.
+func readKeyPair(dir, public, private string) (first, second []byte, err error) {
 	if first, err = os.ReadFile(filepath.Join(dir, public)); os.IsNotExist(err) {
 		return nil, nil, nil
 	}
@@ -122,7 +122,7 @@ func former(dir, public, private string) (first, second []byte, err error) {
 	return first, second, err
 }
 
-// signingKey makes the key pair that signs service account tokens.
+// signingKey creates a key pair for signing service account tokens.
 func signingKey() (private, public []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -135,7 +135,7 @@ func signingKey() (private, public []byte, err error) {
 	return private, encode("PUBLIC KEY", der), err
 }
 
-// writeFiles stores secrets of the environment for its children only.
+// writeFiles writes files that only the current user can read.
 func writeFiles(dir string, files map[string][]byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

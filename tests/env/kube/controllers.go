@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// controllers are those that make objects live and die as on a cluster. None that would need nodes or that acts on workloads is among them.
+// controllers lists the controllers that manage object lifecycles. None of them needs nodes or acts on workloads.
 var controllers = []string{
 	"garbage-collector-controller", "namespace-controller",
 	"persistentvolumeclaim-protection-controller", "persistentvolume-protection-controller",
@@ -23,8 +23,8 @@ var controllers = []string{
 	"clusterrole-aggregation-controller",
 }
 
-// StartControllers runs kube-controller-manager and returns when its garbage collector has been seen to work. Call it after the CRDs are established:
-// the collector learns kinds at its start and then looks for new ones only every 30 s. Calling it again replaces the running one.
+// StartControllers starts or restarts kube-controller-manager and waits until its garbage collector works. Call it after the CRDs are
+// established: the collector discovers kinds at startup, and then only every 30 s.
 func (c *Cluster) StartControllers(ctx context.Context) error {
 	path, err := Binary(c.opts.Bin, "kube-controller-manager")
 	if err != nil {
@@ -50,24 +50,24 @@ func (c *Cluster) StartControllers(ctx context.Context) error {
 	return err
 }
 
-// collectorProbe plants a ConfigMap whose owner does not exist: it is gone once the collector knows every kind and its workers run.
+// collectorProbe creates a ConfigMap whose owner does not exist. The collector deletes it once it knows every kind and its workers run.
 type collectorProbe struct {
 	client  kubernetes.Interface
-	planted bool
+	created bool
 }
 
 const probeName = "garbage-collector-probe"
 
 func (p *collectorProbe) ready(ctx context.Context) error {
 	maps := p.client.CoreV1().ConfigMaps(metav1.NamespaceDefault)
-	if !p.planted {
+	if !p.created {
 		orphan := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: probeName, OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "v1", Kind: "ConfigMap", Name: "gone", UID: "00000000-0000-0000-0000-000000000000"},
 		}}}
 		if _, err := maps.Create(ctx, orphan, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
-		p.planted = true
+		p.created = true
 	}
 	switch _, err := maps.Get(ctx, probeName, metav1.GetOptions{}); {
 	case apierrors.IsNotFound(err):

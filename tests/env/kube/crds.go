@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// InstallCRDs creates or replaces the CRDs in the YAML files of the folders and waits until the API server serves them. A folder that does not exist is left out.
+// InstallCRDs creates or replaces the CRDs in the YAML files of dirs and waits until they are served. Missing directories are skipped.
 func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 	client, err := apiextensions.NewForConfig(c.Config)
 	if err != nil {

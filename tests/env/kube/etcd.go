@@ -9,14 +9,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// Etcd is where an API server keeps its objects.
+// Etcd describes the etcd in which an API server stores its objects.
 type Etcd struct {
 	Endpoints                 string // comma-separated URLs
 	CAFile, CertFile, KeyFile string // empty for plain http
 	Prefix                    string // of the keys; empty means /registry
 }
 
-// startEtcd runs an etcd that never syncs its disk: it lives as long as the environment.
+// startEtcd runs an etcd without fsync, because its data does not outlive the environment.
 func (c *Cluster) startEtcd(ctx context.Context) error {
 	path, err := EtcdBinary(c.opts.Bin)
 	if err != nil {
@@ -39,7 +39,7 @@ func (c *Cluster) startEtcd(ctx context.Context) error {
 			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
 			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=kube=" + peerURL,
 			"--unsafe-no-fsync", "--log-level=warn",
-			// One member elects itself; the default of a second is all waiting.
+			// A single member elects itself, so the default timeout of one second only delays the start.
 			"--election-timeout=250", "--heartbeat-interval=50",
 		},
 		Ready: process.AnswersOK(http.DefaultClient, clientURL+"/readyz"),

@@ -1,5 +1,5 @@
-// Package kube runs a real Kubernetes control plane without nodes on loopback: etcd, kube-apiserver and the few controllers of kube-controller-manager
-// that make objects live and die as on a cluster.
+// Package kube runs a real Kubernetes control plane without nodes on loopback: etcd, kube-apiserver, and the few controllers of
+// kube-controller-manager that manage object lifecycles.
 package kube
 
 import (
@@ -21,16 +21,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// Options say where and how a control plane runs.
+// Options configures a control plane.
 type Options struct {
-	Dir   string // scratch folder; data, certificates and logs
-	Bin   string // folder of the binaries
+	Dir   string // working directory for data, certificates and logs
+	Bin   string // directory of the binaries
 	Audit bool   // write an audit log at metadata level
 	// APIServerHeap is the heap that the API server may fill before it collects garbage more often; default 1GiB.
 	APIServerHeap string
-	// Etcd is a foreign etcd to keep the objects in; nil starts one of its own.
+	// Etcd is an external etcd to use. If nil, a new one is started.
 	Etcd *Etcd
-	// Controllers are run beside those that every environment has.
+	// Controllers are run in addition to the default ones.
 	Controllers []string
 }
 
@@ -45,13 +45,13 @@ type Cluster struct {
 	port      int
 	reserved  []int
 	etcd      *Etcd
-	store     *process.Process // nil with a foreign etcd
+	store     *process.Process // nil with an external etcd
 	apiserver *process.Process
 	manager   *process.Process // nil before StartControllers
 	stopOnce  sync.Once
 }
 
-// Start brings up etcd and the API server and returns when /readyz says ok. A failed start leaves nothing running.
+// Start starts etcd and the API server and waits for /readyz. A failed start leaves nothing running.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	c := &Cluster{opts: o, pki: filepath.Join(o.Dir, "pki")}
 	if err := c.start(ctx); err != nil {
@@ -82,7 +82,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	return c.startAPIServer(ctx)
 }
 
-// Stop ends every child at once: nothing that they hold is kept. It may be called more than once.
+// Stop kills all child processes without a graceful shutdown. It is safe to call more than once.
 func (c *Cluster) Stop() { c.stopOnce.Do(c.stop) }
 
 func (c *Cluster) stop() {
@@ -94,7 +94,7 @@ func (c *Cluster) stop() {
 	ports.Release(c.reserved...)
 }
 
-// Address is the host:port of the API server.
+// Address returns the host:port of the API server.
 func (c *Cluster) Address() string { return ports.Join(c.port) }
 
 func (c *Cluster) reserve() (int, error) {
@@ -105,10 +105,10 @@ func (c *Cluster) reserve() (int, error) {
 	return port, err
 }
 
-// writeIdentity makes the CA, the server's certificate, the key for service account tokens and the two administrators. A CA and a key for tokens that lie in the folder already are
-// kept: to its nodes and users, the control plane is the former one.
+// writeIdentity creates the CA, the server certificate, the service account key and the two administrators. An existing CA and service
+// account key are reused, so that nodes and users see the same control plane as before.
 func (c *Cluster) writeIdentity() error {
-	ca, err := authorityOf(c.pki)
+	ca, err := loadOrCreateCA(c.pki)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (c *Cluster) writeIdentity() error {
 	if err != nil {
 		return err
 	}
-	private, public, err := signingKeyOf(c.pki)
+	private, public, err := loadOrCreateSigningKey(c.pki)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,8 @@ func (c *Cluster) kubeconfig(user string) string {
 	return filepath.Join(c.opts.Dir, user+".kubeconfig")
 }
 
-// user makes a member of system:masters and writes its kubeconfig. It has a token: the API server would check a client certificate's chain at each request.
+// user creates a member of system:masters and writes its kubeconfig. It uses a token, because the API server would verify a client
+// certificate's chain on every request.
 func (c *Cluster) user(tokens io.Writer, ca []byte, file, name string) (*rest.Config, error) {
 	token := rand.Text()
 	if _, err := fmt.Fprintf(tokens, "%s,%s,%s,system:masters\n", token, name, name); err != nil {

@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// bin is the repository's bin unless COZY_ETCD_BIN says otherwise.
+// bin returns $COZY_ETCD_BIN, or bin in the repository.
 func bin(t *testing.T) string {
 	if dir := os.Getenv("COZY_ETCD_BIN"); dir != "" {
 		return dir
@@ -43,7 +43,7 @@ func TestControlPlaneServesAndStops(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := client.CoreV1().Namespaces().Get(t.Context(), "tenant", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
-	}, time.Minute, 50*time.Millisecond, "a deleted namespace goes away")
+	}, time.Minute, 50*time.Millisecond, "a deleted namespace is removed")
 	log, err := os.ReadFile(c.AuditLog)
 	require.NoError(t, err)
 	require.Contains(t, string(log), `"/api/v1/namespaces/tenant"`)

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Plant puts objects into the cluster's own etcd, by their keys below /registry. They keep UID and dates, where the API server would give them new ones. All come at
-// once: the garbage collector removes what has no owner.
+// Plant writes objects directly to the cluster's etcd, keyed by their path below /registry. This preserves UIDs and timestamps, which the
+// API server would replace. It uses one transaction, so that the garbage collector never sees an object without its owner.
 func (c *Cluster) Plant(ctx context.Context, objects map[string]json.RawMessage) error {
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{c.etcd.Endpoints}, Logger: zap.NewNop()})
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package managed runs the managers of doubles.
+// Package managed runs the controller managers of the fakes.
 package managed
 
 import (
@@ -7,7 +7,8 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
-// Run starts a manager, which ends with ctx, and returns once its caches are filled. done is closed when it has ended, also after an error.
+// Run starts a manager and returns once its caches have synced. The manager runs until ctx is cancelled. done is closed when it has
+// stopped, even after an error.
 func Run(ctx context.Context, m ctrl.Manager) (done <-chan struct{}, err error) {
 	failed, ended, synced := make(chan error, 1), make(chan struct{}), make(chan struct{})
 	go func() {

@@ -31,7 +31,8 @@ func Dial(ctx context.Context, config *rest.Config, pod types.NamespacedName, po
 	dialer := spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
 	stopped, up := make(chan struct{}), make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped) })
-	forward, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf("0:%d", port)}, stopped, up, io.Discard, io.Discard)
+	forward, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf("0:%d", port)},
+		stopped, up, io.Discard, io.Discard)
 	if err != nil {
 		return nil, err
 	}

@@ -20,8 +20,8 @@ var (
 	held = map[int]net.Listener{}
 )
 
-// Free reserves a port that nobody listens on. The reservation holds against other processes until Release or the end of this process, so a child may be stopped
-// and started again on its port.
+// Free reserves an unused port. The reservation holds against other processes until Release is called or this process exits, so a child can
+// be restarted on the same port.
 func Free() (int, error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -39,7 +39,7 @@ func Free() (int, error) {
 	return 0, errors.New("reserve a port: every port from 12000 to 31999 is taken")
 }
 
-// Address is Free as a host:port on loopback.
+// Address reserves a port like Free and returns its loopback address.
 func Address() (string, error) {
 	port, err := Free()
 	if err != nil {
@@ -48,10 +48,10 @@ func Address() (string, error) {
 	return Join(port), nil
 }
 
-// Join gives the loopback address of a port.
+// Join returns the loopback address of a port.
 func Join(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Release gives ports back.
+// Release releases reserved ports.
 func Release(ports ...int) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -63,8 +63,8 @@ func Release(ports ...int) {
 	}
 }
 
-// reserve holds the port by an abstract socket of its name. Such names are the network's own, as ports are: whoever shares the ports sees them, whatever user or
-// folder for temporary files it has, and they go with their process.
+// reserve locks a port with an abstract socket named after it. Like ports, abstract sockets belong to the network namespace, so the lock
+// works across users and temporary directories, and is released when the process exits.
 func reserve(port int) net.Listener {
 	lock, err := net.Listen("unix", "@cozy-etcd-port-"+strconv.Itoa(port))
 	if err != nil {

@@ -14,7 +14,7 @@ func TestReservationsHoldUntilRelease(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, port, other)
 	t.Setenv("TMPDIR", t.TempDir())
-	require.Nil(t, reserve(port), "another process finds the port taken although nobody listens, wherever it keeps its files")
+	require.Nil(t, reserve(port), "an unused port stays reserved for a process with another TMPDIR")
 	l, err := net.Listen("tcp", Join(port))
 	require.NoError(t, err, "the holder may listen")
 	Release(port, other)

@@ -1,4 +1,5 @@
-// Package process runs child processes of the local environment: each has a log file, a readiness check and a bounded stop, and dies with its parent.
+// Package process runs the child processes of the local environment. Each has a log file, a readiness check and a stop timeout,
+// and dies with its parent.
 package process
 
 import (
@@ -14,13 +15,13 @@ import (
 	"time"
 )
 
-// Spec says what to run.
+// Spec describes a child process.
 type Spec struct {
 	Name string   // appears in errors and names the log file
 	Path string   // the binary
 	Args []string // without the program name
 	Env  []string // added to a minimal environment (PATH, HOME)
-	Dir  string   // working folder and place of the log; must exist
+	Dir  string   // working directory, also holds the log; must exist
 	// Ready is called every 50 ms until it returns nil. Nil means ready as soon as the process runs.
 	Ready func(ctx context.Context) error
 	// StartTimeout bounds the wait for Ready; 0 means one minute.
@@ -41,7 +42,7 @@ type Process struct {
 // ErrExited is wrapped by the error of Start when the child ended before it was ready.
 var ErrExited = errors.New("the process ended")
 
-// Start runs the child and waits until it is ready. On failure the child is gone and the error carries the end of its log.
+// Start runs the child and waits until it is ready. On failure the child is killed, and the error includes the end of its log.
 func Start(ctx context.Context, spec Spec) (*Process, error) {
 	if spec.StartTimeout == 0 {
 		spec.StartTimeout = time.Minute
@@ -60,7 +61,8 @@ func Start(ctx context.Context, spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// launch starts the child on a thread of its own that lives as long as the child: the kernel ties Pdeathsig to the thread that forked, not to the process.
+// launch starts the child on a dedicated thread that lives as long as the child, because the kernel ties Pdeathsig to
+// the forking thread, not to the process.
 func (p *Process) launch() error {
 	log, err := os.OpenFile(p.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -113,7 +115,7 @@ func (p *Process) awaitReady(ctx context.Context) error {
 	}
 }
 
-// Stop asks the child to end, and kills it after grace. It is safe to call more than once.
+// Stop sends SIGTERM, and kills the child after grace. It is safe to call more than once.
 func (p *Process) Stop(grace time.Duration) {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -123,22 +125,22 @@ func (p *Process) Stop(grace time.Duration) {
 	}
 }
 
-// Kill ends the child at once, as a crash would.
+// Kill kills the child and waits for it to exit.
 func (p *Process) Kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.done
 }
 
-// Done is closed when the child has ended for whatever reason.
+// Done returns a channel that is closed when the child has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err tells how the child ended; valid after Done.
+// Err waits for the child to exit and returns its error.
 func (p *Process) Err() error {
 	<-p.done
 	return p.err
 }
 
-// PID is the child's process ID.
+// PID returns the child's process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // LogTail returns at most n bytes of the end of the child's log.

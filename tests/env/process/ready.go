@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// AnswersOK is a readiness check: GET on the URL answers 200.
+// AnswersOK returns a readiness check that expects status 200 from a GET of url.
 func AnswersOK(client *http.Client, url string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestMain doubles as the child, which writes 100 bytes at three offsets of a file.
+// TestMain also acts as the child process, which writes 100 bytes at three offsets of a file.
 func TestMain(m *testing.M) {
 	name := os.Getenv("WRITE_TO")
 	if name == "" {
@@ -29,7 +29,9 @@ func TestChildGetsENOSPCBeyondItsFreeSpace(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	dir := t.TempDir()
-	child, err := Start(t.Context(), Spec{Name: "writer", Path: self, Dir: dir, Env: []string{"WRITE_TO=data"}, FreeSpace: func() int64 { return 500 }})
+	child, err := Start(t.Context(), Spec{
+		Name: "writer", Path: self, Dir: dir, Env: []string{"WRITE_TO=data"}, FreeSpace: func() int64 { return 500 },
+	})
 	require.NoError(t, err)
 	require.NoError(t, child.Err())
 	require.Equal(t, "0 <nil>\n1000 write data: no space left on device\n50 <nil>", child.LogTail(1000))

@@ -9,7 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// Versions gives the IDs of all versions of an object in the first bucket, the markers that hide it included.
+// Versions returns the IDs of all versions of an object in the first bucket, including delete markers.
 func (s *Server) Versions(ctx context.Context, key string) ([]string, error) {
 	out, err := s.Client().ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.Bucket, Prefix: &key})
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *Server) Versions(ctx context.Context, key string) ([]string, error) {
 	return ids, nil
 }
 
-// Hold keeps every version of an object in the first bucket from being deleted, or lets them go. It takes a server with Locks.
+// Hold sets or clears a legal hold on every version of an object in the first bucket. It requires Options.Locks.
 func (s *Server) Hold(ctx context.Context, key string, on bool) error {
 	out, err := s.Client().ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.Bucket, Prefix: &key})
 	if err != nil {
@@ -40,7 +40,8 @@ func (s *Server) Hold(ctx context.Context, key string, on bool) error {
 		hold.Status = types.ObjectLockLegalHoldStatusOn
 	}
 	for _, v := range out.Versions {
-		if _, err := s.Client().PutObjectLegalHold(ctx, &awss3.PutObjectLegalHoldInput{Bucket: &s.Bucket, Key: v.Key, VersionId: v.VersionId, LegalHold: hold}); err != nil {
+		if _, err := s.Client().PutObjectLegalHold(ctx,
+			&awss3.PutObjectLegalHoldInput{Bucket: &s.Bucket, Key: v.Key, VersionId: v.VersionId, LegalHold: hold}); err != nil {
 			return fmt.Errorf("hold %s/%s: %w", s.Bucket, key, err)
 		}
 	}

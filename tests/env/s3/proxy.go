@@ -14,26 +14,26 @@ import (
 	"time"
 )
 
-// Proxy is a double of a misbehaving S3 service: it stands before a real server and delays, refuses or cuts what passes. Without faults it only forwards.
+// Proxy simulates a faulty S3 service. It forwards requests to a real server, and can delay, reject or interrupt them.
 type Proxy struct {
 	Endpoint string // http://127.0.0.1:port
 
-	server *http.Server
-	mu     sync.Mutex
-	faults []*Fault
-	seen   []string
-	noList bool
+	server   *http.Server
+	mu       sync.Mutex
+	faults   []*Fault
+	requests []string
+	noList   bool
 }
 
-// Fault is one misbehaviour. The first fault that matches a request applies, alone.
+// Fault describes one injected failure. Only the first fault that matches a request applies.
 type Fault struct {
 	Match    func(*http.Request) bool // nil matches every request
 	Delay    time.Duration            // before anything else
 	Status   int                      // answer with this status and Code instead of forwarding; 0 forwards
 	Code     string                   // S3 error code of the answer, such as SlowDown
 	Break    bool                     // break the connection instead of forwarding or answering
-	CutAfter int64                    // break the connection after so many bytes of the answer's body; 0 leaves it whole
-	Drip     time.Duration            // the time between two bytes of the answer's body
+	CutAfter int64                    // break the connection after this many bytes of the response body; 0 disables it
+	Drip     time.Duration            // delay between two bytes of the response body
 	Times    int                      // how often it applies; 0 means until removed
 }
 
@@ -63,7 +63,7 @@ func StartProxy(endpoint string) (*Proxy, error) {
 			r.Out.Host = r.In.Host
 		},
 		ModifyResponse: p.modify,
-		// A fault aborts answers on purpose; the reports of that help nobody.
+		// Faults abort responses on purpose, so do not log that.
 		ErrorLog: log.New(io.Discard, "", 0),
 	}
 	p.server = &http.Server{Handler: p.handler(forward), ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: time.Minute}
@@ -74,7 +74,7 @@ func StartProxy(endpoint string) (*Proxy, error) {
 // Stop closes the listener and every connection.
 func (p *Proxy) Stop() { _ = p.server.Close() }
 
-// Inject adds a fault after those that are there.
+// Inject appends a fault and returns a function that removes it.
 func (p *Proxy) Inject(f Fault) (remove func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,18 +87,19 @@ func (p *Proxy) Inject(f Fault) (remove func()) {
 	}
 }
 
-// ForbidListBucket makes the server behave to everyone as S3 does to credentials without s3:ListBucket: listing is refused, and an absent key is 403 instead of 404.
+// ForbidListBucket simulates credentials without s3:ListBucket for all clients: listing is denied, and a missing key
+// returns 403 instead of 404.
 func (p *Proxy) ForbidListBucket(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.noList = on
 }
 
-// Requests gives "METHOD /path" of all that was asked so far.
+// Requests returns "METHOD /path" for every request so far.
 func (p *Proxy) Requests() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return append([]string(nil), p.seen...)
+	return append([]string(nil), p.requests...)
 }
 
 func (p *Proxy) handler(forward http.Handler) http.HandlerFunc {
@@ -126,11 +127,11 @@ func (p *Proxy) handler(forward http.Handler) http.HandlerFunc {
 	}
 }
 
-// take notes the request and picks its fault; the zero fault does nothing.
+// take records the request and returns its fault. The zero Fault does nothing.
 func (p *Proxy) take(r *http.Request) (f Fault, noList bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.seen = append(p.seen, r.Method+" "+r.URL.Path)
+	p.requests = append(p.requests, r.Method+" "+r.URL.Path)
 	for _, candidate := range p.faults {
 		if candidate.Match != nil && !candidate.Match(r) {
 			continue
@@ -184,7 +185,8 @@ func refuse(w http.ResponseWriter, r *http.Request, status int, code string) {
 }
 
 func errorBody(code string) string {
-	return "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>" + code + "</Code><Message>refused by the S3 double</Message></Error>"
+	return "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>" + code +
+		"</Code><Message>refused by the fake S3 service</Message></Error>"
 }
 
 // cutter breaks the connection in the middle of a body, so that the client sees an unexpected end and not a short object.
@@ -209,7 +211,7 @@ func (c *cutter) Write(b []byte) (int, error) {
 // dripper sends a body byte by byte.
 type dripper struct {
 	http.ResponseWriter
-	ctx   context.Context //nolint:containedctx // of the request, which ends the body, too
+	ctx   context.Context //nolint:containedctx // the request's context, which also cancels the body
 	pause time.Duration
 }
 

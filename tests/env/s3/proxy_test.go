@@ -30,7 +30,7 @@ func start(t *testing.T) (*Server, *Proxy, *Server) {
 	return s, p, &through
 }
 
-func TestProxyForwardsAndMisbehaves(t *testing.T) {
+func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 	s, p, through := start(t)
 	ctx := t.Context()
 	content := make([]byte, 300_000)
@@ -65,13 +65,13 @@ func TestProxyForwardsAndMisbehaves(t *testing.T) {
 		require.ErrorContains(t, err, "AccessDenied")
 		_, err = through.Exists(ctx, "k/absent.db")
 		require.ErrorContains(t, err, "403", "an absent key looks forbidden")
-		there, err := through.Exists(ctx, "k/one.db")
+		exists, err := through.Exists(ctx, "k/one.db")
 		require.NoError(t, err)
-		require.True(t, there)
+		require.True(t, exists)
 	})
-	there, err := through.Exists(ctx, "k/absent.db")
+	exists, err := through.Exists(ctx, "k/absent.db")
 	require.NoError(t, err)
-	require.False(t, there)
+	require.False(t, exists)
 }
 
 func TestWrongCredentialsAreRefused(t *testing.T) {

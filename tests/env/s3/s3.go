@@ -1,4 +1,4 @@
-// Package s3 runs a real S3 server as a child process and gives tests a hand in its buckets.
+// Package s3 runs a real S3 server as a child process and provides helpers to access its buckets.
 package s3
 
 import (
@@ -21,9 +21,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// Options say where the server runs and what its first bucket is called.
+// Options configures the server and its first bucket.
 type Options struct {
-	Dir    string // scratch folder
+	Dir    string // working directory
 	Binary string // path of versitygw
 	Bucket string // created at start; default "backups"
 	Locks  bool   // buckets keep versions, and their objects may be locked
@@ -69,7 +69,7 @@ func (s *Server) start(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	// Metadata lies in a folder beside the data because not every temporary file system has extended attributes.
+	// Metadata is stored in a separate directory, because not every temporary file system supports extended attributes.
 	backEnd := []string{"posix", "--sidecar", meta}
 	if o.Locks {
 		versions := filepath.Join(o.Dir, "s3-versions")
@@ -91,19 +91,19 @@ func (s *Server) start(ctx context.Context, o Options) error {
 	return s.CreateBucket(ctx, s.Bucket)
 }
 
-// Stop ends the server. It may be called more than once, and on a server that never ran.
+// Stop stops the server. It is safe to call more than once, and on a server that never started.
 func (s *Server) Stop() {
 	if s.child != nil {
 		s.child.Kill()
 	}
 	ports.Release(s.port)
-	s.port = 0 // by now it may be somebody else's
+	s.port = 0 // the port may be reserved again, so do not release it twice
 }
 
-// Client is an SDK client with the server's own credentials.
+// Client returns an SDK client with the server's credentials.
 func (s *Server) Client() *awss3.Client { return s.ClientAt(s.Endpoint) }
 
-// ClientAt is a client that dials another endpoint of the same server, such as a Proxy.
+// ClientAt returns a client for another endpoint of the same server, such as a Proxy.
 func (s *Server) ClientAt(endpoint string) *awss3.Client {
 	return awss3.New(awss3.Options{
 		BaseEndpoint: aws.String(endpoint), Region: s.Region, UsePathStyle: true,
@@ -111,7 +111,7 @@ func (s *Server) ClientAt(endpoint string) *awss3.Client {
 	})
 }
 
-// CreateBucket makes a bucket.
+// CreateBucket creates a bucket.
 func (s *Server) CreateBucket(ctx context.Context, name string) error {
 	if _, err := s.Client().CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &s.locks}); err != nil {
 		return fmt.Errorf("create bucket %s: %w", name, err)
@@ -119,7 +119,7 @@ func (s *Server) CreateBucket(ctx context.Context, name string) error {
 	return nil
 }
 
-// List gives the keys under a prefix in the first bucket, sorted.
+// List returns the sorted keys under a prefix in the first bucket.
 func (s *Server) List(ctx context.Context, prefix string) ([]string, error) {
 	var keys []string
 	pages := awss3.NewListObjectsV2Paginator(s.Client(), &awss3.ListObjectsV2Input{Bucket: &s.Bucket, Prefix: &prefix})
@@ -135,7 +135,7 @@ func (s *Server) List(ctx context.Context, prefix string) ([]string, error) {
 	return keys, nil
 }
 
-// Get reads an object of the first bucket whole.
+// Get returns the content of an object in the first bucket.
 func (s *Server) Get(ctx context.Context, key string) ([]byte, error) {
 	out, err := s.Client().GetObject(ctx, &awss3.GetObjectInput{Bucket: &s.Bucket, Key: &key})
 	if err != nil {
@@ -147,14 +147,16 @@ func (s *Server) Get(ctx context.Context, key string) ([]byte, error) {
 
 // Put writes an object of the first bucket, with user metadata if any.
 func (s *Server) Put(ctx context.Context, key string, content []byte, metadata map[string]string) error {
-	_, err := s.Client().PutObject(ctx, &awss3.PutObjectInput{Bucket: &s.Bucket, Key: &key, Body: bytes.NewReader(content), Metadata: metadata})
+	_, err := s.Client().PutObject(ctx, &awss3.PutObjectInput{
+		Bucket: &s.Bucket, Key: &key, Body: bytes.NewReader(content), Metadata: metadata,
+	})
 	if err != nil {
 		return fmt.Errorf("put %s/%s: %w", s.Bucket, key, err)
 	}
 	return nil
 }
 
-// Delete removes an object of the first bucket; an absent one is no error.
+// Delete removes an object from the first bucket. A missing object is not an error.
 func (s *Server) Delete(ctx context.Context, key string) error {
 	if _, err := s.Client().DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.Bucket, Key: &key}); err != nil {
 		return fmt.Errorf("delete %s/%s: %w", s.Bucket, key, err)
@@ -162,7 +164,7 @@ func (s *Server) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-// Exists tells whether the first bucket holds the object.
+// Exists reports whether the object exists in the first bucket.
 func (s *Server) Exists(ctx context.Context, key string) (bool, error) {
 	_, err := s.Client().HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.Bucket, Key: &key})
 	var missing *types.NotFound
@@ -172,7 +174,7 @@ func (s *Server) Exists(ctx context.Context, key string) (bool, error) {
 	return err == nil, err
 }
 
-// Key cuts the first bucket off an s3:// URI; ok is false for another bucket.
+// Key returns the key of an s3:// URI in the first bucket. ok is false for another bucket.
 func (s *Server) Key(uri string) (key string, ok bool) {
 	return strings.CutPrefix(uri, "s3://"+s.Bucket+"/")
 }

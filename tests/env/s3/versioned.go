@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Versioned is a double of a bucket that keeps versions, as AWS describes it: DELETE adds a marker, DELETE of a version removes it, the last one left is the
-// current one.
+// Versioned is a fake versioned bucket that follows the AWS documentation: DELETE adds a delete marker, DELETE with a version ID removes
+// that version, and the newest remaining version is the current one.
 type Versioned struct {
 	Keep bool // versions may not be deleted
 
@@ -35,7 +35,7 @@ func (v *Versioned) current() *version {
 	return &v.versions[len(v.versions)-1]
 }
 
-// Versions counts those that are there, and among them those with data, hidden or not.
+// Versions returns the number of all versions, and of those that are not delete markers.
 func (v *Versioned) Versions() (all, data int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -47,7 +47,7 @@ func (v *Versioned) Versions() (all, data int) {
 	return len(v.versions), data
 }
 
-// ServeHTTP implements http.Handler. It knows one key, and cannot list.
+// ServeHTTP implements http.Handler. It supports a single key and no listing.
 func (v *Versioned) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package shared has the environment that all tests of a package use: one control plane without doubles, so that a test plays the rest itself and can hold it
-// at any moment.
+// Package shared provides one control plane for all tests of a package. It runs no fakes, so each test simulates the other components
+// itself and controls their timing.
 package shared
 
 import (
@@ -16,7 +16,7 @@ import (
 // ControlPlane starts with the first test that needs it.
 type ControlPlane struct {
 	Name string
-	S3   bool // with a store, too
+	S3   bool // also start an S3 server
 
 	once sync.Once
 	env  *env.Env
@@ -25,7 +25,7 @@ type ControlPlane struct {
 	n    int
 }
 
-// Env is the running control plane.
+// Env returns the running control plane.
 func (c *ControlPlane) Env(t *testing.T) *env.Env {
 	t.Helper()
 	c.once.Do(func() {
@@ -37,7 +37,7 @@ func (c *ControlPlane) Env(t *testing.T) *env.Env {
 	return c.env
 }
 
-// Namespace gives a test a namespace of its own.
+// Namespace creates a unique namespace for a test.
 func (c *ControlPlane) Namespace(t *testing.T) string {
 	t.Helper()
 	e := c.Env(t)
@@ -49,7 +49,7 @@ func (c *ControlPlane) Namespace(t *testing.T) string {
 	return name
 }
 
-// Stop is for TestMain.
+// Stop stops the control plane. Call it from TestMain.
 func (c *ControlPlane) Stop() {
 	if c.env != nil {
 		c.env.Stop()

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 )
 
-// Content is what a server has when its snapshot is taken.
+// Content is the data that a server holds when its snapshot is taken.
 type Content struct {
 	Name string
 	Fill func(ctx context.Context, s *etcdserver.Server) error
@@ -46,13 +46,13 @@ var Plain = Content{"plain", func(ctx context.Context, s *etcdserver.Server) err
 	return err
 }}
 
-// Empty has no key.
+// Empty has no keys.
 var Empty = Content{"empty", func(context.Context, *etcdserver.Server) error { return nil }}
 
-// Password is that of root in WithAuth.
+// Password is the root password in WithAuth.
 const Password = "root-password"
 
-// WithAuth has access control on, with the user root and another role.
+// WithAuth has authentication enabled, the root user, and one additional role.
 var WithAuth = Content{"auth", func(ctx context.Context, s *etcdserver.Server) error {
 	if _, err := s.Put(ctx, "/a/b/c", "d"); err != nil {
 		return err
@@ -81,7 +81,7 @@ var WithAuth = Content{"auth", func(ctx context.Context, s *etcdserver.Server) e
 	return nil
 }}
 
-// Loose has most of its pages free: much was written, deleted and compacted, and nothing defragmented.
+// Loose is fragmented: much was written, deleted and compacted, and nothing was defragmented.
 var Loose = Content{"loose", func(ctx context.Context, s *etcdserver.Server) error {
 	value := strings.Repeat("v", 10_000)
 	for i := range 400 {

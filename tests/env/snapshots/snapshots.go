@@ -1,4 +1,4 @@
-// Package snapshots takes snapshots of real etcd servers, each once for all tests of a package.
+// Package snapshots takes snapshots of real etcd servers and caches them for all tests of a package.
 package snapshots
 
 import (
@@ -19,14 +19,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 )
 
-// Versions that the tools are built of.
+// The etcd versions that are built as tools.
 const (
 	V36    = "3.6.11"
 	V36New = "3.6.16"
 	V35    = "3.5.35"
 )
 
-// Tool is the path of a built binary, such as etcdutl-3.6.11.
+// Tool returns the path of a built binary, such as etcdutl-3.6.11.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
 	dir := os.Getenv("COZY_ETCD_BIN")
@@ -39,7 +39,7 @@ func Tool(t testing.TB, name string) string {
 	return path
 }
 
-// root is the nearest folder above the test's that has a go.mod.
+// root returns the nearest parent directory that contains a go.mod.
 func root(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
@@ -52,7 +52,7 @@ func root(t testing.TB) string {
 	return dir
 }
 
-// Start runs etcd, on data that may come out of a snapshot, until the test ends.
+// Start runs etcd until the test ends. dir may hold data restored from a snapshot.
 func Start(t testing.TB, version, dir string) *etcdserver.Server {
 	t.Helper()
 	s, err := etcdserver.Start(t.Context(), Tool(t, "etcd-"+version), dir)
@@ -66,7 +66,7 @@ var taken struct {
 	snapshots map[string][]byte // by version and name of the content
 }
 
-// Take gives a snapshot of a server of that version and content, as a file that the test may change.
+// Take returns the path of a snapshot with the given version and content. The test may modify the file.
 func Take(t testing.TB, version string, c Content) string {
 	t.Helper()
 	taken.Lock()
@@ -93,7 +93,7 @@ func take(t testing.TB, version string, c Content) []byte {
 	return read(ctx, t, s)
 }
 
-// Of is a snapshot of a running server.
+// Of takes a snapshot of a running server and returns its path.
 func Of(t testing.TB, s *etcdserver.Server) string {
 	t.Helper()
 	return write(t, read(t.Context(), t, s))
@@ -116,7 +116,7 @@ func write(t testing.TB, snapshot []byte) string {
 	return path
 }
 
-// ReadFile is the content of a file.
+// ReadFile returns the content of a file.
 func ReadFile(t testing.TB, path string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -124,14 +124,15 @@ func ReadFile(t testing.TB, path string) []byte {
 	return b
 }
 
-// Retrail replaces the trailing sha256 by the right one, as whoever damages a snapshot on purpose would.
+// Retrail recomputes the trailing SHA-256, so that a modified snapshot passes the checksum test.
 func Retrail(snapshot []byte) []byte {
 	db := snapshot[:len(snapshot)-len(snapshot)%512]
 	sum := sha256.Sum256(db)
 	return append(append([]byte(nil), db...), sum[:]...)
 }
 
-// AwaitVersion waits until the members have agreed on their version, and 3.6 has written it down: that is what a snapshot tells it by.
+// AwaitVersion waits until the cluster version is decided and, for 3.6, the storage version is written. A snapshot's
+// version is read from these.
 func AwaitVersion(ctx context.Context, s *etcdserver.Server, version string) error {
 	minor := version[:strings.LastIndexByte(version, '.')+1]
 	for {
@@ -143,7 +144,7 @@ func AwaitVersion(ctx context.Context, s *etcdserver.Server, version string) err
 		if err != nil {
 			return err
 		}
-		// 3.5 has no such thing, and 3.6 says "3.5.0" until it has written its own.
+		// 3.5 has no storage version, and 3.6 reports "3.5.0" until it has written its own.
 		if strings.HasPrefix(agreed, minor) && (version == V35 || strings.HasPrefix(status.StorageVersion, minor)) {
 			return nil
 		}

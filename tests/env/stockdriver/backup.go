@@ -22,7 +22,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// clusterName is the EtcdCluster of every namespace, whatever the application is called.
+// clusterName is the name of the EtcdCluster in every namespace, regardless of the application name.
 const clusterName = "etcd"
 
 func (d *Driver) reconcileBackupJob(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
@@ -38,11 +38,11 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 	if err := d.client.Get(ctx, types.NamespacedName{Name: j.Spec.BackupClassName}, class); err != nil {
 		return missing(err, "BackupClassNotFound")
 	}
-	row, err := backupstrategy.Resolve(class, j.Spec.ApplicationRef)
+	entry, err := backupstrategy.Resolve(class, j.Spec.ApplicationRef)
 	if err != nil {
 		return failure{err}
 	}
-	if !backupstrategy.InStrategyGroup(row.StrategyRef) {
+	if !backupstrategy.InStrategyGroup(entry.StrategyRef) {
 		return nil
 	}
 	if err := d.begin(ctx, backupJob(j)); err != nil {
@@ -51,12 +51,12 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 	backup := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: j.Spec.ApplicationRef, PlanRef: j.Spec.PlanRef, StrategyRef: row.StrategyRef, TakenAt: metav1.Now(),
+			ApplicationRef: j.Spec.ApplicationRef, PlanRef: j.Spec.PlanRef, StrategyRef: entry.StrategyRef, TakenAt: metav1.Now(),
 		},
 		Status: backupsv1alpha1.BackupStatus{Phase: backupsv1alpha1.BackupReady},
 	}
-	if row.StrategyRef.Kind == strategyv1alpha1.EtcdKind {
-		if err := d.snapshot(ctx, j, row, backup); err != nil {
+	if entry.StrategyRef.Kind == strategyv1alpha1.EtcdKind {
+		if err := d.snapshot(ctx, j, entry, backup); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 	return d.end(ctx, backupJob(j), succeeded)
 }
 
-// missing waits for what is not there yet.
+// missing turns a NotFound error into a wait with the given reason.
 func missing(err error, reason string) error {
 	if apierrors.IsNotFound(err) {
 		return waiting{reason, err.Error()}
@@ -77,9 +77,11 @@ func missing(err error, reason string) error {
 	return err
 }
 
-// snapshot has the etcd-operator make one, and fills in the Backup of it.
-func (d *Driver) snapshot(ctx context.Context, j *backupsv1alpha1.BackupJob, row backupsv1alpha1.BackupClassStrategy, backup *backupsv1alpha1.Backup) error {
-	destination, err := d.destination(ctx, j, row)
+// snapshot has the etcd-operator take a snapshot, and fills in the Backup from it.
+func (d *Driver) snapshot(
+	ctx context.Context, j *backupsv1alpha1.BackupJob, entry backupsv1alpha1.BackupClassStrategy, backup *backupsv1alpha1.Backup,
+) error {
+	destination, err := d.destination(ctx, j, entry)
 	if err != nil {
 		return err
 	}
@@ -95,19 +97,21 @@ func (d *Driver) snapshot(ctx context.Context, j *backupsv1alpha1.BackupJob, row
 	case etcdv1alpha2.SnapshotFailed:
 		return failure{fmt.Errorf("EtcdSnapshot %s has failed", s.Name)}
 	case etcdv1alpha2.SnapshotComplete:
-		return describe(backup, s, location, row.Parameters)
+		return describe(backup, s, location, entry.Parameters)
 	default:
 		return waiting{"EtcdBackupRunning", fmt.Sprintf("EtcdSnapshot %s is in phase %q", s.Name, s.Status.Phase)}
 	}
 }
 
-func (d *Driver) destination(ctx context.Context, j *backupsv1alpha1.BackupJob, row backupsv1alpha1.BackupClassStrategy) (backupstrategy.Destination, error) {
+func (d *Driver) destination(
+	ctx context.Context, j *backupsv1alpha1.BackupJob, entry backupsv1alpha1.BackupClassStrategy,
+) (backupstrategy.Destination, error) {
 	none := backupstrategy.Destination{}
 	strategy := &strategyv1alpha1.Etcd{}
-	if err := d.client.Get(ctx, types.NamespacedName{Name: row.StrategyRef.Name}, strategy); err != nil {
+	if err := d.client.Get(ctx, types.NamespacedName{Name: entry.StrategyRef.Name}, strategy); err != nil {
 		return none, missing(err, "StrategyNotReady")
 	}
-	// Cozystack's aggregated API, which the driver asks for the application, keeps it in the HelmRelease of its name.
+	// The real driver reads the application from Cozystack's aggregated API, which stores it in the HelmRelease of the same name.
 	release := &fluxv2.HelmRelease{}
 	if err := d.client.Get(ctx, types.NamespacedName{Namespace: j.Namespace, Name: j.Spec.ApplicationRef.Name}, release); err != nil {
 		return none, failure{err}
@@ -116,14 +120,15 @@ func (d *Driver) destination(ctx context.Context, j *backupsv1alpha1.BackupJob, 
 	if err != nil {
 		return none, failure{err}
 	}
-	destination, err := backupstrategy.Render(strategy.Spec.Template, backupstrategy.Application(j.Spec.ApplicationRef, j.Namespace, values), row.Parameters)
+	destination, err := backupstrategy.Render(strategy.Spec.Template,
+		backupstrategy.Application(j.Spec.ApplicationRef, j.Namespace, values), entry.Parameters)
 	if err != nil {
 		return none, failure{err}
 	}
 	return destination, nil
 }
 
-// available waits until the operator calls the cluster available.
+// available returns a waiting error until the operator reports the cluster as Available.
 func (d *Driver) available(ctx context.Context, namespace, reason string) error {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	if err := d.client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: clusterName}, cluster); err != nil {
@@ -135,8 +140,10 @@ func (d *Driver) available(ctx context.Context, namespace, reason string) error 
 	return nil
 }
 
-// snapshotOf finds the job's snapshot by its labels, or makes it. A new job of the same name meets that of the old one.
-func (d *Driver) snapshotOf(ctx context.Context, j *backupsv1alpha1.BackupJob, to etcdv1alpha2.S3Location) (*etcdv1alpha2.EtcdSnapshot, error) {
+// snapshotOf finds the job's snapshot by its labels, or creates it. A new job with the same name reuses the old job's snapshot.
+func (d *Driver) snapshotOf(
+	ctx context.Context, j *backupsv1alpha1.BackupJob, to etcdv1alpha2.S3Location,
+) (*etcdv1alpha2.EtcdSnapshot, error) {
 	labels := map[string]string{backupsv1alpha1.LabelBackupJobName: j.Name, backupsv1alpha1.LabelBackupJobNamespace: j.Namespace}
 	list := &etcdv1alpha2.EtcdSnapshotList{}
 	if err := d.client.List(ctx, list, client.InNamespace(j.Namespace), client.MatchingLabels(labels)); err != nil {
@@ -154,8 +161,10 @@ func (d *Driver) snapshotOf(ctx context.Context, j *backupsv1alpha1.BackupJob, t
 	return s, d.write(ctx, j, Snapshot, func() error { return d.client.Create(ctx, s) })
 }
 
-// describe writes down where the snapshot is, in the places in which a restore looks for it.
-func describe(backup *backupsv1alpha1.Backup, s *etcdv1alpha2.EtcdSnapshot, at etcdv1alpha2.S3Location, parameters map[string]string) error {
+// describe stores the snapshot's location in the Backup fields that a restore reads.
+func describe(
+	backup *backupsv1alpha1.Backup, s *etcdv1alpha2.EtcdSnapshot, at etcdv1alpha2.S3Location, parameters map[string]string,
+) error {
 	backup.Spec.DriverMetadata = map[string]string{
 		backupsv1alpha1.MetadataBackupName: s.Name, backupsv1alpha1.MetadataBucket: at.Bucket, backupsv1alpha1.MetadataEndpoint: at.Endpoint,
 		backupsv1alpha1.MetadataKey: at.Key, backupsv1alpha1.MetadataRegion: at.Region,
@@ -168,7 +177,8 @@ func describe(backup *backupsv1alpha1.Backup, s *etcdv1alpha2.EtcdSnapshot, at e
 	raw, err := json.Marshal(backupsv1alpha1.UnderlyingSnapshot{
 		Kind: backupsv1alpha1.UnderlyingSnapshotKind, APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion, Parameters: parameters,
 		Destination: backupsv1alpha1.UnderlyingDestination{S3: &backupsv1alpha1.UnderlyingS3{
-			Bucket: at.Bucket, Endpoint: at.Endpoint, Key: at.Key, Region: at.Region, ForcePathStyle: at.ForcePathStyle, CredentialsSecretRef: at.CredentialsSecretRef,
+			Bucket: at.Bucket, Endpoint: at.Endpoint, Key: at.Key, Region: at.Region,
+			ForcePathStyle: at.ForcePathStyle, CredentialsSecretRef: at.CredentialsSecretRef,
 		}},
 	})
 	backup.Status.UnderlyingResources = &runtime.RawExtension{Raw: raw}

@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	// SourceNamespace and SourceSecret are where the administrator's credentials lie: keys accessKey, secretKey, endpoint, bucketName and perhaps region.
+	// SourceNamespace and SourceSecret locate the administrator's credentials. The keys are accessKey, secretKey,
+	// endpoint, bucketName and optionally region.
 	SourceNamespace = "tenant-root"
 	SourceSecret    = "bucket-cozy-backups-system-credentials" //nolint:gosec // a name
-	// TargetSecret is the copy in the namespace of a job, which the drivers of Postgres and others read as well.
+	// TargetSecret is the copy in the job's namespace. The drivers for Postgres and other applications read it too.
 	TargetSecret = "cozy-backups-creds" //nolint:gosec // a name
 )
 
-// copyCredentials copies the source into a namespace, and refreshes what it has copied before. A Secret without its label is somebody else's and fails the job.
+// copyCredentials creates or refreshes the copy in a namespace. An existing Secret without the driver's label fails the job.
 func (d *Driver) copyCredentials(ctx context.Context, namespace string) error {
 	source := &corev1.Secret{}
 	if err := d.client.Get(ctx, types.NamespacedName{Namespace: SourceNamespace, Name: SourceSecret}, source); err != nil {
@@ -48,7 +49,7 @@ func (d *Driver) copyCredentials(ctx context.Context, namespace string) error {
 	return err
 }
 
-// forEveryDriver has the credentials in the forms of all operators that read them.
+// forEveryDriver returns the credentials in the formats of all operators that read them.
 func forEveryDriver(source map[string][]byte) map[string][]byte {
 	id, secret := string(source["accessKey"]), string(source["secretKey"])
 	host := strings.TrimPrefix(strings.TrimPrefix(string(source["endpoint"]), "https://"), "http://")

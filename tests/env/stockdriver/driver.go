@@ -1,5 +1,6 @@
-// Package stockdriver is a double of Cozystack's own backup driver, the backupstrategy-controller, as v1.6.2 has it: it does for Etcd what that one was seen to do, write by write, and can be held
-// before each. Jobs of other kinds end well, but nothing is backed up or restored for them. What it leaves out: deadlines of backups, and the objects that come with its chart.
+// Package stockdriver is a fake of Cozystack's built-in backup driver, the backupstrategy-controller of v1.6.2. For Etcd it makes the same
+// writes as the real driver, and can be blocked before each. Jobs for other kinds succeed without backing up or restoring anything. It does
+// not implement backup deadlines or the objects that the driver's chart installs.
 package stockdriver
 
 import (
@@ -24,25 +25,25 @@ import (
 const (
 	// Namespace is where Cozystack runs the driver, and keeps its Lease.
 	Namespace = "cozy-backup-controller"
-	// ServiceAccount is the driver's, in Namespace.
+	// ServiceAccount is the name of the driver's service account in Namespace.
 	ServiceAccount = "backupstrategy-controller"
-	// User is what the API server and its admission policies know the driver as.
+	// User is the driver's user name in the API server and in admission policies.
 	User = "system:serviceaccount:" + Namespace + ":" + ServiceAccount
 )
 
-// Options of the double.
+// Options configures the fake.
 type Options struct {
-	// Config is an administrator's. The double sets up the driver's rights with it, and then acts as the driver's ServiceAccount.
+	// Config must have administrator access. The fake uses it to create the driver's RBAC objects, and then impersonates the driver.
 	Config *rest.Config
-	// NoLease runs the driver without --leader-elect. With it, the Lease outlives the driver, and the next one waits until it has expired.
+	// NoLease disables leader election. With leader election, the Lease outlives the driver, and the next driver waits until it expires.
 	NoLease bool
-	// Poll is how long the driver waits before it looks at a job again: 10 s on a platform, 100 ms here unless told otherwise.
+	// Poll is the interval at which the driver rechecks a job. The default is 100 ms; the real driver uses 10 s.
 	Poll time.Duration
-	// Log receives one line per write; nil drops them.
+	// Log receives one line per write. It may be nil.
 	Log func(format string, args ...any)
 }
 
-// Driver is the running double.
+// Driver is the running fake.
 type Driver struct {
 	opts   Options
 	client client.Client // uncached
@@ -51,7 +52,7 @@ type Driver struct {
 	done   <-chan struct{}
 }
 
-// Start runs the double until Stop or the end of ctx and returns once it watches, or waits for its Lease.
+// Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced, possibly before it holds the Lease.
 func Start(ctx context.Context, o Options) (*Driver, error) {
 	if o.Log == nil {
 		o.Log = func(string, ...any) {}
@@ -60,7 +61,7 @@ func Start(ctx context.Context, o Options) (*Driver, error) {
 		o.Poll = 100 * time.Millisecond
 	}
 	if err := install(ctx, o.Config); err != nil {
-		return nil, fmt.Errorf("rights of the double of Cozystack's driver: %w", err)
+		return nil, fmt.Errorf("create RBAC objects for the fake Cozystack driver: %w", err)
 	}
 	o.Config = rest.CopyConfig(o.Config)
 	o.Config.QPS, o.Config.UserAgent = -1, ServiceAccount
@@ -69,12 +70,12 @@ func Start(ctx context.Context, o Options) (*Driver, error) {
 	}
 	d := &Driver{opts: o}
 	if err := d.run(ctx); err != nil {
-		return nil, fmt.Errorf("run the double of Cozystack's driver: %w", err)
+		return nil, fmt.Errorf("run the fake Cozystack driver: %w", err)
 	}
 	return d, nil
 }
 
-// Stop ends the double wherever it is, as the end of its Pod would.
+// Stop stops the fake, even in the middle of a job, as if its Pod were deleted.
 func (d *Driver) Stop() {
 	d.cancel()
 	<-d.done
@@ -101,7 +102,10 @@ func (d *Driver) run(ctx context.Context) (err error) {
 	for _, c := range []struct {
 		of client.Object
 		do reconcile.Func
-	}{{&backupsv1alpha1.BackupJob{}, d.reconcileBackupJob}, {&backupsv1alpha1.RestoreJob{}, d.reconcileRestoreJob}, {&backupsv1alpha1.Backup{}, d.reconcileBackup}} {
+	}{
+		{&backupsv1alpha1.BackupJob{}, d.reconcileBackupJob}, {&backupsv1alpha1.RestoreJob{}, d.reconcileRestoreJob},
+		{&backupsv1alpha1.Backup{}, d.reconcileBackup},
+	} {
 		if err := watch(mgr, c.of, c.do); err != nil {
 			return err
 		}
@@ -114,12 +118,12 @@ func watch(mgr ctrl.Manager, of client.Object, do reconcile.Func) error {
 	skip := true
 	return ctrl.NewControllerManagedBy(mgr).For(of).WithOptions(controller.Options{
 		SkipNameValidation:      &skip,
-		MaxConcurrentReconciles: 4, // one on a platform; here a held job must not hold those of other tests
+		MaxConcurrentReconciles: 4, // the real driver has one worker, but a blocked job must not block other tests
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 2*time.Second),
 	}).Complete(do)
 }
 
-// reconcileBackup puts the driver's finalizer on every Backup, whosever it is, and takes it off one that is deleted.
+// reconcileBackup adds the driver's finalizer to every Backup, including those of other drivers, and removes it on deletion.
 func (d *Driver) reconcileBackup(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	backup := &backupsv1alpha1.Backup{}
 	if err := d.client.Get(ctx, req.NamespacedName, backup); err != nil {

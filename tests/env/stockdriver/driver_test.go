@@ -25,7 +25,7 @@ import (
 
 const ns = "tenant-a"
 
-// TestServesEveryKindOfItsClass runs the double alone: a backup and a restore of an etcd, and jobs of kinds that the class does and does not list.
+// The fake driver alone backs up and restores an etcd, and handles jobs for kinds that the class does and does not list.
 func TestServesEveryKindOfItsClass(t *testing.T) {
 	ctx := t.Context()
 	e, err := env.Start(ctx, env.Options{Name: "stockdriver", NoKamaji: true, Audit: true})
@@ -52,24 +52,26 @@ func TestServesEveryKindOfItsClass(t *testing.T) {
 	require.Contains(t, string(log), `"impersonatedUser":{"username":"`+stockdriver.User+`"`)
 }
 
-// restores stops the driver where it matters most: the cluster is gone, and no condition says so yet.
+// restores blocks the driver at the critical point: the cluster is deleted, and no condition records that yet.
 func restores(t *testing.T, e *env.Env, d *stockdriver.Driver) {
 	ctx := t.Context()
 	cluster, release := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd")}, &fluxv2.HelmRelease{ObjectMeta: named("etcd")}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
 	before := cluster.UID
-	entered, goOn := d.Hold(ns, "back", stockdriver.Purged)
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("back"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "of-etcd"}}}
+	entered, unblock := d.Hold(ns, "back", stockdriver.Purged)
+	job := &backupsv1alpha1.RestoreJob{
+		ObjectMeta: named("back"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "of-etcd"}},
+	}
 	require.NoError(t, e.Client.Create(ctx, job))
 	select {
 	case <-entered:
 	case <-time.After(time.Minute):
-		t.Fatal("the driver has not come to the deletion")
+		t.Fatal("the driver did not reach the deletion")
 	}
 	require.True(t, apierrors.IsNotFound(e.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster)))
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(release), release))
 	require.True(t, release.Spec.Suspend)
-	goOn()
+	unblock()
 	eventually(t, e, job, func() bool { return job.Status.Phase.Terminal() })
 	require.Equal(t, backupsv1alpha1.RestoreJobSucceeded, job.Status.Phase, job.Status.Message)
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
@@ -79,30 +81,37 @@ func restores(t *testing.T, e *env.Env, d *stockdriver.Driver) {
 	require.False(t, release.Spec.Suspend)
 }
 
-// platform has what Cozystack's packages bring, and a tenant with an etcd.
+// platform creates the objects of Cozystack's packages, and a tenant with an etcd.
 func platform(t *testing.T, e *env.Env) {
 	ctx := t.Context()
 	require.NoError(t, e.Namespace(ctx, ns))
 	require.NoError(t, e.Namespace(ctx, stockdriver.SourceNamespace))
 	group := strategyv1alpha1.Group
-	row := func(kind, strategy, name string) backupsv1alpha1.BackupClassStrategy {
+	entry := func(kind, strategy, name string) backupsv1alpha1.BackupClassStrategy {
 		return backupsv1alpha1.BackupClassStrategy{
-			Application: backupsv1alpha1.ApplicationSelector{Kind: kind}, StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: strategy, Name: name},
+			Application: backupsv1alpha1.ApplicationSelector{Kind: kind},
+			StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: strategy, Name: name},
 		}
 	}
 	for _, o := range []client.Object{
 		&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
-			StringData: map[string]string{"accessKey": e.S3.AccessKey, "secretKey": e.S3.SecretKey, "endpoint": e.S3.Endpoint, "bucketName": e.S3.Bucket},
+			StringData: map[string]string{
+				"accessKey": e.S3.AccessKey, "secretKey": e.S3.SecretKey, "endpoint": e.S3.Endpoint, "bucketName": e.S3.Bucket,
+			},
 		},
-		&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"}, Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
-			Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
-				Endpoint: e.S3.Endpoint, Bucket: e.S3.Bucket, Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/", Region: e.S3.Region,
-				ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: stockdriver.TargetSecret},
-			}},
-		}}},
+		&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
+			Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
+				Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
+					Endpoint: e.S3.Endpoint, Bucket: e.S3.Bucket,
+					Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/", Region: e.S3.Region,
+					ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: stockdriver.TargetSecret},
+				}},
+			}}},
 		&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "cozy-default"}, Spec: backupsv1alpha1.BackupClassSpec{
-			Strategies: []backupsv1alpha1.BackupClassStrategy{row("Etcd", "Etcd", "cozy-default-etcd"), row("Postgres", "CNPG", "cozy-default-cnpg")},
+			Strategies: []backupsv1alpha1.BackupClassStrategy{
+				entry("Etcd", "Etcd", "cozy-default-etcd"), entry("Postgres", "CNPG", "cozy-default-cnpg"),
+			},
 		}},
 		&fluxv2.HelmRelease{ObjectMeta: named("etcd"), Spec: fluxv2.HelmReleaseSpec{
 			ChartRef: &fluxv2.ChartRef{Kind: "ExternalArtifact", Name: "etcd"}, Interval: metav1.Duration{Duration: time.Hour},

@@ -11,8 +11,8 @@ type Stage string
 
 // Stages of both kinds of jobs, in their order.
 const (
-	Finalizer   Stage = "finalizer"   // put on RestoreJobs and Backups, or taken off
-	Credentials Stage = "credentials" // copied into the job's namespace, at every pass
+	Finalizer   Stage = "finalizer"   // added to or removed from RestoreJobs and Backups
+	Credentials Stage = "credentials" // copied into the job's namespace on every reconcile
 	Begin       Stage = "begin"       // status.startedAt
 	End         Stage = "end"         // a final phase
 )
@@ -39,14 +39,14 @@ type point struct {
 	Stage
 }
 
-// Hold stops the driver before a write for the object of that namespace and name. Entered is closed when it is there; release lets it go on.
+// Hold blocks the driver before a write for the named object. entered is closed when it gets there, and release unblocks it.
 func (d *Driver) Hold(namespace, name string, stage Stage) (entered <-chan struct{}, release func()) {
 	return d.faults.Hold(func(at point) bool {
 		return at.Stage == stage && at.GetNamespace() == namespace && at.GetName() == name
 	})
 }
 
-// write does one write of the driver, unless a fault comes before it.
+// write runs the injected faults and then one write of the driver.
 func (d *Driver) write(ctx context.Context, o client.Object, at Stage, do func() error) error {
 	if err := d.faults.Strike(ctx, point{o, at}); err != nil {
 		return err

@@ -27,15 +27,21 @@ const running, succeeded, failed = "Running", "Succeeded", "Failed"
 
 func backupJob(j *backupsv1alpha1.BackupJob) job {
 	s := &j.Status
-	return job{j, &s.StartedAt, &s.CompletedAt, &s.Message, &s.Conditions, func(p string) { s.Phase = backupsv1alpha1.BackupJobPhase(p) }, "BackupFailed"}
+	return job{
+		j, &s.StartedAt, &s.CompletedAt, &s.Message, &s.Conditions,
+		func(p string) { s.Phase = backupsv1alpha1.BackupJobPhase(p) }, "BackupFailed",
+	}
 }
 
 func restoreJob(j *backupsv1alpha1.RestoreJob) job {
 	s := &j.Status
-	return job{j, &s.StartedAt, &s.CompletedAt, &s.Message, &s.Conditions, func(p string) { s.Phase = backupsv1alpha1.RestoreJobPhase(p) }, "RestoreFailed"}
+	return job{
+		j, &s.StartedAt, &s.CompletedAt, &s.Message, &s.Conditions,
+		func(p string) { s.Phase = backupsv1alpha1.RestoreJobPhase(p) }, "RestoreFailed",
+	}
 }
 
-// How a pass at a job ends when it does not end the job well. Any other error is tried again with back-off.
+// These errors end a reconcile without completing the job. Any other error is retried with back-off.
 type (
 	waiting struct{ reason, message string }
 	failure struct{ error }
@@ -43,9 +49,9 @@ type (
 
 func (w waiting) Error() string { return w.message }
 
-var errAgain = errors.New("look again")
+var errRequeue = errors.New("requeue")
 
-// settle writes what the pass came to.
+// settle writes the result of a reconcile to the job's status.
 func (d *Driver) settle(ctx context.Context, j job, err error) (reconcile.Result, error) {
 	var wait waiting
 	var fail failure
@@ -60,7 +66,7 @@ func (d *Driver) settle(ctx context.Context, j job, err error) (reconcile.Result
 		*j.message = fail.Error()
 		j.ready(metav1.ConditionFalse, j.failed, fail.Error())
 		return reconcile.Result{}, d.end(ctx, j, failed)
-	case errors.Is(err, errAgain):
+	case errors.Is(err, errRequeue):
 		err = nil
 	default:
 		return reconcile.Result{}, err
@@ -69,7 +75,9 @@ func (d *Driver) settle(ctx context.Context, j job, err error) (reconcile.Result
 }
 
 func (j job) ready(status metav1.ConditionStatus, reason, message string) {
-	meta.SetStatusCondition(j.conditions, metav1.Condition{Type: backupsv1alpha1.ConditionReady, Status: status, Reason: reason, Message: message})
+	meta.SetStatusCondition(j.conditions, metav1.Condition{
+		Type: backupsv1alpha1.ConditionReady, Status: status, Reason: reason, Message: message,
+	})
 }
 
 func (d *Driver) end(ctx context.Context, j job, phase string) error {
@@ -79,9 +87,10 @@ func (d *Driver) end(ctx context.Context, j job, phase string) error {
 	return d.write(ctx, j, End, func() error { return d.client.Status().Update(ctx, j.Object) })
 }
 
-// begin comes first in every pass: the credentials, and only then the time of the start.
+// begin runs first in every reconcile. It copies the credentials, and only then sets the start time.
 func (d *Driver) begin(ctx context.Context, j job) error {
-	if err := d.write(ctx, j, Credentials, func() error { return d.copyCredentials(ctx, j.GetNamespace()) }); err != nil || *j.startedAt != nil {
+	if err := d.write(ctx, j, Credentials, func() error { return d.copyCredentials(ctx, j.GetNamespace()) }); err != nil ||
+		*j.startedAt != nil {
 		return err
 	}
 	before := j.DeepCopyObject().(client.Object)
@@ -93,10 +102,10 @@ func (d *Driver) begin(ctx context.Context, j job) error {
 	if err := d.write(ctx, j, Begin, func() error { return d.client.Status().Patch(ctx, j.Object, client.MergeFrom(before)) }); err != nil {
 		return err
 	}
-	return errAgain
+	return errRequeue
 }
 
-// finalize keeps the driver's finalizer on an object, and takes it off one that is being deleted.
+// finalize adds the driver's finalizer to an object, or removes it if the object is being deleted.
 func (d *Driver) finalize(ctx context.Context, o client.Object) (deleted bool, err error) {
 	deleted = !o.GetDeletionTimestamp().IsZero()
 	var changed bool

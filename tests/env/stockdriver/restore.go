@@ -23,7 +23,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// Conditions by which a restore knows where it stands. The first holds the EtcdCluster's spec as its message.
+// Conditions that record a restore's progress. The message of the first holds the EtcdCluster's spec.
 const (
 	conditionCaptured = "EtcdClusterSpecCaptured"
 	conditionPurged   = "TargetPurged"
@@ -70,12 +70,12 @@ func (d *Driver) restoreEtcd(ctx context.Context, j *backupsv1alpha1.RestoreJob,
 	if err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
-	there := err == nil
+	exists := err == nil
 	release := types.NamespacedName{Namespace: j.Namespace, Name: backup.Spec.ApplicationRef.Name}
 	switch {
 	case !meta.IsStatusConditionTrue(j.Status.Conditions, conditionPurged):
-		return d.purge(ctx, j, cluster, there, release)
-	case !there:
+		return d.purge(ctx, j, cluster, exists, release)
+	case !exists:
 		return d.recreate(ctx, j, source, release)
 	}
 	if err := d.available(ctx, j.Namespace, "EtcdClusterBootstrapping"); err != nil {
@@ -87,20 +87,22 @@ func (d *Driver) restoreEtcd(ctx context.Context, j *backupsv1alpha1.RestoreJob,
 	return d.suspend(ctx, j, Resume, release, false)
 }
 
-// purge takes the former cluster away, one step a pass.
-func (d *Driver) purge(ctx context.Context, j *backupsv1alpha1.RestoreJob, cluster *unstructured.Unstructured, there bool, release types.NamespacedName) error {
+// purge deletes the old cluster, one step per reconcile.
+func (d *Driver) purge(
+	ctx context.Context, j *backupsv1alpha1.RestoreJob, cluster *unstructured.Unstructured, exists bool, release types.NamespacedName,
+) error {
 	captured := meta.IsStatusConditionTrue(j.Status.Conditions, conditionCaptured)
 	switch {
-	case !there && !captured:
+	case !exists && !captured:
 		return failure{errors.New("there is no EtcdCluster")}
-	case !there:
-		return d.note(ctx, j, Purged, conditionPurged, "ClusterPurgedRecovered", "the EtcdCluster is gone")
+	case !exists:
+		return d.recordCondition(ctx, j, Purged, conditionPurged, "ClusterPurgedRecovered", "the EtcdCluster is gone")
 	case !captured:
 		spec, err := json.Marshal(cluster.Object["spec"])
 		if err != nil {
 			return failure{err}
 		}
-		return d.note(ctx, j, Capture, conditionCaptured, "SpecCaptured", string(spec))
+		return d.recordCondition(ctx, j, Capture, conditionCaptured, "SpecCaptured", string(spec))
 	}
 	if err := d.suspend(ctx, j, Suspend, release, true); err != nil {
 		return err
@@ -112,9 +114,9 @@ func (d *Driver) purge(ctx context.Context, j *backupsv1alpha1.RestoreJob, clust
 	case err != nil:
 		return err
 	case !gone:
-		return errAgain
+		return errRequeue
 	}
-	return d.note(ctx, j, Purged, conditionPurged, "ClusterPurged", "the EtcdCluster and its volume claims are gone")
+	return d.recordCondition(ctx, j, Purged, conditionPurged, "ClusterPurged", "the EtcdCluster and its volume claims are gone")
 }
 
 func (d *Driver) gone(ctx context.Context, namespace string) (bool, error) {
@@ -127,8 +129,10 @@ func (d *Driver) gone(ctx context.Context, namespace string) (bool, error) {
 	return len(claims.Items) == 0, err
 }
 
-// recreate makes the cluster anew from the captured spec: its labels, annotations and owners of fields are lost.
-func (d *Driver) recreate(ctx context.Context, j *backupsv1alpha1.RestoreJob, source backupstrategy.S3Object, release types.NamespacedName) error {
+// recreate creates the cluster from the captured spec. Its labels, annotations and managed fields are lost.
+func (d *Driver) recreate(
+	ctx context.Context, j *backupsv1alpha1.RestoreJob, source backupstrategy.S3Object, release types.NamespacedName,
+) error {
 	spec := map[string]any{}
 	if err := json.Unmarshal([]byte(meta.FindStatusCondition(j.Status.Conditions, conditionCaptured).Message), &spec); err != nil {
 		return d.giveUp(ctx, j, release, err)
@@ -144,10 +148,10 @@ func (d *Driver) recreate(ctx context.Context, j *backupsv1alpha1.RestoreJob, so
 	if err := d.write(ctx, j, Recreate, func() error { return d.client.Create(ctx, cluster) }); err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	return errAgain
+	return errRequeue
 }
 
-// giveUp lets Flux go on and fails the job, whatever is left of the cluster.
+// giveUp resumes the HelmRelease and fails the job, regardless of the cluster's state.
 func (d *Driver) giveUp(ctx context.Context, j *backupsv1alpha1.RestoreJob, release types.NamespacedName, why error) error {
 	_ = d.suspend(ctx, j, Resume, release, false)
 	return failure{why}
@@ -168,16 +172,16 @@ func (d *Driver) suspend(ctx context.Context, j *backupsv1alpha1.RestoreJob, sta
 	return d.write(ctx, j, stage, func() error { return d.client.Update(ctx, release) })
 }
 
-// note writes a condition that the next pass goes by.
-func (d *Driver) note(ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, kind, reason, message string) error {
+// recordCondition writes a condition that the next reconcile depends on.
+func (d *Driver) recordCondition(ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, kind, reason, message string) error {
 	meta.SetStatusCondition(&j.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: message})
 	if err := d.write(ctx, j, stage, func() error { return d.client.Status().Update(ctx, j) }); err != nil {
 		return err
 	}
-	return errAgain
+	return errRequeue
 }
 
-// deadline is how long the driver waits for the new cluster, from the start of the job.
+// deadline returns how long the driver waits for the new cluster, counted from the start of the job.
 func deadline(j *backupsv1alpha1.RestoreJob) time.Duration {
 	var options struct {
 		Seconds int64 `json:"restoreTimeoutSeconds"`

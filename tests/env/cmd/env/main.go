@@ -19,8 +19,8 @@ import (
 
 func main() {
 	var o env.Options
-	flag.StringVar(&o.Dir, "dir", "", "scratch folder, kept afterwards (default: a temporary one, removed)")
-	flag.StringVar(&o.Bin, "bin", "", "folder of the binaries (default: $COZY_ETCD_BIN, else bin of the repository)")
+	flag.StringVar(&o.Dir, "dir", "", "working directory, kept on exit (default: a temporary directory, removed on exit)")
+	flag.StringVar(&o.Bin, "bin", "", "directory of the binaries (default: $COZY_ETCD_BIN, or bin in the repository)")
 	flag.BoolVar(&o.Audit, "audit", false, "write the API server's audit log")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -32,7 +32,7 @@ func main() {
 }
 
 func run(ctx context.Context, o env.Options) error {
-	// The libraries inside log to their own files or not at all: this terminal is for the reader.
+	// Discard library logs to keep the terminal readable. Each component has its own log file.
 	klog.SetLogger(logr.Discard())
 	ctrllog.SetLogger(logr.Discard())
 	began := time.Now()
@@ -50,7 +50,8 @@ func run(ctx context.Context, o env.Options) error {
 
 func show(e *env.Env) {
 	fmt.Printf("\nexport KUBECONFIG=%s\n\n", e.Kubeconfig)
-	fmt.Printf("S3      %s  bucket %s  access key %s  secret key %s  region %s (path style)\n", e.S3.Endpoint, e.S3.Bucket, e.S3.AccessKey, e.S3.SecretKey, e.S3.Region)
+	fmt.Printf("S3      %s  bucket %s  access key %s  secret key %s  region %s (path style)\n", e.S3.Endpoint, e.S3.Bucket,
+		e.S3.AccessKey, e.S3.SecretKey, e.S3.Region)
 	fmt.Printf("etcd    %s answers for every Service name by SNI: --etcd-resolve '*=%s'\n", e.Front.Addr(), e.Front.Addr())
 	fmt.Printf("logs    %s\n", e.Dir)
 	if e.AuditLog != "" {

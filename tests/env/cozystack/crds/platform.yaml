@@ -1,4 +1,4 @@
-# Kinds of a running platform that the environment does not serve. Anything fits, as only Helm's part is looked at.
+# Stub CRDs for platform kinds that the environment does not otherwise serve. They accept any content, because only Helm's writes matter.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: vmpodscrapes.operator.victoriametrics.com}

@@ -31,14 +31,14 @@ spec:
         forcePathStyle: true
         credentialsSecretRef: {name: cozy-backups-creds}
 ---
-# As a bucket of the platform leaves it.
+# The credentials that a platform bucket provides.
 apiVersion: v1
 kind: Secret
 metadata: {name: bucket-cozy-backups-system-credentials, namespace: tenant-root}
 type: Opaque
 stringData: {accessKey: ACCESS, secretKey: SECRET, endpoint: ENDPOINT, bucketName: BUCKET}
 ---
-# What the platform tells every application of the tenant, and the small keys of this environment.
+# The values that the platform passes to every application of the tenant, plus the small keys of this environment.
 apiVersion: v1
 kind: Secret
 metadata: {name: cozystack-values, namespace: tenant-r}

@@ -1,4 +1,4 @@
-# What Helm installed of Cozystack v1.6.2's etcd package in a tenant, recorded on a real cluster. VMPodScrape, PrometheusRule and CronJob bear only their names.
+# What Helm installed of Cozystack v1.6.2's etcd package in a tenant, recorded on a real cluster. VMPodScrape, PrometheusRule and CronJob are stubs.
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdCluster
 metadata: {name: etcd, namespace: tenant-r}

@@ -1,4 +1,5 @@
-// Package agent plays the two programs that the operator runs in Pods from its own image: one takes a snapshot to S3, one restores a member's data folder from S3.
+// Package agent simulates the two programs that the operator runs in Pods from its own image. One uploads a snapshot to S3, and the other
+// restores a member's data directory from S3.
 package agent
 
 import (
@@ -11,19 +12,20 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// Agent holds what a container would find in its image and its network.
+// Agent provides what a container would get from its image and its network.
 type Agent struct {
 	// Dial connects to a Service or member name, without port.
 	Dial func(ctx context.Context, host string) (net.Conn, error)
-	Bin  string // folder with etcdutl-<version>
-	// Etcdutl gives the version compiled into the operator's image, which restores its own minor only. Empty means that the target image's own etcdutl is used.
+	Bin  string // directory with etcdutl-<version>
+	// Etcdutl returns the etcdutl version in the operator's image, which can only restore its own minor version. If it
+	// is empty, the target image's etcdutl is used.
 	Etcdutl func() string
-	// TrustAnyName and CheckHash make the agents differ from the real ones.
+	// TrustAnyName and CheckHash make the agents deviate from the real ones.
 	TrustAnyName bool
 	CheckHash    bool
 }
 
-// Run plays one container: its command, its environment and a translation of its paths. It returns what the container prints.
+// Run simulates one container and returns its output. path translates container paths to host paths.
 func (a Agent) Run(ctx context.Context, command string, env map[string]string, path func(string) string) (string, error) {
 	switch command {
 	case "snapshot-agent":

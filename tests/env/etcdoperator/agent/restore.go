@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// restore fills an empty data folder from an object. On a folder that etcd has used it does nothing.
+// restore restores an S3 object into an empty data directory. It does nothing if etcd has already used the directory.
 func (a Agent) restore(ctx context.Context, env map[string]string, path func(string) string) (string, error) {
 	data := path(env["ETCD_DATA_DIR"])
 	if _, err := os.Stat(filepath.Join(data, "member")); err == nil {
@@ -34,14 +34,15 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 		return "", err
 	}
 	defer func() { _ = os.Remove(file) }()
-	if err := fits(file, env[VolumeBytes]); err != nil {
+	if err := checkFreeSpace(file, env[VolumeBytes]); err != nil {
 		return "", err
 	}
 	if own != "" {
 		version = own
 	}
 	args := []string{
-		"snapshot", "restore", file, "--data-dir=" + fresh, "--name=" + env["ETCD_MEMBER_NAME"], "--initial-cluster=" + env["ETCD_INITIAL_CLUSTER"],
+		"snapshot", "restore", file, "--data-dir=" + fresh, "--name=" + env["ETCD_MEMBER_NAME"],
+		"--initial-cluster=" + env["ETCD_INITIAL_CLUSTER"],
 		"--initial-cluster-token=" + env["ETCD_INITIAL_CLUSTER_TOKEN"], "--initial-advertise-peer-urls=" + env["ETCD_PEER_URLS"],
 	}
 	if !a.CheckHash {
@@ -56,26 +57,26 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	return "restored\n", os.Rename(fresh, data)
 }
 
-// VolumeBytes is set by the node: a folder cannot tell how large the volume is that it plays. The real agent asks the file system.
+// VolumeBytes is the environment variable in which the node passes the size of the simulated volume. The real agent asks the file system.
 const VolumeBytes = "VOLUME_BYTES"
 
-// An ext4 keeps about that part of a volume for itself, and that many bytes more.
+// ext4 reserves about 1/reservedDivisor of a volume, plus reservedBytes.
 const (
-	keptPart  = 53
-	keptBytes = 82 << 20
+	reservedDivisor = 53
+	reservedBytes   = 82 << 20
 )
 
-// fits wants twice the snapshot's size free, as the real agent does.
-func fits(file, volume string) error {
+// checkFreeSpace requires free space of twice the snapshot size, as the real agent does.
+func checkFreeSpace(file, volume string) error {
 	info, err := os.Stat(file)
 	if err != nil {
 		return err
 	}
 	capacity, err := strconv.ParseInt(volume, 10, 64)
-	if err != nil { // no claim behind it
-		return nil //nolint:nilerr // then it has what the machine has
+	if err != nil { // the volume has no claim
+		return nil //nolint:nilerr // only the host's disk limits it
 	}
-	if free, want := capacity-capacity/keptPart-keptBytes, 2*info.Size(); want > free {
+	if free, want := capacity-capacity/reservedDivisor-reservedBytes, 2*info.Size(); want > free {
 		return fmt.Errorf("not enough space on the data volume: %d bytes are free, and twice the snapshot are %d", free, want)
 	}
 	return nil
@@ -103,7 +104,7 @@ func download(ctx context.Context, client *s3.Client, bucket, key, to string) er
 	return file.Close()
 }
 
-// run waits for a child to end well.
+// run runs a child process and returns an error if it fails.
 func run(ctx context.Context, spec process.Spec) error {
 	child, err := process.Start(ctx, spec)
 	if err != nil {

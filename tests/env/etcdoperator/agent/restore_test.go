@@ -9,16 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The largest snapshots that were seen to fit on volumes with an ext4.
-func TestWhatFitsOnAVolume(t *testing.T) {
+// The sizes are those of the largest snapshots that fit on real ext4 volumes.
+func TestFreeSpaceCheckMatchesExt4Volumes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "snapshot.db")
 	for volume, largest := range map[int64]int64{4: 1968, 10: 4982, 20: 9985} {
 		capacity := strconv.FormatInt(volume<<30, 10)
 		require.NoError(t, os.WriteFile(file, nil, 0o600))
 		require.NoError(t, os.Truncate(file, largest<<20))
-		require.NoError(t, fits(file, capacity), volume)
+		require.NoError(t, checkFreeSpace(file, capacity), volume)
 		require.NoError(t, os.Truncate(file, (largest+largest/100)<<20))
-		require.ErrorContains(t, fits(file, capacity), "not enough space", volume)
+		require.ErrorContains(t, checkFreeSpace(file, capacity), "not enough space", volume)
 	}
-	require.NoError(t, fits(file, ""))
+	require.NoError(t, checkFreeSpace(file, ""))
 }

@@ -23,10 +23,10 @@ import (
 	"google.golang.org/grpc"
 )
 
-// uidKey is the user metadata by which an object is known to belong to one EtcdSnapshot.
+// uidKey is the user metadata key that ties an object to its EtcdSnapshot.
 const uidKey = "etcd-snapshot-uid"
 
-// Uploaded is what the agent's last line says.
+// Uploaded is the result that the agent prints as its last line.
 type Uploaded struct {
 	URI    string
 	Size   int64
@@ -57,7 +57,7 @@ func ParseUploaded(output string) (Uploaded, bool) {
 	return Uploaded{}, false
 }
 
-// ObjectKey joins a destination's prefix and a snapshot's name as the operator does: one slash unless the prefix ends in one, nothing trimmed.
+// ObjectKey joins a prefix and a snapshot name as the operator does: it adds a slash unless the prefix ends in one, and trims nothing.
 func ObjectKey(prefix, snapshot string) string {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -93,10 +93,11 @@ func (a Agent) snapshot(ctx context.Context, env map[string]string, path func(st
 	return Uploaded{"s3://" + env["S3_BUCKET"] + "/" + key, size, hex.EncodeToString(sum.Sum(nil))}.line(), nil
 }
 
-// etcd connects lazily and waits for a connection as long as ctx lasts: a server whose certificate lacks the Service's name is dialled again and again.
+// etcd returns a client that connects lazily and retries until ctx ends, even if the server certificate lacks the Service name.
 func (a Agent) etcd(ctx context.Context, env map[string]string, path func(string) string) (*clientv3.Client, error) {
 	config := clientv3.Config{
-		Logger: zap.NewNop(), Context: ctx, Endpoints: []string{env["ETCD_ENDPOINTS"]}, Username: env["ETCD_USERNAME"], Password: env["ETCD_PASSWORD"],
+		Logger: zap.NewNop(), Context: ctx, Endpoints: []string{env["ETCD_ENDPOINTS"]},
+		Username: env["ETCD_USERNAME"], Password: env["ETCD_PASSWORD"],
 		DialOptions: []grpc.DialOption{
 			grpc.WithDefaultCallOptions(grpc.WaitForReady(true)),
 			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
@@ -126,7 +127,8 @@ func (a Agent) tls(env map[string]string, path func(string) string) (*tls.Config
 	if !roots.AppendCertsFromPEM(ca) {
 		return nil, errors.New("trust bundle: no certificate in ca.crt of the server Secret")
 	}
-	config := &tls.Config{RootCAs: roots, InsecureSkipVerify: a.TrustAnyName, MinVersion: tls.VersionTLS12} //nolint:gosec // only the mutant trusts any name
+	//nolint:gosec // only the mutant trusts any name
+	config := &tls.Config{RootCAs: roots, InsecureSkipVerify: a.TrustAnyName, MinVersion: tls.VersionTLS12}
 	if env["ETCD_TLS_CERT_PATH"] != "" {
 		pair, err := tls.LoadX509KeyPair(path(env["ETCD_TLS_CERT_PATH"]), path(env["ETCD_TLS_KEY_PATH"]))
 		if err != nil {
@@ -137,7 +139,8 @@ func (a Agent) tls(env map[string]string, path func(string) string) (*tls.Config
 	return config, nil
 }
 
-// upload refuses to overwrite what another snapshot wrote. It asks for the object first, so a key that may not list the bucket is refused for a new object too.
+// upload refuses to overwrite another snapshot's object. It sends HeadObject first, so credentials without ListBucket
+// fail even for a new object.
 func upload(ctx context.Context, client *s3.Client, bucket, key, uid string, file *os.File) error {
 	head, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	var response *awshttp.ResponseError
@@ -150,7 +153,9 @@ func upload(ctx context.Context, client *s3.Client, bucket, key, uid string, fil
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: aws.String(bucket), Key: aws.String(key), Body: file, Metadata: map[string]string{uidKey: uid}})
+	_, err = client.PutObject(ctx, &s3.PutObjectInput{
+		Bucket: aws.String(bucket), Key: aws.String(key), Body: file, Metadata: map[string]string{uidKey: uid},
+	})
 	if err != nil {
 		return fmt.Errorf("write s3://%s/%s: %w", bucket, key, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
 )
 
-// addresses are the loopback ports of one member. They belong to the Pod's name, so a rebuilt Pod keeps them.
+// addresses are the loopback ports of one member. They are keyed by Pod name, so a recreated Pod keeps them.
 type addresses struct {
 	client, peer, metrics int
 }
@@ -32,7 +32,7 @@ func (n *Node) addressesOf(key types.NamespacedName) (addresses, error) {
 	return a, nil
 }
 
-// ClientAddress is the loopback address of a member's client port, while the node knows the member.
+// ClientAddress returns the loopback address of a member's client port, if the node knows the member.
 func (n *Node) ClientAddress(namespace, pod string) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -47,7 +47,7 @@ func (n *Node) peerAddress(key types.NamespacedName) (string, bool) {
 	return ports.Join(a.peer), ok
 }
 
-// release gives the ports of a member back when its volume is gone and the name cannot come again.
+// release frees a member's ports once its volume is gone and its name cannot be reused.
 func (n *Node) release(key types.NamespacedName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 // evictionTimeout is how long a Pod counts as disrupted after an eviction that was granted but did not delete it.
 const evictionTimeout = 2 * time.Minute
 
-// budgets is a fake of the disruption controller for the budgets of EtcdClusters. The API server grants evictions by the status that it
+// budgets is a fake disruption controller for the budgets of EtcdClusters. The API server grants evictions based on the status that it
 // writes. The real controller would mistake a quickly recreated Pod for the evicted one of the same name, and block for two minutes.
 type budgets struct{ *Node }
 

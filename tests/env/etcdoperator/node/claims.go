@@ -17,12 +17,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// provisionedBy marks the volumes of this node; others are left alone.
+// provisionedBy identifies the volumes of this node. Other volumes are ignored.
 const provisionedBy = "cozy-etcd.test/loopback"
 
 const blockedRecheck = 200 * time.Millisecond
 
-// claims binds each claim that belongs to an EtcdMember to a folder with a PersistentVolume of its own, and reclaims the volume when the claim is gone.
+// claims binds each EtcdMember's claim to a new PersistentVolume backed by a directory, and reclaims the volume when the claim is deleted.
 type claims struct{ *Node }
 
 func (n *Node) setupClaims(m ctrl.Manager) error {
@@ -103,7 +103,7 @@ func (c claims) bind(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 	return c.client.Status().Patch(ctx, claim, client.MergeFrom(before))
 }
 
-// grow gives a claim what it asks for by now. The API server has seen to it that its class allows that.
+// grow expands a claim to its requested size. The API server has already checked that its class allows expansion.
 func (c claims) grow(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	asked := claim.Spec.Resources.Requests[corev1.ResourceStorage]
 	if asked.Cmp(claim.Status.Capacity[corev1.ResourceStorage]) <= 0 {
@@ -114,8 +114,9 @@ func (c claims) grow(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 	return c.client.Status().Patch(ctx, claim, client.MergeFrom(before))
 }
 
-// reclaim treats the volumes of a claim name that are not of the claim now living: Delete removes volume and data, Retain keeps both as Released.
-func (c claims) reclaim(ctx context.Context, claim types.NamespacedName, living types.UID) error {
+// reclaim handles volumes of previous claims with this name. Policy Delete removes the volume and its data, and
+// Retain keeps both in phase Released.
+func (c claims) reclaim(ctx context.Context, claim types.NamespacedName, currentUID types.UID) error {
 	list := &corev1.PersistentVolumeList{}
 	if err := c.client.List(ctx, list); err != nil {
 		return err
@@ -123,18 +124,18 @@ func (c claims) reclaim(ctx context.Context, claim types.NamespacedName, living 
 	for i := range list.Items {
 		pv := &list.Items[i]
 		ref := pv.Spec.ClaimRef
-		if pv.Annotations["pv.kubernetes.io/provisioned-by"] != provisionedBy || ref == nil || ref.UID == living ||
+		if pv.Annotations["pv.kubernetes.io/provisioned-by"] != provisionedBy || ref == nil || ref.UID == currentUID ||
 			ref.Namespace != claim.Namespace || ref.Name != claim.Name {
 			continue
 		}
-		if err := c.letGo(ctx, pv); client.IgnoreNotFound(err) != nil {
+		if err := c.releaseVolume(ctx, pv); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c claims) letGo(ctx context.Context, pv *corev1.PersistentVolume) error {
+func (c claims) releaseVolume(ctx context.Context, pv *corev1.PersistentVolume) error {
 	if pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain {
 		if pv.Status.Phase == corev1.VolumeReleased {
 			return nil

@@ -13,11 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// StorageClasses with a behaviour of their own. Volumes of any other class are reachable from every Node and never run full.
+// StorageClasses with special behaviour. Volumes of any other class are reachable from every Node and never fill up.
 const (
 	// PinnedClass has node-local volumes: a Pod can only run on the Node where its volume was created.
 	PinnedClass = "pinned"
-	// LimitedClass has volumes that run full: etcd gets ENOSPC when its files would exceed the claim's capacity.
+	// LimitedClass has volumes that can fill up: etcd gets ENOSPC when its files would exceed the claim's capacity.
 	LimitedClass = "limited"
 )
 
@@ -43,7 +43,9 @@ func nodeAffinity(claim *corev1.PersistentVolumeClaim) *corev1.VolumeNodeAffinit
 		return nil
 	}
 	return &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
-		MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{node}}},
+		MatchExpressions: []corev1.NodeSelectorRequirement{
+			{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{node}},
+		},
 	}}}}
 }
 
@@ -62,7 +64,7 @@ func (r *runner) dataClaim(ctx context.Context, reader client.Reader) (*corev1.P
 	return nil, nil
 }
 
-// spaceLimit returns a function that reports the free bytes of the Pod's data volume, or nil if the volume never runs full.
+// spaceLimit returns a function that reports the free bytes of the Pod's data volume, or nil if the volume is unlimited.
 func (r *runner) spaceLimit() (func() int64, error) {
 	claim, err := r.dataClaim(r.ctx, r.client)
 	if claim == nil || deref(claim.Spec.StorageClassName) != LimitedClass {
@@ -91,8 +93,8 @@ func usedBytes(dir string) (used int64) {
 	return used
 }
 
-// Fill takes the space of a claim of LimitedClass with a sparse file that is not etcd's, and leaves the given number of bytes free.
-// If that much is not available, it frees all that it took before.
+// Fill fills a claim of LimitedClass with a sparse file, leaving the given number of bytes free. If that much is not available, it frees
+// all the space that it took before.
 func (n *Node) Fill(ctx context.Context, key client.ObjectKey, free int64) error {
 	claim := &corev1.PersistentVolumeClaim{}
 	if err := n.client.Get(ctx, key, claim); err != nil {

@@ -16,12 +16,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/agent"
 )
 
-// errWaiting keeps a container from starting; the reason is the one a kubelet shows.
+// errWaiting prevents a container from starting. The reason is the one that a kubelet reports.
 type errWaiting struct{ reason, message string }
 
 func (e errWaiting) Error() string { return e.reason + ": " + e.message }
 
-// attempt runs a container once, after whatever keeps it from starting has passed, and returns its exit code.
+// attempt waits until a container can start, runs it once, and returns its start time and exit code.
 func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (time.Time, int32) {
 	env, ok := r.prepare(c, status)
 	if !ok {
@@ -37,7 +37,7 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 		if status.Name == snapshotContainer {
 			r.ready(status, true)
 		}
-		// A container that ends at once is never seen running, as on a real node.
+		// As on a real node, a container that exits immediately is never reported as running.
 		shown := time.AfterFunc(agentShownAfter, func() { _ = r.publish(r.ctx) })
 		err = r.runAgent(c, env)
 		shown.Stop()
@@ -55,13 +55,13 @@ const (
 	agentShownAfter   = 500 * time.Millisecond
 )
 
-// prepare waits for image and environment; false means that the Pod is to end.
+// prepare waits until the image and the environment are available. It returns false if the Pod is being stopped.
 func (r *runner) prepare(c corev1.Container, status *corev1.ContainerStatus) (map[string]string, bool) {
 	shown := ""
 	for r.ctx.Err() == nil {
 		env, err := r.environment(r.ctx, c)
 		if err == nil {
-			err = r.pulled(c)
+			err = r.checkImage(c)
 		}
 		if err == nil {
 			return env, true
@@ -79,8 +79,8 @@ func (r *runner) prepare(c corev1.Container, status *corev1.ContainerStatus) (ma
 	return nil, false
 }
 
-// pulled fails for an etcd version without a binary, as an image that cannot be pulled.
-func (r *runner) pulled(c corev1.Container) error {
+// checkImage simulates a failed image pull if there is no binary for the etcd version.
+func (r *runner) checkImage(c corev1.Container) error {
 	if c.Command[0] != "etcd" {
 		return nil
 	}
@@ -113,14 +113,16 @@ func (r *runner) environment(ctx context.Context, c corev1.Container) (map[strin
 		}
 		value, ok := secret.Data[ref.Key]
 		if !ok {
-			return nil, errWaiting{"CreateContainerConfigError", fmt.Sprintf("couldn't find key %s in Secret %s/%s", ref.Key, r.key.Namespace, ref.Name)}
+			return nil, errWaiting{
+				"CreateContainerConfigError", fmt.Sprintf("couldn't find key %s in Secret %s/%s", ref.Key, r.key.Namespace, ref.Name),
+			}
 		}
 		env[e.Name] = string(value)
 	}
 	return env, nil
 }
 
-// runAgent runs the operator's own image: a function of this process.
+// runAgent simulates a container of the operator's image, in this process.
 func (r *runner) runAgent(c corev1.Container, env map[string]string) error {
 	for _, name := range []string{"ETCD_INITIAL_CLUSTER", "ETCD_PEER_URLS"} {
 		env[name] = ToLoopback(env[name])

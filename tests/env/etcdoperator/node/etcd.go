@@ -15,13 +15,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// runEtcd runs the container's command as a child process and returns when it has ended.
+// runEtcd runs the container's command as a child process and waits for it to exit.
 func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) error {
 	addrs, err := r.addressesOf(r.key)
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(r.folder(), 0o700); err != nil {
+	if err := os.MkdirAll(r.podDir(), 0o700); err != nil {
 		return err
 	}
 	if err := r.peers.join(r, r.peersOf()); err != nil {
@@ -32,7 +32,7 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 		return err
 	}
 	child, err := process.Start(r.ctx, process.Spec{
-		Name: r.key.Name, Path: r.etcdBinary(c.Image), Dir: r.folder(),
+		Name: r.key.Name, Path: r.etcdBinary(c.Image), Dir: r.podDir(),
 		Args: r.etcdArgs(c, addrs), FreeSpace: free,
 	})
 	if err != nil {
@@ -50,28 +50,30 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 	r.route(addrs, false)
 	r.sleep(r.opts.Timing.Relist)
 	if r.ctx.Err() != nil {
-		return nil // the Pod is deleted before anybody notices
+		return nil // the Pod was deleted before the exit was noticed
 	}
 	r.ready(status, false)
 	return child.Err()
 }
 
-// peersOf are the Pods of the same cluster.
+// peersOf returns the other Pods of the same cluster.
 func (r *runner) peersOf() []*runner {
 	r.Node.mu.Lock()
 	defer r.Node.mu.Unlock()
 	var out []*runner
 	for _, o := range r.runners {
-		if o != r && o.key.Namespace == r.key.Namespace && o.pod.Labels[ClusterLabel] == r.pod.Labels[ClusterLabel] && o.pod.Spec.Subdomain != "" {
+		if o != r && o.key.Namespace == r.key.Namespace &&
+			o.pod.Labels[ClusterLabel] == r.pod.Labels[ClusterLabel] && o.pod.Spec.Subdomain != "" {
 			out = append(out, o)
 		}
 	}
 	return out
 }
 
-// etcdArgs are the container's arguments with its ports and paths brought to loopback. Names stay.
+// etcdArgs returns the container's arguments with ports and paths translated for the host. Host names are unchanged.
 func (r *runner) etcdArgs(c corev1.Container, a addresses) []string {
-	listen := strings.NewReplacer("0.0.0.0:2379", ports.Join(a.client), "0.0.0.0:2380", ports.Join(a.peer), "0.0.0.0:2381", ports.Join(a.metrics))
+	listen := strings.NewReplacer("0.0.0.0:2379", ports.Join(a.client), "0.0.0.0:2380", ports.Join(a.peer),
+		"0.0.0.0:2381", ports.Join(a.metrics))
 	args := make([]string, 0, len(c.Command)+2)
 	tls := false
 	for _, arg := range c.Command[1:] {
@@ -89,10 +91,10 @@ func (r *runner) etcdArgs(c corev1.Container, a addresses) []string {
 		args = append(args, flag)
 	}
 	if tls {
-		// The caller's address is loopback for every member, so etcd's own look-up of its name says nothing. The peer network does it with the real names.
+		// Every member connects from loopback, so etcd's own reverse lookup is useless. peerNetwork checks the real names instead.
 		args = append(args, sanFlag(c.Image))
 	}
-	// Without the strict check etcd takes a further member at once instead of five seconds after the last; the operator double checks quorum itself.
+	// Without the strict check, etcd accepts another member immediately instead of after five seconds. The fake operator checks quorum itself.
 	return append(args, "--unsafe-no-fsync", "--strict-reconfig-check=false", "--logger=zap")
 }
 
@@ -103,7 +105,7 @@ func sanFlag(image string) string {
 	return "--peer-skip-client-san-verification"
 }
 
-// watch probes readiness until the child ends or the Pod is to end.
+// watch probes readiness until the child exits or the Pod is stopped.
 func (r *runner) watch(child *process.Process, a addresses, status *corev1.ContainerStatus) {
 	r.route(a, false)
 	timer := time.NewTimer(r.opts.Timing.ReadinessDelay)
@@ -133,7 +135,7 @@ func (r *runner) watch(child *process.Process, a addresses, status *corev1.Conta
 	}
 }
 
-// period is short while a change is awaited and long afterwards: many members share few cores.
+// period returns the probe interval. It is longer for ready Pods, because many members share few cores.
 func (r *runner) period(ready bool) time.Duration {
 	if ready {
 		return 5 * r.opts.Timing.ProbePeriod
@@ -159,10 +161,12 @@ func (r *runner) probe(a addresses) bool {
 func (r *runner) route(a addresses, ready bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{Labels: r.labels, Subdomain: r.pod.Spec.Subdomain, Addr: ports.Join(a.client), Ready: ready})
+	r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{
+		Labels: r.labels, Subdomain: r.pod.Spec.Subdomain, Addr: ports.Join(a.client), Ready: ready,
+	})
 }
 
-// relabel brings changed labels of the Pod to whom they matter: the Services that select by them.
+// relabel passes changed Pod labels to the router, whose Services select by them.
 func (r *runner) relabel(labels map[string]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

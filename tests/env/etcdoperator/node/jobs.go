@@ -14,7 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
-// jobs runs the Jobs of snapshots as the Job controller would: one Pod at a time, again after a growing pause, up to the back-off limit or the deadline.
+// jobs is a fake Job controller for snapshot Jobs. It runs one Pod at a time and retries with back-off, up to the
+// back-off limit or the deadline.
 type jobs struct{ *Node }
 
 func (n *Node) setupJobs(m ctrl.Manager) error {
@@ -39,7 +40,7 @@ func (j jobs) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	return j.advance(ctx, job)
 }
 
-// expire deletes a finished Job after its time to live, its Pods with it.
+// expire deletes a finished Job and its Pods after the Job's TTL.
 func (j jobs) expire(ctx context.Context, job *batchv1.Job, at time.Time) (ctrl.Result, error) {
 	ttl := j.opts.Timing.JobTTL
 	if ttl == 0 {
@@ -110,16 +111,19 @@ func (j jobs) advance(ctx context.Context, job *batchv1.Job) (ctrl.Result, error
 	left := time.Until(job.Status.StartTime.Add(deadline))
 	switch {
 	case c.succeeded > 0:
-		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobSuccessCriteriaMet, batchv1.JobComplete, "CompletionsReached", "Reached expected number of succeeded pods")
+		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobSuccessCriteriaMet, batchv1.JobComplete, "CompletionsReached",
+			"Reached expected number of succeeded pods")
 	case c.failed > deref(job.Spec.BackoffLimit):
-		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobFailureTarget, batchv1.JobFailed, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobFailureTarget, batchv1.JobFailed, "BackoffLimitExceeded",
+			"Job has reached the specified backoff limit")
 	case deadline > 0 && left <= 0:
 		for i := range c.running {
 			if err := j.client.Delete(ctx, &c.running[i]); client.IgnoreNotFound(err) != nil {
 				return ctrl.Result{}, err
 			}
 		}
-		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobFailureTarget, batchv1.JobFailed, "DeadlineExceeded", "Job was active longer than specified deadline")
+		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobFailureTarget, batchv1.JobFailed, "DeadlineExceeded",
+			"Job was active longer than specified deadline")
 	}
 	if c.active == 0 {
 		if wait := j.pause(c); wait > 0 {
@@ -133,7 +137,7 @@ func (j jobs) advance(ctx context.Context, job *batchv1.Job) (ctrl.Result, error
 	return ctrl.Result{RequeueAfter: left}, j.progress(ctx, job, c)
 }
 
-// pause is what is left of the wait before the next Pod.
+// pause returns the remaining back-off before the next Pod.
 func (j jobs) pause(c podCount) time.Duration {
 	if c.failed == 0 {
 		return 0
@@ -161,19 +165,22 @@ func (j jobs) progress(ctx context.Context, job *batchv1.Job, c podCount) error 
 	})
 }
 
-// finish writes the decision first and the end after it, as two writes: the API server accepts them in this order only.
-func (j jobs) finish(ctx context.Context, job *batchv1.Job, c podCount, decided, done batchv1.JobConditionType, reason, message string) error {
+// finish writes the interim condition and then the terminal one. The API server accepts them only in this order.
+func (j jobs) finish(
+	ctx context.Context, job *batchv1.Job, c podCount, decided, done batchv1.JobConditionType, reason, message string,
+) error {
 	add := func(kind batchv1.JobConditionType) func(*batchv1.JobStatus) {
 		return func(s *batchv1.JobStatus) {
 			s.Active, s.Ready, s.Terminating = 0, ptr.To[int32](0), ptr.To[int32](0)
 			if kind == done {
-				s.Failed, s.Succeeded = c.failed, c.succeeded // the last Pod is counted with the end
+				s.Failed, s.Succeeded = c.failed, c.succeeded // the last Pod is counted with the terminal condition
 			}
 			if kind == batchv1.JobComplete {
 				s.CompletionTime = ptr.To(metav1.Now())
 			}
 			s.Conditions = append(s.Conditions, batchv1.JobCondition{
-				Type: kind, Status: corev1.ConditionTrue, Reason: reason, Message: message, LastProbeTime: metav1.Now(), LastTransitionTime: metav1.Now(),
+				Type: kind, Status: corev1.ConditionTrue, Reason: reason, Message: message,
+				LastProbeTime: metav1.Now(), LastTransitionTime: metav1.Now(),
 			})
 		}
 	}

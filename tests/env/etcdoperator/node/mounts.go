@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// current is the link in a Secret's folder that is swapped at once, so that a key and its certificate always belong together.
+// current is the symlink in a Secret's directory. It is swapped atomically, so that a key always matches its certificate.
 const current = "current"
 
 func (r *runner) mountsSecret(name string) bool {
@@ -35,7 +35,7 @@ func (r *runner) mount(ctx context.Context) error {
 	return nil
 }
 
-// refreshSecrets brings changed Secrets into the folders of a running Pod. A Secret that is gone leaves its last content.
+// refreshSecrets updates the mounted Secrets of a running Pod. A deleted Secret keeps its last content.
 func (r *runner) refreshSecrets(ctx context.Context) error {
 	r.mu.Lock()
 	mounted := r.mounted
@@ -58,7 +58,7 @@ func (r *runner) refreshSecrets(ctx context.Context) error {
 	return nil
 }
 
-// source returns the folder behind a volume.
+// source returns the directory behind a volume.
 func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 	switch {
 	case v.Secret != nil:
@@ -69,7 +69,8 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 		return r.writeSecret(v.Name, secret)
 	case v.PersistentVolumeClaim != nil:
 		claim := &corev1.PersistentVolumeClaim{}
-		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName}, claim); err != nil {
+		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName},
+			claim); err != nil {
 			return "", err
 		}
 		if claim.Status.Phase != corev1.ClaimBound {
@@ -77,7 +78,7 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 		}
 		return r.remember(v.Name, r.volumePath(claim.Spec.VolumeName)), nil
 	default:
-		dir := filepath.Join(r.folder(), "volumes", v.Name)
+		dir := filepath.Join(r.podDir(), "volumes", v.Name)
 		return r.remember(v.Name, dir), os.MkdirAll(dir, 0o700)
 	}
 }
@@ -88,10 +89,10 @@ func (r *runner) remember(volume, dir string) string {
 }
 
 func (r *runner) writeSecret(volume string, secret *corev1.Secret) (string, error) {
-	root := filepath.Join(r.folder(), "volumes", volume)
+	root := filepath.Join(r.podDir(), "volumes", volume)
 	next := filepath.Join(root, "v"+secret.ResourceVersion)
 	link := filepath.Join(root, current)
-	if seen, err := os.Readlink(link); err == nil && seen == next {
+	if target, err := os.Readlink(link); err == nil && target == next {
 		return link, nil
 	}
 	if err := os.MkdirAll(next, 0o700); err != nil {
@@ -112,7 +113,7 @@ func (r *runner) writeSecret(volume string, secret *corev1.Secret) (string, erro
 	return r.remember(volume, link), nil
 }
 
-// dataBytes is the size of the volume behind a member's data; empty where it has none.
+// dataBytes returns the size of the member's data volume, or "" if it has no claim.
 func (r *runner) dataBytes() string {
 	claim, _ := r.dataClaim(r.ctx, r.client)
 	if claim == nil {
@@ -121,7 +122,7 @@ func (r *runner) dataBytes() string {
 	return strconv.FormatInt(claim.Status.Capacity.Storage().Value(), 10)
 }
 
-// hostPath translates a path inside a container.
+// hostPath translates a container path to a host path.
 func (r *runner) hostPath(c corev1.Container, path string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,5 +138,5 @@ func (r *runner) hostPath(c corev1.Container, path string) string {
 	return path
 }
 
-// dataVolume is the volume of a member; etcd gets a folder below its root, as it wants to own and replace its data folder.
+// dataVolume is the name of a member's volume. etcd gets a subdirectory of it, because it must own and replace its data directory.
 const dataVolume = "data"

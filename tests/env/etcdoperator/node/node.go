@@ -1,5 +1,5 @@
-// Package node plays what stands below an operator on a real cluster: scheduler, kubelet, volume provisioner and Job controller, for the Pods of etcd members and of
-// snapshot Jobs only. Containers are child processes or functions of this process, volumes are folders, the network is loopback.
+// Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members and snapshot
+// Jobs. Containers are child processes or in-process functions, volumes are directories, and the network is loopback.
 package node
 
 import (
@@ -26,40 +26,40 @@ import (
 // Name is the first of the three Nodes that Pods are bound to.
 const Name = "loopback"
 
-// Options say where the node runs and how it behaves.
+// Options configures the node.
 type Options struct {
 	Config        *rest.Config
 	Scheme        *runtime.Scheme
 	Router        *front.Router
 	Agent         agent.Agent
-	Bin           string // folder with etcd-<version>
-	Dir           string // volumes, Pod folders, logs
+	Bin           string // directory with etcd-<version>
+	Dir           string // volumes, Pod directories, logs
 	ClusterDomain string
-	// TrustAnyName switches the check of a caller's certificate against its reverse name off.
+	// TrustAnyName disables the check of a peer's certificate against its reverse DNS name.
 	TrustAnyName bool
 	Timing       Timing
 	Hooks        Hooks
 	Log          logr.Logger
 }
 
-// Timing scales what takes seconds and minutes on a real node.
+// Timing shortens delays that take seconds or minutes on a real node.
 type Timing struct {
 	ReadinessDelay time.Duration // from the start of etcd to the first probe
 	ProbePeriod    time.Duration
 	CrashBackOff   time.Duration // after the second crash; doubles with each further one
-	CrashBackOffTo time.Duration // at most
+	CrashBackOffTo time.Duration // upper limit of the back-off
 	JobBackOff     time.Duration // before the first retry of a Job's Pod; doubles
 	JobDeadline    time.Duration // overrides activeDeadlineSeconds where > 0
 	JobTTL         time.Duration // overrides ttlSecondsAfterFinished where > 0
-	Relist         time.Duration // until the node notices that a container has ended by itself
-	StopGrace      time.Duration // a container that does not end on SIGTERM is killed
+	Relist         time.Duration // until the node notices that a container has exited
+	StopGrace      time.Duration // from SIGTERM to SIGKILL
 }
 
-// Hooks let a test interfere. Each may be nil.
+// Hooks inject faults. Each may be nil.
 type Hooks struct {
 	BlockClaim    func(namespace, claim string) bool          // the claim stays Pending
-	HoldContainer func(namespace, pod, container string) bool // the container exits at once with code 1
-	HoldReady     func(namespace, pod string) bool            // a healthy container is not yet seen ready
+	HoldContainer func(namespace, pod, container string) bool // the container exits immediately with code 1
+	HoldReady     func(namespace, pod string) bool            // a healthy container is not reported as ready yet
 	HoldSecrets   func(namespace, pod string) bool            // changed Secrets do not reach the running Pod
 	Partition     func(from, to string) bool                  // peer connections between two Pods are refused
 }
@@ -84,7 +84,7 @@ type Node struct {
 // Start runs the node until Stop.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	if err := os.MkdirAll(filepath.Join(o.Dir, "volumes"), 0o700); err != nil {
-		return nil, fmt.Errorf("node folder: %w", err)
+		return nil, fmt.Errorf("node directory: %w", err)
 	}
 	direct, err := client.New(o.Config, client.Options{Scheme: o.Scheme})
 	if err != nil {
@@ -115,12 +115,12 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	go func() { n.done <- n.manager.Start(ctx) }()
 	if !n.manager.GetCache().WaitForCacheSync(ctx) {
 		n.Stop()
-		return nil, fmt.Errorf("node: its caches do not fill")
+		return nil, fmt.Errorf("node: caches did not sync")
 	}
 	return n, nil
 }
 
-// Stop ends the controllers and every container. Objects stay as they are.
+// Stop stops the controllers and all containers. It does not change any objects.
 func (n *Node) Stop() {
 	n.cancel()
 	<-n.done
@@ -134,7 +134,7 @@ func (n *Node) Stop() {
 	n.releaseAll()
 }
 
-// Kill ends the process of a member's Pod as a crash would; the container is restarted in place.
+// Kill kills the process of a member's Pod to simulate a crash. The container is restarted in place.
 func (n *Node) Kill(namespace, pod string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -143,10 +143,10 @@ func (n *Node) Kill(namespace, pod string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("kill %s/%s: no process runs for that Pod", namespace, pod)
+	return fmt.Errorf("kill %s/%s: the Pod has no running process", namespace, pod)
 }
 
-// End stops a Pod's containers for good and leaves the Pod in phase Succeeded or Failed. It returns when the status is written.
+// End stops a Pod's containers permanently and leaves the Pod in phase Succeeded or Failed. It returns when the status is written.
 func (n *Node) End(namespace, pod string, phase corev1.PodPhase) error {
 	var found *runner
 	n.mu.Lock()

@@ -17,13 +17,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// peerNetwork stands for DNS and reverse DNS between members. etcd resolves host names in peer URLs with the machine's own DNS, which does not know them; but in a
-// URL with the scheme unixs the host is the path of a socket, and TLS still verifies it as a name. So members announce unixs://<real host>:2380, and in the working
-// folder of each member lies a socket for each peer, which forwards to the peer's port. The forwarder knows the caller by the folder: it checks what etcd cannot see on
-// loopback, the caller's reverse name, and refuses with the TLS alert that a peer would send.
+// peerNetwork replaces DNS and reverse DNS between members.
+//
+// etcd resolves the host names in peer URLs with the machine's DNS, which does not know them. With the scheme unixs, however, the host is a
+// socket path, and TLS still verifies it as a name. Members therefore advertise unixs://<real host>:2380, and each member's working
+// directory has one socket per peer that forwards to the peer's port.
+//
+// The socket identifies the caller, so the forwarder can check its reverse DNS name, which etcd cannot do on loopback. It rejects a
+// mismatch with the TLS alert that a peer would send.
 type peerNetwork struct {
 	node *Node
-	dir  string // short, as the path of a socket is limited to about 100 bytes
+	dir  string // must be short: socket paths are limited to about 100 bytes
 
 	mu    sync.Mutex
 	next  int
@@ -37,7 +41,7 @@ type link struct {
 	target string
 }
 
-// badCertificate is the fatal TLS alert 42 as a record.
+// badCertificate is a TLS record with the fatal alert 42.
 var badCertificate = []byte{0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x2a}
 
 var (
@@ -45,10 +49,10 @@ var (
 	fromLoopback = strings.NewReplacer("unixs://", "https://", "unix://", "http://")
 )
 
-// ToLoopback translates peer URLs as objects hold them to those that members announce to each other.
+// ToLoopback translates the peer URLs in API objects to those that members advertise.
 func ToLoopback(urls string) string { return toLoopback.Replace(urls) }
 
-// FromLoopback is the way back.
+// FromLoopback reverses ToLoopback.
 func FromLoopback(urls string) string { return fromLoopback.Replace(urls) }
 
 func newPeerNetwork(n *Node) (*peerNetwork, error) {
@@ -72,7 +76,7 @@ func (p *peerNetwork) stop() {
 	_ = os.RemoveAll(p.dir)
 }
 
-// join makes a member and its peers reachable for each other.
+// join connects a member and its peers in both directions.
 func (p *peerNetwork) join(r *runner, peers []*runner) error {
 	for _, other := range peers {
 		if err := p.connect(r, other); err != nil {
@@ -98,11 +102,11 @@ func (p *peerNetwork) connect(caller, target *runner) error {
 	if err != nil {
 		return fmt.Errorf("socket from %s to %s: %w", caller.key, target.key, err)
 	}
-	if err := os.MkdirAll(caller.folder(), 0o700); err != nil {
+	if err := os.MkdirAll(caller.podDir(), 0o700); err != nil {
 		return err
 	}
 	host := fmt.Sprintf("%s.%s.%s.svc:2380", target.key.Name, target.pod.Spec.Subdomain, target.key.Namespace)
-	if err := os.Symlink(path, filepath.Join(caller.folder(), host)); err != nil {
+	if err := os.Symlink(path, filepath.Join(caller.podDir(), host)); err != nil {
 		return err
 	}
 	p.links[key] = l
@@ -119,7 +123,7 @@ func (p *peerNetwork) connect(caller, target *runner) error {
 	return nil
 }
 
-// leave takes the sockets of a Pod that has ended away.
+// leave closes the sockets of a Pod that has ended.
 func (p *peerNetwork) leave(caller types.UID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,7 +157,7 @@ func (p *peerNetwork) forward(c net.Conn, caller *runner, target types.Namespace
 		return
 	}
 	in := bufio.NewReader(c)
-	if !p.node.opts.TrustAnyName && !caller.named() {
+	if !p.node.opts.TrustAnyName && !caller.certMatchesAddress() {
 		_, _ = in.Peek(1) // the alert answers the ClientHello
 		_, _ = c.Write(badCertificate)
 		return
@@ -176,10 +180,11 @@ func (p *peerNetwork) forward(c net.Conn, caller *runner, target types.Namespace
 	<-done
 }
 
-// named is etcd's check of a peer's client certificate: the reverse name of its address, which Kubernetes gives in the full form, must match a SAN; or a SAN without a
-// wildcard must resolve to the address, as the names of a headless Service do: of that below which the Pod has its name, or of the cluster's own, which selects all of its members.
-func (r *runner) named() bool {
-	raw, err := os.ReadFile(filepath.Join(r.folder(), "volumes", "tls-peer", current, "tls.crt"))
+// certMatchesAddress simulates etcd's check of a peer's client certificate. Either the fully qualified reverse DNS name of the peer's
+// address matches a SAN, or a SAN without a wildcard resolves to that address. The names of two headless Services do: the Pod's subdomain,
+// and the cluster's own Service, which selects all members.
+func (r *runner) certMatchesAddress() bool {
+	raw, err := os.ReadFile(filepath.Join(r.podDir(), "volumes", "tls-peer", current, "tls.crt"))
 	if os.IsNotExist(err) {
 		return true // peers without TLS
 	}

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// pods starts a runner for each Pod of a member or of a snapshot Job, and ends it with the Pod.
+// pods starts a runner for each Pod of a member or a snapshot Job, and stops it when the Pod is deleted.
 type pods struct{ *Node }
 
 func (n *Node) setupPods(m ctrl.Manager) error {
@@ -26,7 +26,7 @@ func (n *Node) setupPods(m ctrl.Manager) error {
 		For(&corev1.Pod{}).Watches(&corev1.Secret{}, mounting).Complete(pods{n})
 }
 
-// secretsRecheck is when a Pod gets its Secrets after a fault has held them back.
+// secretsRecheck is the retry interval while a fault holds back Secret updates.
 const secretsRecheck = 200 * time.Millisecond
 
 func (n *Node) podsThatMount(namespace, secret string) []reconcile.Request {
@@ -71,7 +71,7 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	return ctrl.Result{}, nil
 }
 
-// ours says whether this node runs the Pod: those of members and of snapshot Jobs, nothing else.
+// ours reports whether this node runs the Pod. It only runs the Pods of members and snapshot Jobs.
 func ours(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
@@ -99,18 +99,18 @@ func (n *Node) begin(pod *corev1.Pod) {
 	})
 }
 
-// abandonOthers kills what still runs under the name of a Pod that no longer exists, as a kubelet does after a forced deletion.
-func (n *Node) abandonOthers(key types.NamespacedName, living types.UID) {
+// abandonOthers stops the runners of previous Pods with this name, as a kubelet does after a forced deletion.
+func (n *Node) abandonOthers(key types.NamespacedName, currentUID types.UID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for uid, r := range n.runners {
-		if r.key == key && uid != living {
+		if r.key == key && uid != currentUID {
 			r.abandon()
 		}
 	}
 }
 
-// deleteNow removes the object of a Pod whose containers have ended.
+// deleteNow deletes a Pod whose containers have exited, without a grace period.
 func (n *Node) deleteNow(ctx context.Context, pod metav1.ObjectMeta) error {
 	return n.client.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}},
 		client.GracePeriodSeconds(0), client.Preconditions{UID: &pod.UID})

@@ -16,13 +16,13 @@ import (
 
 var (
 	errTerminate = errors.New("the Pod is being deleted")
-	errShutdown  = errors.New("the node shuts down")
-	errAbandon   = errors.New("the Pod is gone or the node stops")
+	errShutdown  = errors.New("the node is shutting down")
+	errAbandon   = errors.New("the Pod is gone or the node is stopping")
 )
 
 const recheck = 50 * time.Millisecond
 
-// runner plays one Pod from binding to its end.
+// runner simulates one Pod from scheduling to termination.
 type runner struct {
 	*Node
 	key  types.NamespacedName
@@ -32,10 +32,10 @@ type runner struct {
 	// exited is closed when the Pod's last status is written.
 	exited chan struct{}
 
-	writing  sync.Mutex // one status write at a time, so that an older one never comes last
+	writing  sync.Mutex // serializes status writes, so that an older status never overwrites a newer one
 	mu       sync.Mutex
-	labels   map[string]string // of the Pod now
-	secrets  map[string]string // volume name → folder, once mounted
+	labels   map[string]string // current labels of the Pod
+	secrets  map[string]string // volume name → directory, once mounted
 	process  *process.Process
 	inits    []corev1.ContainerStatus
 	mains    []corev1.ContainerStatus
@@ -83,7 +83,7 @@ func (r *runner) kill() bool {
 
 func (r *runner) run() {
 	defer close(r.exited)
-	r.play()
+	r.runContainers()
 	r.peers.leave(r.pod.UID)
 	r.opts.Router.RemovePod(r.key.Namespace, r.key.Name)
 	if cause := context.Cause(r.ctx); errors.Is(cause, errTerminate) || errors.Is(cause, errShutdown) {
@@ -95,11 +95,11 @@ func (r *runner) run() {
 			_ = r.deleteNow(ctx, r.pod.ObjectMeta)
 		}
 	}
-	_ = os.RemoveAll(filepath.Join(r.folder(), "volumes"))
+	_ = os.RemoveAll(filepath.Join(r.podDir(), "volumes"))
 }
 
-// play returns when the Pod has ended by itself or its end has been asked for.
-func (r *runner) play() {
+// runContainers returns when the Pod has finished or is being stopped.
+func (r *runner) runContainers() {
 	if !r.retry(r.schedule) || !r.retry(r.publish) || !r.retry(r.mount) {
 		return
 	}
@@ -114,7 +114,7 @@ func (r *runner) play() {
 	}
 }
 
-// retry calls f until it succeeds; false means that the Pod is to end.
+// retry calls f until it succeeds. It returns false if the Pod is being stopped.
 func (r *runner) retry(f func(context.Context) error) bool {
 	for r.ctx.Err() == nil {
 		if f(r.ctx) == nil {
@@ -132,7 +132,7 @@ func (r *runner) sleep(d time.Duration) {
 	}
 }
 
-// keepRunning runs a container and restarts it as the Pod's policy wants. It returns true when an init container has succeeded.
+// keepRunning runs a container and restarts it according to the Pod's restart policy. It returns true when an init container has succeeded.
 func (r *runner) keepRunning(c corev1.Container, status *corev1.ContainerStatus, init bool) bool {
 	never := r.pod.Spec.RestartPolicy == corev1.RestartPolicyNever
 	for crashes := 0; r.ctx.Err() == nil; crashes++ {
@@ -152,7 +152,7 @@ func (r *runner) keepRunning(c corev1.Container, status *corev1.ContainerStatus,
 	return false
 }
 
-// backOff waits as a kubelet does: the first restart comes at once, the next ones later and later.
+// backOff waits as a kubelet does: the first restart is immediate, and later ones back off exponentially.
 func (r *runner) backOff(c corev1.Container, status *corev1.ContainerStatus, crashes int) {
 	if crashes > 1 {
 		wait := min(r.opts.Timing.CrashBackOff<<(crashes-2), r.opts.Timing.CrashBackOffTo)
@@ -168,7 +168,7 @@ func (r *runner) backOff(c corev1.Container, status *corev1.ContainerStatus, cra
 	r.change(func() { status.RestartCount++ })
 }
 
-func (r *runner) folder() string { return filepath.Join(r.opts.Dir, "pods", string(r.pod.UID)) }
+func (r *runner) podDir() string { return filepath.Join(r.opts.Dir, "pods", string(r.pod.UID)) }
 
 func (r *runner) change(f func()) {
 	r.mu.Lock()

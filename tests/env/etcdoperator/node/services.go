@@ -14,7 +14,7 @@ import (
 // ClusterLabel is on every object of an EtcdCluster and selects its Pods.
 const ClusterLabel = "etcd-operator.cozystack.io/cluster"
 
-// services tells the router of every Service, whoever made it.
+// services registers every Service with the router.
 type services struct{ *Node }
 
 func (n *Node) setupServices(m ctrl.Manager) error {
@@ -30,7 +30,9 @@ func (s services) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 	case err != nil:
 		return ctrl.Result{}, err
 	default:
-		s.opts.Router.SetService(req.Namespace, req.Name, front.Service{Selector: service.Spec.Selector, NotReady: service.Spec.PublishNotReadyAddresses})
+		s.opts.Router.SetService(req.Namespace, req.Name, front.Service{
+			Selector: service.Spec.Selector, NotReady: service.Spec.PublishNotReadyAddresses,
+		})
 	}
 	return ctrl.Result{}, nil
 }

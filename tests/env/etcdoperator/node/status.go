@@ -25,7 +25,7 @@ func waitingStatus(c corev1.Container, reason string) corev1.ContainerStatus {
 	}
 }
 
-// publish writes the Pod's status. The UID makes it fail for a namesake.
+// publish writes the Pod's status. The patch includes the UID, so it fails for another Pod with the same name.
 func (r *runner) publish(ctx context.Context) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
@@ -54,7 +54,8 @@ func (r *runner) snapshot() corev1.PodStatus {
 	}
 	status := corev1.PodStatus{
 		Phase: corev1.PodPending, HostIP: "127.0.0.1", PodIP: "127.0.0.1",
-		InitContainerStatuses: slices.Clone(r.inits), ContainerStatuses: slices.Clone(r.mains), // it is written while they go on
+		// cloned, because they keep changing during the write
+		InitContainerStatuses: slices.Clone(r.inits), ContainerStatuses: slices.Clone(r.mains),
 	}
 	reason := "ContainersNotReady"
 	switch {
@@ -114,7 +115,7 @@ func (r *runner) ready(status *corev1.ContainerStatus, ready bool) {
 	r.change(func() { status.Ready = ready })
 }
 
-// ended records the end of a container; final says that the Pod ends with it.
+// ended records a container's exit. If final is true, the Pod has finished too.
 func (r *runner) ended(status *corev1.ContainerStatus, startedAt time.Time, code int32, final bool) {
 	r.change(func() {
 		reason := "Completed"
@@ -138,7 +139,7 @@ func (r *runner) isInit(status *corev1.ContainerStatus) bool {
 	return false
 }
 
-// endStates shows every container that still ran as ended well: it was asked to.
+// endStates reports all running containers as terminated: Completed, or Error if the Pod is to end in phase Failed.
 func (r *runner) endStates() {
 	r.change(func() {
 		for i := range r.mains {

@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// controllerOptions suit a test environment: several environments share a process, and errors are tried again soon.
+// controllerOptions allows several environments in one process and retries errors quickly.
 func controllerOptions() controller.Options {
 	return controller.Options{
 		SkipNameValidation:      ptr.To(true),

@@ -12,8 +12,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// report writes what a settled number of members amounts to.
-func (c clusters) report(ctx context.Context, p *picture) (ctrl.Result, error) {
+// report updates the status once the cluster has the desired number of members.
+func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if err := c.reconcileBudget(ctx, p); err != nil {
 		return ctrl.Result{}, err
 	}
@@ -33,12 +33,12 @@ func (c clusters) report(ctx context.Context, p *picture) (ctrl.Result, error) {
 		return ctrl.Result{}, err
 	}
 	if !p.complete() || !latched(p.cluster) {
-		return c.soon(), nil
+		return c.requeue(), nil
 	}
 	return ctrl.Result{RequeueAfter: 100 * c.opts.Timing.Poll}, nil
 }
 
-func (c clusters) reportPaused(p *picture) {
+func (c clusters) reportPaused(p *clusterState) {
 	message := "cluster is paused (spec.replicas=0); no data has been written (cluster never bootstrapped)"
 	if p.dormant != nil {
 		message = "cluster is paused (spec.replicas=0); data is preserved on PVC data-" + p.dormant.Name
@@ -49,7 +49,7 @@ func (c clusters) reportPaused(p *picture) {
 	setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, false, etcdv1alpha2.ReasonPaused, "")
 }
 
-func (c clusters) reportHealth(p *picture) {
+func (c clusters) reportHealth(p *clusterState) {
 	n, want := p.ready(), p.desired()
 	count := fmt.Sprintf("%d/%d members ready", n, want)
 	switch {
@@ -57,8 +57,8 @@ func (c clusters) reportHealth(p *picture) {
 		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, true, etcdv1alpha2.ReasonQuorumHealthy, "All members are ready")
 		setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, false, etcdv1alpha2.ReasonQuorumHealthy, "")
 	case n > want/2:
-		whole := c.opts.Mutant != AvailableOnlyWhenWhole
-		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, whole, etcdv1alpha2.ReasonQuorumAvailable, count)
+		available := c.opts.Mutant != AvailableOnlyWhenWhole
+		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, available, etcdv1alpha2.ReasonQuorumAvailable, count)
 		setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, true, etcdv1alpha2.ReasonMembersUnhealthy, count)
 	default:
 		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonQuorumLost, count+", quorum lost")
@@ -66,29 +66,29 @@ func (c clusters) reportHealth(p *picture) {
 	}
 }
 
-// reconcileBudget keeps the disruption budget while anybody votes.
-func (c clusters) reconcileBudget(ctx context.Context, p *picture) error {
+// reconcileBudget maintains the PodDisruptionBudget while there is at least one voter.
+func (c clusters) reconcileBudget(ctx context.Context, p *clusterState) error {
 	voters := int32(0)
 	for i := range p.running {
 		if p.running[i].Status.IsVoter {
 			voters++
 		}
 	}
-	want, there := budget(p.cluster, voters), &policyv1.PodDisruptionBudget{}
-	err := c.client.Get(ctx, client.ObjectKeyFromObject(want), there)
+	want, existing := budget(p.cluster, voters), &policyv1.PodDisruptionBudget{}
+	err := c.client.Get(ctx, client.ObjectKeyFromObject(want), existing)
 	switch {
 	case client.IgnoreNotFound(err) != nil:
 		return err
 	case voters == 0 && err == nil:
-		return client.IgnoreNotFound(c.client.Delete(ctx, there))
+		return client.IgnoreNotFound(c.client.Delete(ctx, existing))
 	case voters == 0:
 		return nil
 	case apierrors.IsNotFound(err):
 		return c.createOwned(ctx, p.cluster, want)
-	case there.Spec.MinAvailable.IntValue() != want.Spec.MinAvailable.IntValue():
-		before := there.DeepCopy()
-		there.Spec.MinAvailable = want.Spec.MinAvailable
-		return c.client.Patch(ctx, there, client.MergeFrom(before))
+	case existing.Spec.MinAvailable.IntValue() != want.Spec.MinAvailable.IntValue():
+		before := existing.DeepCopy()
+		existing.Spec.MinAvailable = want.Spec.MinAvailable
+		return c.client.Patch(ctx, existing, client.MergeFrom(before))
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 )
 
-// byAge sorts members, the oldest first; names break ties, as creation times have whole seconds.
+// byAge sorts members oldest first. Names break ties, because creation times have a resolution of one second.
 func byAge(ms []etcdv1alpha2.EtcdMember) []etcdv1alpha2.EtcdMember {
 	slices.SortFunc(ms, func(a, b etcdv1alpha2.EtcdMember) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
@@ -28,8 +28,8 @@ func byAge(ms []etcdv1alpha2.EtcdMember) []etcdv1alpha2.EtcdMember {
 	return ms
 }
 
-// bootstrap creates the seed. Its name comes from the API server, so what depends on the name follows in a second write.
-func (c clusters) bootstrap(ctx context.Context, p *picture) (ctrl.Result, error) {
+// bootstrap creates the seed member. The API server generates its name, so fields that depend on the name need a second write.
+func (c clusters) bootstrap(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	seed := p.seed()
 	if seed == nil {
 		seed = c.newMember(p.cluster, true)
@@ -48,10 +48,12 @@ func (c clusters) bootstrap(ctx context.Context, p *picture) (ctrl.Result, error
 	return c.awaitSeed(ctx, p, seed)
 }
 
-// awaitSeed is told in the pass that makes the seed: on a busy machine its Pod may be there by the next.
-func (c clusters) awaitSeed(ctx context.Context, p *picture, seed *etcdv1alpha2.EtcdMember) (ctrl.Result, error) {
-	setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, true, etcdv1alpha2.ReasonWaitingForSeed, fmt.Sprintf("seed member %q has no Pod yet", seed.Name))
-	return c.soon(), c.save(ctx, p)
+// awaitSeed sets WaitingForSeed. The reconcile that creates the seed calls it too, because on a busy machine the Pod
+// may already exist by the next one.
+func (c clusters) awaitSeed(ctx context.Context, p *clusterState, seed *etcdv1alpha2.EtcdMember) (ctrl.Result, error) {
+	setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, true, etcdv1alpha2.ReasonWaitingForSeed,
+		fmt.Sprintf("seed member %q has no Pod yet", seed.Name))
+	return c.requeue(), c.save(ctx, p)
 }
 
 func (c clusters) create(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMember) error {
@@ -61,7 +63,7 @@ func (c clusters) create(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster,
 	return c.client.Create(ctx, m)
 }
 
-// complete gives a member what its Pod needs to start.
+// complete sets the fields that a member's Pod needs to start.
 func (c clusters) complete(ctx context.Context, m *etcdv1alpha2.EtcdMember, initialCluster string) error {
 	before := m.DeepCopy()
 	m.Spec.InitialCluster = initialCluster
@@ -69,14 +71,14 @@ func (c clusters) complete(ctx context.Context, m *etcdv1alpha2.EtcdMember, init
 	return c.client.Patch(ctx, m, client.MergeFrom(before))
 }
 
-// discover waits for the seed to answer. Available turns True here, before any member is ready.
-func (c clusters) discover(ctx context.Context, p *picture) (ctrl.Result, error) {
+// discover waits for the seed to respond. Available becomes True here, before any member is ready.
+func (c clusters) discover(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	seed := p.seed()
 	if seed.Status.PodName == "" {
 		return c.awaitSeed(ctx, p, seed)
 	}
 	if meta.FindStatusCondition(p.cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable) == nil {
-		return c.unreachable(ctx, p, nil) // a Pod just made does not answer yet
+		return c.unreachable(ctx, p, nil) // a new Pod does not respond yet
 	}
 	var id uint64
 	err := c.withEtcd(ctx, p.cluster, []etcdv1alpha2.EtcdMember{*seed}, func(ctx context.Context, etcd *clientv3.Client) error {
@@ -85,43 +87,45 @@ func (c clusters) discover(ctx context.Context, p *picture) (ctrl.Result, error)
 			return err
 		}
 		if len(list.Members) != 1 || memberOf(list.Members, seed) == nil {
-			return errors.New("the seed is not alone")
+			return errors.New("the seed is not the only member")
 		}
 		id = list.Header.ClusterId
 		return nil
 	})
 	if asksForPassword(err) && !wantsAuth(p.cluster) {
-		return c.locked(ctx, p)
+		return c.authNotConfigured(ctx, p)
 	}
 	if err != nil {
 		return c.unreachable(ctx, p, err)
 	}
 	p.cluster.Status.ClusterID = fmt.Sprintf("%016x", id)
 	if c.opts.Mutant != AvailableOnlyWhenWhole {
-		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, true, etcdv1alpha2.ReasonClusterDiscovered, fmt.Sprintf("etcd cluster %016x discovered", id))
+		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, true, etcdv1alpha2.ReasonClusterDiscovered,
+			fmt.Sprintf("etcd cluster %016x discovered", id))
 	}
-	return c.soon(), c.save(ctx, p)
+	return c.requeue(), c.save(ctx, p)
 }
 
-// unreachable says what the real operator says after its five seconds, whether a connection is refused or endless. An answer of etcd's is told.
-func (c clusters) unreachable(ctx context.Context, p *picture, err error) (ctrl.Result, error) {
+// unreachable reports the timeout that the real operator reports after five seconds, whether the connection is refused or hangs.
+// Authentication errors from etcd are passed through.
+func (c clusters) unreachable(ctx context.Context, p *clusterState, err error) (ctrl.Result, error) {
 	if !asksForPassword(err) {
 		err = context.DeadlineExceeded
 	}
 	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonClusterUnreachable, "MemberList failed: "+err.Error())
-	return c.soon(), c.save(ctx, p)
+	return c.requeue(), c.save(ctx, p)
 }
 
-// locked gives up on an etcd that asks for a password when the cluster has none to give: spec.auth cannot be added later.
-func (c clusters) locked(ctx context.Context, p *picture) (ctrl.Result, error) {
+// authNotConfigured gives up on an etcd that requires a password if the cluster has none, because spec.auth cannot be added later.
+func (c clusters) authNotConfigured(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	const message = "etcd requires authentication, and spec.auth names no credentials"
 	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonAuthRequiredNotConfigured, message)
 	setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, true, etcdv1alpha2.ReasonAuthRequiredNotConfigured, message)
 	return ctrl.Result{}, c.save(ctx, p)
 }
 
-// pending is a member that etcd may not know yet: its creator died between two writes.
-func pending(p *picture) *etcdv1alpha2.EtcdMember {
+// pending returns a member that etcd may not know yet, because the operator crashed between two writes.
+func pending(p *clusterState) *etcdv1alpha2.EtcdMember {
 	for i := range p.running {
 		if m := &p.running[i]; !m.Spec.Bootstrap && m.Spec.InitialCluster == "" {
 			return m
@@ -130,46 +134,47 @@ func pending(p *picture) *etcdv1alpha2.EtcdMember {
 	return nil
 }
 
-// grow adds one member at a time, as a learner, when all others are ready and vote. The cluster's status is not refreshed meanwhile.
-func (c clusters) grow(ctx context.Context, p *picture) (ctrl.Result, error) {
+// grow adds one member at a time, as a learner, once all others are ready voters. The cluster status is not refreshed meanwhile.
+func (c clusters) grow(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if p.dormant != nil {
 		before := p.dormant.DeepCopy()
 		p.dormant.Spec.Dormant = false
-		return c.soon(), c.client.Patch(ctx, p.dormant, client.MergeFrom(before))
+		return c.requeue(), c.client.Patch(ctx, p.dormant, client.MergeFrom(before))
 	}
-	half := pending(p)
-	if half == nil && (p.ready() < len(p.running) || c.mayNotGrow(p)) {
-		return c.soon(), nil
+	joining := pending(p)
+	if joining == nil && (p.ready() < len(p.running) || c.mayNotGrow(p)) {
+		return c.requeue(), nil
 	}
-	known := slices.DeleteFunc(slices.Clone(p.running), func(m etcdv1alpha2.EtcdMember) bool { return half != nil && m.Name == half.Name })
+	known := slices.DeleteFunc(slices.Clone(p.running),
+		func(m etcdv1alpha2.EtcdMember) bool { return joining != nil && m.Name == joining.Name })
 	err := c.withEtcd(ctx, p.cluster, known, func(call context.Context, etcd *clientv3.Client) error {
 		list, err := etcd.MemberList(call)
 		if err != nil {
 			return err
 		}
-		if half == nil {
+		if joining == nil {
 			if learner := learnerIn(list.Members); learner != nil {
 				_, err := etcd.MemberPromote(call, learner.ID)
-				return errors.Join(err, errLater)
+				return errors.Join(err, errPromoted)
 			}
-			half = c.newMember(p.cluster, false)
-			if err := c.create(ctx, p.cluster, half); err != nil {
+			joining = c.newMember(p.cluster, false)
+			if err := c.create(ctx, p.cluster, joining); err != nil {
 				return err
 			}
 		}
-		return c.join(ctx, call, etcd, list.Members, half)
+		return c.join(ctx, call, etcd, list.Members, joining)
 	})
 	if err != nil {
-		return c.soon(), nil //nolint:nilerr // tried again at the next look, as the real one does
+		return c.requeue(), nil //nolint:nilerr // retried in the next reconcile, as in the real operator
 	}
-	return c.soon(), nil
+	return c.requeue(), nil
 }
 
-// errLater ends a pass after a promotion: the next pass goes on.
-var errLater = errors.New("promoted, more in the next pass")
+// errPromoted ends a reconcile after a promotion.
+var errPromoted = errors.New("learner promoted, continuing in the next reconcile")
 
-func (c clusters) mayNotGrow(p *picture) bool {
-	limit := c.Faults.now().NoMembersBeyond
+func (c clusters) mayNotGrow(p *clusterState) bool {
+	limit := c.Faults.current().NoMembersBeyond
 	if limit == nil {
 		return false
 	}
@@ -177,7 +182,7 @@ func (c clusters) mayNotGrow(p *picture) bool {
 	return n >= 0 && len(p.running) >= n
 }
 
-// join announces a member to etcd unless it is known, and completes it with etcd's own view of the cluster.
+// join adds a member to etcd if necessary, and sets its initial cluster from etcd's member list.
 func (c clusters) join(ctx, call context.Context, etcd *clientv3.Client, known []*etcdserverpb.Member, m *etcdv1alpha2.EtcdMember) error {
 	if memberOf(known, m) == nil {
 		added, err := etcd.MemberAddAsLearner(call, []string{node.ToLoopback(peerURL(m))})
@@ -200,23 +205,23 @@ func (c clusters) join(ctx, call context.Context, etcd *clientv3.Client, known [
 	return c.complete(ctx, m, strings.Join(parts, ","))
 }
 
-// shrink removes the newest member. The last one is not removed but parked.
-func (c clusters) shrink(ctx context.Context, p *picture) (ctrl.Result, error) {
+// shrink removes the newest member. The last member is made dormant instead.
+func (c clusters) shrink(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	victim := &p.running[len(p.running)-1]
 	if p.desired() == 0 && len(p.running) == 1 {
 		before := victim.DeepCopy()
 		victim.Spec.Dormant = true
-		return c.soon(), c.client.Patch(ctx, victim, client.MergeFrom(before))
+		return c.requeue(), c.client.Patch(ctx, victim, client.MergeFrom(before))
 	}
-	return c.soon(), client.IgnoreNotFound(c.client.Delete(ctx, victim))
+	return c.requeue(), client.IgnoreNotFound(c.client.Delete(ctx, victim))
 }
 
-// promote turns a learner that is in sync into a voter; true means that something is still to come.
-func (c clusters) promote(ctx context.Context, p *picture) bool {
+// promote promotes a learner that has caught up. It reports whether there was a learner, in which case another reconcile is needed.
+func (c clusters) promote(ctx context.Context, p *clusterState) bool {
 	if len(p.running) == 0 {
 		return false
 	}
-	// If etcd does not answer in time, what it said last counts.
+	// If etcd does not respond in time, use the last known state.
 	learner := slices.ContainsFunc(p.running, func(m etcdv1alpha2.EtcdMember) bool { return !m.Status.IsVoter })
 	_ = c.withEtcd(ctx, p.cluster, p.running, func(call context.Context, etcd *clientv3.Client) error {
 		list, err := etcd.MemberList(call)
@@ -235,8 +240,8 @@ func (c clusters) promote(ctx context.Context, p *picture) bool {
 	return learner
 }
 
-// setVoters brings etcd's view of who votes to the members' status.
-func (c clusters) setVoters(ctx context.Context, p *picture, known []*etcdserverpb.Member) error {
+// setVoters copies each member's voting state from etcd to its status.
+func (c clusters) setVoters(ctx context.Context, p *clusterState, known []*etcdserverpb.Member) error {
 	for i := range p.running {
 		m := &p.running[i]
 		e := memberOf(known, m)

@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 )
 
-// TestTenantThroughTheDoubles installs the tenant chart by a HelmRelease in either apply method and puts a tenant control plane on its DataStore.
-func TestTenantThroughTheDoubles(t *testing.T) {
+// The tenant chart is installed by a HelmRelease with each apply method, and a control plane is then created on its DataStore.
+func TestHelmReleaseInstallsAUsableDataStore(t *testing.T) {
 	e, err := Start(t.Context(), Options{Name: "tenant", NoS3: true})
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
@@ -30,12 +30,12 @@ func TestTenantThroughTheDoubles(t *testing.T) {
 			require.NoError(t, e.Namespace(t.Context(), name))
 			began := time.Now()
 			hr := tenantRelease(t, e, name, serverSide)
-			awaitThat(t, func() error { return releaseReady(t.Context(), e, hr) })
+			eventually(t, func() error { return releaseReady(t.Context(), e, hr) })
 			t.Logf("Helm was done after %s", time.Since(began).Round(10*time.Millisecond))
-			awaitThat(t, func() error { return e.reads(t.Context(), name) })
+			eventually(t, func() error { return e.readThroughDataStore(t.Context(), name) })
 			t.Logf("the DataStore's client got through after %s", time.Since(began).Round(10*time.Millisecond))
 			controlPlane(t, e, name)
-			staysQuiet(t, e, name)
+			requireStable(t, e, name)
 		})
 	}
 }
@@ -68,8 +68,8 @@ func releaseReady(ctx context.Context, e *Env, hr *fluxv2.HelmRelease) error {
 	return fmt.Errorf("not ready: %+v", hr.Status.Conditions)
 }
 
-// reads does what a consumer of the DataStore does.
-func (e *Env) reads(ctx context.Context, dataStore string) error {
+// readThroughDataStore connects and reads as a tenant API server would.
+func (e *Env) readThroughDataStore(ctx context.Context, dataStore string) error {
 	c, err := kamaji.ClientFromDataStore(ctx, e.Client, dataStore, func(string) string { return e.Front.Addr() })
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func controlPlane(t *testing.T, e *Env, ns string) {
 	}
 	require.NoError(t, e.Client.Create(t.Context(), tcp))
 	ds := &kamajiv1alpha1.DataStore{}
-	awaitThat(t, func() error {
+	eventually(t, func() error {
 		if err := e.Client.Get(t.Context(), types.NamespacedName{Name: ns}, ds); err != nil {
 			return err
 		}
@@ -104,8 +104,8 @@ func controlPlane(t *testing.T, e *Env, ns string) {
 	require.True(t, ds.Status.Ready)
 }
 
-// staysQuiet watches three intervals of the release: Helm must find nothing to do.
-func staysQuiet(t *testing.T, e *Env, ns string) {
+// requireStable checks that Helm changes nothing during three intervals of the release.
+func requireStable(t *testing.T, e *Env, ns string) {
 	t.Helper()
 	ec := &etcdv1alpha2.EtcdCluster{}
 	require.NoError(t, e.Client.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "etcd"}, ec))
@@ -128,7 +128,7 @@ func pause(t *testing.T, d time.Duration) {
 	}
 }
 
-func awaitThat(t *testing.T, check func() error) {
+func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	var err error
 	deadline := time.Now().Add(90 * time.Second)

@@ -77,7 +77,7 @@ func (e *Env) startFront() error {
 	return nil
 }
 
-// logFile opens a log in the scratch folder for a part that runs inside this process.
+// logFile creates a log in the working directory for an in-process component.
 func (e *Env) logFile(name string) (io.Writer, error) {
 	log, err := os.Create(filepath.Join(e.Dir, name+".log"))
 	if err == nil {
@@ -99,8 +99,8 @@ func (e *Env) startCertManager(ctx context.Context) error {
 	return nil
 }
 
-// startDoubles runs what plays the platform around us.
-func (e *Env) startDoubles(ctx context.Context) error {
+// startFakes starts the fake operator, helm-controller and Kamaji.
+func (e *Env) startFakes(ctx context.Context) error {
 	if err := e.part("operator", !e.opts.NoOperator, func() error { return e.startOperator(ctx) }); err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ import (
 
 const roleName = "backups.cozystack.io:strategy-controller"
 
-// rights are those of the driver's ClusterRole, as far as the double uses them.
-func rights() []rbacv1.PolicyRule {
+// policyRules returns the rules of the driver's ClusterRole that the fake needs.
+func policyRules() []rbacv1.PolicyRule {
 	rule := func(group string, resources []string, verbs ...string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: resources, Verbs: verbs}
 	}
@@ -41,7 +41,7 @@ func rights() []rbacv1.PolicyRule {
 	}
 }
 
-// install makes what Cozystack's package brings for the driver to run: its namespace, its account and the rights of that.
+// install creates the driver's namespace, service account and RBAC objects, as Cozystack's package does.
 func install(ctx context.Context, admin *rest.Config) error {
 	c, err := client.New(admin, client.Options{Scheme: api.NewScheme()})
 	if err != nil {
@@ -51,7 +51,7 @@ func install(ctx context.Context, admin *rest.Config) error {
 	for _, o := range []client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: Namespace}},
 		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: ServiceAccount}},
-		&rbacv1.ClusterRole{ObjectMeta: named, Rules: rights()},
+		&rbacv1.ClusterRole{ObjectMeta: named, Rules: policyRules()},
 		&rbacv1.ClusterRoleBinding{
 			ObjectMeta: named, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: roleName},
 			Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: Namespace, Name: ServiceAccount}},
