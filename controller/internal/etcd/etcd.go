@@ -24,8 +24,6 @@ type Target struct {
 type Dialer interface {
 	// Dial returns a client of exactly one member. It does not wait for the connection; the first call does, within its context.
 	Dial(target Target) (Reader, error)
-	// DialAlarms opens a connection to clear alarms.
-	DialAlarms(target Target) (Alarms, error)
 	// DialHistory opens a connection to detect writes.
 	DialChanges(target Target) (Changes, error)
 	// DialKeys opens a connection to list keys.

@@ -11,7 +11,9 @@ import (
 
 // Maintenance repairs a cluster through one member.
 type Maintenance interface {
-	Alarms
+	// DisarmNoSpace clears all NOSPACE alarms, including those of removed members, and no others. It needs quorum, and succeeds if
+	// there are none.
+	DisarmNoSpace(ctx context.Context) error
 	// DisarmRemoved clears the CORRUPT alarm of a member. It fails if that member still belongs to the cluster.
 	DisarmRemoved(ctx context.Context, member uint64) error
 	// ProbeWrite makes a write that every alarm and the quota would reject, without changing any key.
@@ -20,10 +22,28 @@ type Maintenance interface {
 	AwaitIdle(ctx context.Context) error
 	// RefreshUsage brings Status.DBInUse up to date. It lags by a few commits, and a cluster under an alarm commits nothing.
 	RefreshUsage(ctx context.Context) error
+	Close() error
 }
 
 // DialMaintenance implements Dialer.
 func (d NetDialer) DialMaintenance(t Target) (Maintenance, error) { return dialAs[Maintenance](d, t) }
+
+func (r *conn) DisarmNoSpace(ctx context.Context) error {
+	raised, err := r.c.AlarmList(ctx)
+	if err != nil {
+		return r.wrap("alarm list", err)
+	}
+	for _, a := range raised.Alarms {
+		if a.Alarm != pb.AlarmType_NOSPACE {
+			continue
+		}
+		// Name each alarm: a request without one clears alarms of every type.
+		if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: a.MemberID, Alarm: a.Alarm}); err != nil {
+			return r.wrap("clearing of the NOSPACE alarm", err)
+		}
+	}
+	return nil
+}
 
 func (r *conn) DisarmRemoved(ctx context.Context, member uint64) error {
 	members, err := r.Members(ctx)
