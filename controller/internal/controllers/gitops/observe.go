@@ -69,11 +69,11 @@ func (p *reconcileContext) observeRestore(ctx context.Context) error {
 		return err
 	}
 	if h := l.Holder; h != nil && h.Kind == "RestoreJob" {
-		failedRequest, err := p.Locks.Ended(ctx, p.etcd.Namespace, *h)
+		ended, err := p.Locks.Ended(ctx, p.etcd.Namespace, *h)
 		if err != nil {
 			return err
 		}
-		if !failedRequest {
+		if !ended {
 			p.state.Restore = fmt.Sprintf("%s is restoring this etcd", h)
 			return nil
 		}
