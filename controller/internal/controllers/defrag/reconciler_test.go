@@ -30,7 +30,7 @@ func schedule(text string) map[string]string {
 
 func TestInvalidAnnotationsAreNamedInErrors(t *testing.T) {
 	for value, want := range map[string]string{
-		"60 * * * *": "annotation cozy-etcd.io/defragment", "0 0 * * * *": "leave the seconds out", "CRON_TZ=Mars 0 * * * *": "is no time zone",
+		"60 * * * *": "annotation cozy-etcd.io/defragment", "0 0 * * * *": "omit the seconds", "CRON_TZ=Mars 0 * * * *": "is not a time zone",
 	} {
 		_, err := policyOf(schedule(value))
 		require.ErrorContains(t, err, want)
