@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -21,8 +22,7 @@ var (
 	unslug   = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
 )
 
-// A link to a place that is not there helps nobody at night.
-func TestEveryLinkLeadsSomewhere(t *testing.T) {
+func TestLinksResolve(t *testing.T) {
 	pages := map[string]string{}
 	require.NoError(t, filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && (d.Name() == "bin" || len(d.Name()) > 2 && d.Name()[0] == '.') {
@@ -37,7 +37,7 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 	for path, text := range pages {
 		for _, m := range link.FindAllStringSubmatch(inline.ReplaceAllString(text, ""), -1) {
 			to := m[1] + m[2]
-			if strings.Contains(to, ":") { // another site
+			if strings.Contains(to, ":") { // external link
 				continue
 			}
 			file, anchor, _ := strings.Cut(to, "#")
@@ -46,15 +46,15 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 			}
 			if anchor == "" {
 				_, err := filepath.EvalSymlinks(file)
-				require.NoError(t, err, "%s links to %s", path, to)
+				assert.NoError(t, err, "%s links to %s", path, to)
 				continue
 			}
-			require.Contains(t, anchors(pages[file]), anchor, "%s links to %s", path, to)
+			assert.True(t, anchors(pages[file])[anchor], "%s links to %s", path, to)
 		}
 	}
 }
 
-// anchors gives the places of a page, as GitHub names them.
+// anchors returns the anchors of a page, named as GitHub names them.
 func anchors(page string) map[string]bool {
 	found := map[string]bool{}
 	for _, m := range anchored.FindAllStringSubmatch(page, -1) {

@@ -15,75 +15,100 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 var apiDirs = []string{"../controller/api/backups/v1alpha1", "../controller/api/ops/v1alpha1", "../controller/api/gitops/v1alpha1"}
 
-func TestEveryReasonAndConditionIsInTheManual(t *testing.T) {
-	page := tables(t)
-	for prefix, header := range map[string]string{"Reason": "Reason", "Condition": "Condition"} {
-		named := page[header]
+func TestReasonsAndConditionsAreDocumented(t *testing.T) {
+	for prefix, page := range map[string]string{"Reason": "reference/reasons.md", "Condition": "reference/conditions.md"} {
+		documented := firstColumn(t, prefix, page)
 		for name, value := range constants(t, prefix, apiDirs...) {
-			require.Contains(t, named, value, "docs/*.md: no table under %q has a row for %s", header, name)
+			assert.True(t, slices.Contains(documented, value), "%s has no row for %s", page, name)
 		}
-		known := constants(t, prefix, append(apiDirs, "../controller/internal")...)
+		known := slices.Collect(maps.Values(constants(t, prefix, append(apiDirs, "../controller/internal")...)))
 		require.Greater(t, len(known), 5)
-		values := slices.Collect(maps.Values(known))
-		for _, value := range named {
-			require.Contains(t, values, value, "docs/*.md: a %s that no constant has", header)
+		for _, value := range firstColumn(t, prefix, allPages(t)...) {
+			assert.True(t, slices.Contains(known, value), "the manual lists the %s %s, which no constant has", prefix, value)
 		}
 	}
 }
 
-func TestEveryFlagAndMetricIsInTheManual(t *testing.T) {
-	page := tables(t)
-	var flags []string
-	for _, name := range sourceStrings(t, "../controller/cmd/etcd-controller/options.go", `fs\.\w*(?:Var\(&[\w.]+, |Func\()"([^"]+)"`) {
-		flags = append(flags, "--"+name)
-	}
-	require.ElementsMatch(t, append(flags, "--kubeconfig"), page["Flag"])
-	var metrics []string
-	for _, name := range sourceStrings(t, "../controller/internal/runtime/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`) {
-		metrics = append(metrics, "cozy_etcd_"+name)
-	}
-	require.ElementsMatch(t, metrics, page["Metric"])
+func TestFlagsAreDocumented(t *testing.T) {
+	const flag = `fs\.\w*(?:Var\(&[\w.]+, |Func\()"([^"]+)"`
+	controller := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/options.go", flag))
+	assert.ElementsMatch(t, append(controller, "--kubeconfig"), firstColumn(t, "Flag", "reference/cli.md"))
+	importer := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/import.go", flag))
+	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/cli.md"))
 }
 
-func TestEveryRestoreOptionIsInTheManual(t *testing.T) {
-	require.ElementsMatch(t, sourceStrings(t, "../controller/internal/controllers/restorejob/state/options.go", `const [oO]ption\w+ = "([^"]+)"`), tables(t)["Option"])
+func TestMetricsAndAlertsAreDocumented(t *testing.T) {
+	metrics := sourceStrings(t, "../controller/internal/runtime/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
+	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
+	alerts := sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`)
+	assert.ElementsMatch(t, alerts, firstColumn(t, "Alert", "reference/alerts.md"))
 }
 
-// tables gives what stands in code marks in the first column of the manual's tables, by the title of that column.
-func tables(t *testing.T) map[string][]string {
+func TestRestoreOptionsAreDocumented(t *testing.T) {
+	const source = "../controller/internal/controllers/restorejob/state/options.go"
+	options := sourceStrings(t, source, `\{"(\w+)", (?:bothMethods|replaceOnly|liveOnly),`)
+	assert.ElementsMatch(t, options, firstColumn(t, "Option", "reference/restorejob-options.md"))
+}
+
+func TestLabelsAnnotationsAndParametersAreDocumented(t *testing.T) {
+	names := slices.Compact(slices.Sorted(slices.Values(firstColumn(t, "Name", "reference/labels-annotations.md"))))
+	assert.ElementsMatch(t, knownNames(t, "userAnnotations|otherNames"), names)
+	assert.ElementsMatch(t, knownNames(t, "planParameters|classParameters"), firstColumn(t, "Parameter", "reference/class-parameters.md"))
+}
+
+// knownNames returns the entries of those lists in the spelling package whose names match the pattern.
+func knownNames(t *testing.T, pattern string) []string {
 	t.Helper()
-	code := regexp.MustCompile("`([^`]+)`")
-	found := map[string][]string{}
-	title := ""
-	pages, err := filepath.Glob("*.md")
-	require.NoError(t, err)
-	var lines []string
-	for _, page := range pages {
-		lines = append(lines, strings.Split(read(t, page)+"\n", "\n")...)
+	lists := sourceStrings(t, "../controller/api/spelling/known.go", `var (?:`+pattern+`) = \[\]string\{([^}]+)\}`)
+	return submatches(`"([^"]+)"`, strings.Join(lists, ""))
+}
+
+func prefixed(prefix string, names []string) []string {
+	var result []string
+	for _, name := range names {
+		result = append(result, prefix+name)
 	}
-	for _, line := range lines {
-		if !strings.HasPrefix(line, "|") {
-			title = ""
-			continue
-		}
-		first := strings.TrimSpace(strings.Split(line, "|")[1])
-		if title == "" {
-			title = first
-			continue
-		}
-		for _, m := range code.FindAllStringSubmatch(first, -1) {
-			found[title] = append(found[title], m[1])
+	return result
+}
+
+func allPages(t *testing.T) []string {
+	t.Helper()
+	var pages []string
+	for _, pattern := range []string{"*.md", "*/*.md"} {
+		found, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		pages = append(pages, found...)
+	}
+	return pages
+}
+
+// firstColumn returns the code spans in the first column of every table in which that column has the given title.
+func firstColumn(t *testing.T, title string, pages ...string) []string {
+	t.Helper()
+	var found []string
+	for _, page := range pages {
+		current := ""
+		for line := range strings.Lines(read(t, page)) {
+			switch {
+			case !strings.HasPrefix(line, "|"):
+				current = ""
+			case current == "":
+				current = strings.TrimSpace(strings.Split(line, "|")[1])
+			case current == title:
+				found = append(found, submatches("`([^`]+)`", strings.Split(line, "|")[1])...)
+			}
 		}
 	}
 	return found
 }
 
-// constants reads the exported string constants with a prefix below the directories, as name and value.
+// constants returns the string constants below dirs whose names have the prefix, by name.
 func constants(t *testing.T, prefix string, dirs ...string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -126,13 +151,19 @@ func stringOf(spec *ast.ValueSpec, i int) (string, bool) {
 	return value, err == nil
 }
 
+// sourceStrings returns the first group of each match in a file. It fails the test if there is none.
 func sourceStrings(t *testing.T, path, pattern string) []string {
 	t.Helper()
+	found := submatches(pattern, read(t, path))
+	require.NotEmpty(t, found, "%s: nothing matches %s", path, pattern)
+	return found
+}
+
+func submatches(pattern, text string) []string {
 	var found []string
-	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(read(t, path), -1) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 		found = append(found, m[1])
 	}
-	require.NotEmpty(t, found, "%s: nothing fits %s", path, pattern)
 	return found
 }
 
@@ -143,7 +174,6 @@ func read(t *testing.T, path string) string {
 	return string(raw)
 }
 
-// The map of the code names every package of the controller.
 func TestArchitectureNamesEveryPackage(t *testing.T) {
 	_, text, _ := strings.Cut(read(t, "../controller/ARCHITECTURE.md"), "```\n")
 	text, _, _ = strings.Cut(text, "```")
@@ -155,14 +185,17 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 		}
 	}
 	for _, parent := range []string{
-		"controller/cmd", "controller/internal", "controller/internal/controllers", "controller/internal/controllers/restorejob", "controller/internal/restore",
-		"controller/internal/backup", "controller/internal/platform", "controller/internal/etcd", "controller/internal/runtime",
+		"controller/cmd", "controller/internal", "controller/internal/controllers", "controller/internal/controllers/restorejob",
+		"controller/internal/restore", "controller/internal/backup", "controller/internal/platform", "controller/internal/etcd",
+		"controller/internal/runtime",
 	} {
 		packages, err := os.ReadDir("../" + parent)
 		require.NoError(t, err)
 		require.NotEmpty(t, packages)
 		for _, p := range packages {
-			require.True(t, !p.IsDir() || p.Name() == "testdata" || slices.Contains(named, p.Name()), "the map leaves out %s/%s", parent, p.Name())
+			if p.IsDir() && p.Name() != "testdata" {
+				assert.True(t, slices.Contains(named, p.Name()), "the package map lacks %s/%s", parent, p.Name())
+			}
 		}
 	}
 }

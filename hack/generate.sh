@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Writes everything that is derived from the Go types: deepcopy functions, our CRDs and role into the platform chart, and
-# the CRDs of the mirror types into the local test environment. Run it after editing a type or a marker.
+# Generates the deepcopy functions, the CRDs and role of the controller's chart, the API reference, the chart schemas, and
+# the CRDs of the mirrored types for the local test environment. Run it after editing a type, a marker or a chart value.
 # usage: hack/generate.sh [--check]   (--check fails when the tree differs from what would be written)
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -11,19 +11,20 @@ gen=$BIN/controller-gen
 ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1)
 mirrors=(etcdoperator/v1alpha2 flux/v2 kamaji/v1alpha1 cozystack/v1alpha1)
 paths() { local p; for p in "$@"; do printf 'paths=./controller/api/%s\n' "$p"; done; }
-generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json)
+generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md)
 
 "$gen" object paths=./controller/api/...
 
-# Descriptions stay in ours, as kubectl explain shows them; in the mirrors they would only be weight.
+# Our CRDs keep their descriptions for kubectl explain. The mirrored ones do not need them.
 rm -f charts/etcd-controller/files/crds/*.yaml tests/env/crds/*.yaml
 mapfile -t args < <(paths "${ours[@]}")
 "$gen" crd "${args[@]}" output:crd:dir=charts/etcd-controller/files/crds
 go run ./hack/notransitions charts/etcd-controller/files/crds/gitops.*.yaml
+go run ./hack/apidocs charts/etcd-controller/files/crds docs/reference/api.md
 mapfile -t args < <(paths "${mirrors[@]}")
 "$gen" crd:maxDescLen=0 "${args[@]}" output:crd:dir=tests/env/crds
 
-# The controller's rights, from the +kubebuilder:rbac markers beside the code that needs them.
+# The controller's RBAC permissions, from the +kubebuilder:rbac markers beside the code that needs them.
 rm -f charts/etcd-controller/files/role.yaml
 "$gen" rbac:roleName=etcd-controller paths=./controller/... output:rbac:dir=charts/etcd-controller/files
 
