@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -40,18 +40,18 @@ func (s Safety) checkpoint(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoi
 			Endpoint: s.Beside.Endpoint, Bucket: s.Beside.Bucket, Key: s.Key, Region: s.Beside.Region, ForcePathStyle: s.Beside.ForcePathStyle,
 			CredentialsSecretName: s.Beside.CredentialsSecretName,
 		},
-		Safety: &checkpoint.Safety{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
+		Safety: &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
 	}
 }
 
 // Snapshot returns the EtcdSnapshot of the safety snapshot.
 func (s Safety) Snapshot(job *backupsv1alpha1.RestoreJob, facts backupstrategy.Facts) (*etcdv1alpha2.EtcdSnapshot, error) {
-	return prepare.SafetySnapshot(job, s.checkpoint(job), facts)
+	return safetysnapshot.NewSnapshot(job, s.checkpoint(job), facts)
 }
 
 // Backup returns the Backup of a completed safety snapshot.
 func (s Safety) Backup(job *backupsv1alpha1.RestoreJob, snapshot *etcdv1alpha2.EtcdSnapshot) (*backupsv1alpha1.Backup, error) {
-	request, err := prepare.SafetyBackup(job, s.checkpoint(job), snapshot)
+	request, err := safetysnapshot.NewBackupRequest(job, s.checkpoint(job), snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s Safety) Backup(job *backupsv1alpha1.RestoreJob, snapshot *etcdv1alpha2.E
 
 // Suspension returns the merge patch that suspends a HelmRelease.
 func Suspension(finalizers []string, by types.UID, suspended bool) map[string]any {
-	return flux.Suspension(finalizers, by, suspended)
+	return flux.SuspendPatch(finalizers, by, suspended)
 }
 
 // SaveStatus writes the status of BackupJobs, RestoreJobs, Plans, BackupClasses and strategies.
@@ -71,5 +71,5 @@ func SaveStatus(ctx context.Context, c client.Client, before, after client.Objec
 
 // Keep creates the Backup for a request, or sets the status of the existing one.
 func Keep(ctx context.Context, c client.Client, request backupstrategy.BackupRequest) error {
-	return snapshots.Maker{Client: c, Reader: c}.Keep(ctx, request)
+	return snapshots.Manager{Client: c, Reader: c}.CreateBackup(ctx, request)
 }

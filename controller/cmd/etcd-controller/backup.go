@@ -35,15 +35,15 @@ func setupBackups(mgr ctrl.Manager, o options, leases cache.Cache, g *cozystack.
 	c, live := mgr.GetClient(), mgr.GetAPIReader()
 	r := &backupjob.Reconciler{
 		Client: c, APIReader: live, Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Prover{Reader: live},
-		Credentials: copier(mgr, o), MendCertificates: o.fixCertificates,
+		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Verifier{Reader: live},
+		Credentials: copier(mgr, o), FixCertificates: o.fixCertificates,
 		Deadline: o.backupDeadline, MaxRunning: o.maxSnapshots, QueueLimit: o.queueLimit, Concurrency: o.concurrency, Wrap: g.Wrap,
 		Leases: leases, Locks: &lock.Store{Client: c, Leases: leases, Live: live, Cached: c, Now: time.Now},
 	}
 	return errors.Join(
 		add(mgr, "BackupJobs", r),
 		add(mgr, "the strategy controller", &strategy.Reconciler{Client: c, Wrap: g.Wrap}),
-		add(mgr, "the finalizer cleanup", &finalizers.Reconciler{Client: c, Wrap: g.WrapAlone}),
+		add(mgr, "the finalizer cleanup", &finalizers.Reconciler{Client: c, Wrap: g.WrapExclusive}),
 		add(mgr, "the misspelling warnings", &misspelling.Reconciler{Client: c, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}),
 		add(mgr, "the cache eviction of completed BackupJobs", &jobcache.Reconciler{Client: c, Reader: live, Now: time.Now, Wrap: g.Wrap}),
 	)
@@ -67,17 +67,17 @@ func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler)
 	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
 	deleter := &backupdeletion.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
-		Sources: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: &verifier.Prover{Reader: live, Credentials: copier(mgr, o)},
+		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: &verifier.Verifier{Reader: live, Credentials: copier(mgr, o)},
 	}
 	return errors.Join(add(mgr, "retention", marker), add(mgr, "the deletion of Backups", deleter))
 }
 
 // setupVerification adds the controllers that verify Backups.
-func setupVerification(mgr ctrl.Manager, o options, v *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+func setupVerification(mgr ctrl.Manager, o options, v *verifier.Verifier, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	live, cached := mgr.GetAPIReader(), *v
 	cached.Reader = &credentials.RecentReader{Reader: live, Now: time.Now} // a verification that fails on a stale Secret is retried
 	r := &verification.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Backups: mgr.GetCache(), Sources: location.Strategies{Client: mgr.GetClient(), Reader: live},
+		Client: mgr.GetClient(), Reader: live, Backups: mgr.GetCache(), Sources: location.Resolver{Client: mgr.GetClient(), Reader: live},
 		Objects: &cached, Verifier: &cached,
 		// A test restore runs on loopback, so --etcd-resolve does not apply.
 		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},

@@ -20,5 +20,5 @@ func handBack(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	report := func(text string) { fmt.Fprintln(os.Stdout, text) } // Helm shows the output unchanged
-	return cozystack.HandBack{Reader: reader, Say: report, Every: 5 * time.Second}.Wait(ctx)
+	return cozystack.HandBack{Reader: reader, Print: report, Interval: 5 * time.Second}.Wait(ctx)
 }

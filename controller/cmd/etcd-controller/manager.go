@@ -33,7 +33,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.QPS = -1
 	stop := 30 * time.Second
 	w := &watchHealth{gracePeriod: watchGracePeriod}
-	clearing, kinds := jobcache.NewClearing(time.Now()), &jobcache.EarlyMapper{}
+	clearing, kinds := jobcache.NewBackfill(time.Now()), &jobcache.StartupMapper{}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                        api.NewScheme(),
 		Metrics:                       metricsserver.Options{BindAddress: o.metricsAddress},
@@ -57,7 +57,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up the manager: %w", err)
 	}
-	kinds.Made()
+	kinds.CacheCreated()
 	if err := mgr.AddHealthzCheck("ping", healthz.Ping); err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func add(mgr ctrl.Manager, name string, c interface{ SetupWithManager(ctrl.Manag
 // setup adds the guard against Cozystack's built-in driver, and all controllers.
 func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 	g := &cozystack.Guard{
-		Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Namespace: o.builtInDriver, Own: o.namespace,
+		Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, DriverNamespace: o.builtInDriver, ControllerNamespace: o.namespace,
 	}
 	if err := add(mgr, "the guard", g); err != nil {
 		return err
@@ -119,7 +119,7 @@ func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 		return err
 	}
 	locks := &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now}
-	fences := &lock.Keeper{Store: locks, Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Wrap: g.Wrap}
+	fences := &lock.FenceReconciler{Store: locks, Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Wrap: g.Wrap}
 	if err := add(mgr, "the fence controller", fences); err != nil {
 		return err
 	}

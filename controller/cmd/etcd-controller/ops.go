@@ -27,36 +27,36 @@ import (
 )
 
 // setupOps adds the controllers that run and create EtcdOpsRequests, if that kind is served.
-func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Prover, g *cozystack.Guard) error {
+func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verifier, g *cozystack.Guard) error {
 	if len(missingKinds(mgr.GetRESTMapper(), opsKinds)) > 0 {
 		return nil
 	}
 	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
-	ask := &members.Asker{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
+	ask := &members.Connector{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
 	r := &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
 			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
-			Places: location.Strategies{Client: mgr.GetClient(), Reader: live}, Objects: v,
-			Ask: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Prover: v, Guard: g.Blocked},
+			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v,
+			MemberClient: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
-		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Leaving: g.HandingBack,
+		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Uninstalling: g.HandBackMessage,
 	}
 	edits := &drift.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Now: time.Now, AtOnce: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, v),
+		Client: mgr.GetClient(), Reader: live, Now: time.Now, MaxChanging: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, v),
 	}
 	defragger := &defrag.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Ask: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
+		Client: mgr.GetClient(), Reader: live, MemberClient: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 	}
 	return errors.Join(add(mgr, "EtcdOpsRequests", r), add(mgr, "the drift controller", edits),
 		add(mgr, "scheduled defragmentation", defragger))
 }
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
-func restorableMinors(mgr ctrl.Manager, o options, v *verifier.Prover) func(context.Context) ([]string, error) {
-	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+func restorableMinors(mgr ctrl.Manager, o options, v *verifier.Verifier) func(context.Context) ([]string, error) {
+	abilities := etcdoperator.Capabilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors()}
 	return func(ctx context.Context) ([]string, error) {
-		minors, err := abilities.Minors(ctx)
+		minors, err := abilities.RestorableMinors(ctx)
 		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
 			_, missing := v.Tools.Etcdutl(minor)
 			return missing != nil

@@ -59,7 +59,7 @@ func (o *options) register(fs *flag.FlagSet) {
 			"other versions are refused before anything is changed")
 	fs.Func("operator-deployment", "`NAMESPACE/NAME` of the etcd-operator's Deployment; its image tag and the installed CRDs "+
 		"determine which etcd minor versions it can restore (default: no detection)", parseNamespacedName(&o.operator))
-	fs.Func("credentials-source", "`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.CopyName+
+	fs.Func("credentials-source", "`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.SecretName+
 		" in the namespace of each job, as Cozystack's built-in driver does (default: no copies)", parseNamespacedName(&o.credentials))
 	fs.StringVar(&o.builtInDriver, "stock-driver-namespace", cozystack.DefaultNamespace,
 		"`namespace` of Cozystack's built-in driver, backupstrategy-controller; while it holds its Lease, "+
@@ -78,7 +78,7 @@ func (o *options) register(fs *flag.FlagSet) {
 		"certificates are still verified against the original name; repeatable; for port-forwards and tests")
 	fs.IntVar(&o.maxSnapshots, "max-running-snapshots", backupjob.DefaultMaxRunning,
 		"maximum `number` of snapshots in progress, across all namespaces")
-	fs.IntVar(&o.maxChanging, "max-changing-clusters", drift.DefaultAtOnce,
+	fs.IntVar(&o.maxChanging, "max-changing-clusters", drift.DefaultMaxChanging,
 		"maximum `number` of clusters that are changed automatically at the same time, at most one per namespace, newest edit first; "+
 			"0 requires manual approval")
 	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,

@@ -21,33 +21,33 @@ import (
 )
 
 // restoreTools returns the dependencies of restores and their prechecks.
-func restoreTools(mgr ctrl.Manager, o options, v *verifier.Prover) restorejob.Tools {
+func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.Tools {
 	checkpoints := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
-	abilities := etcdoperator.Abilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Kinds: mgr.GetRESTMapper(), Otherwise: o.minors()}
+	abilities := etcdoperator.Capabilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors()}
 	return restorejob.Tools{
-		Client:           mgr.GetClient(),
-		Reader:           members.Whole{Reader: mgr.GetAPIReader()},
-		Records:          checkpoints,
-		Sources:          location.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Artifacts:        v,
-		Background:       restorejob.NewBackground(),
-		Dialer:           etcd.NetDialer{Resolve: o.resolve},
-		WriteBacks:       &keysync.Desk{Openings: v, DialSpace: etcd.NetDialer{Resolve: o.resolve}.DialSpace},
-		TLS:              members.FromSecrets(mgr.GetAPIReader()),
-		Events:           mgr.GetEventRecorder("etcd-controller"),
-		Now:              time.Now,
-		RestoreMinors:    abilities.Minors,
-		OperatorRuns:     abilities.Runs,
-		Locks:            &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
-		QueueLimit:       o.queueLimit,
-		MissingFence:     o.missingFence,
-		MendCertificates: o.fixCertificates,
+		Client:             mgr.GetClient(),
+		Reader:             members.StrictReader{Reader: mgr.GetAPIReader()},
+		Checkpoints:        checkpoints,
+		Sources:            location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
+		Artifacts:          v,
+		Background:         restorejob.NewBackground(),
+		Dialer:             etcd.NetDialer{Resolve: o.resolve},
+		KeySync:            &keysync.Runner{Opener: v, DialKeySpace: etcd.NetDialer{Resolve: o.resolve}.DialKeySpace},
+		TLS:                members.FromSecrets(mgr.GetAPIReader()),
+		Events:             mgr.GetEventRecorder("etcd-controller"),
+		Now:                time.Now,
+		RestoreMinors:      abilities.RestorableMinors,
+		OperatorRuns:       abilities.CheckAvailable,
+		Locks:              &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
+		QueueLimit:         o.queueLimit,
+		MissingFence:       o.missingFence,
+		RepairCertificates: o.fixCertificates,
 	}
 }
 
 // setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
 func setupRestores(
-	mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Prover, wrap func(reconcile.Reconciler) reconcile.Reconciler,
+	mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verifier, wrap func(reconcile.Reconciler) reconcile.Reconciler,
 ) error {
 	r := &restorejob.Reconciler{
 		Tools:       restoreTools(mgr, o, v),
@@ -58,19 +58,19 @@ func setupRestores(
 	if err := r.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up RestoreJobs: %w", err)
 	}
-	departures := &restorejob.Departures{
+	departures := &restorejob.ReleaseUninstaller{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Wrap: wrap,
 	}
 	if err := departures.SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the uninstall of suspended HelmReleases: %w", err)
 	}
-	if err := (&restorejob.Seeds{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
+	if err := (&restorejob.SeedCleaner{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
 		return fmt.Errorf("set up the detachment of restored members from their snapshots: %w", err)
 	}
-	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Records, Jobs: mgr.GetAPIReader()}); err != nil {
+	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Checkpoints, Jobs: mgr.GetAPIReader()}); err != nil {
 		return fmt.Errorf("set up the cleanup of orphaned checkpoints: %w", err)
 	}
-	if err := mgr.Add(r.Copies()); err != nil {
+	if err := mgr.Add(r.Staging()); err != nil {
 		return fmt.Errorf("set up the cleanup of staged snapshots: %w", err)
 	}
 	if err := mgr.Add(&volumes.Sweeper{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: time.Now}); err != nil {

@@ -31,7 +31,7 @@ func (b *byteSize) Set(s string) error {
 }
 
 // newVerifier opens the scratch directory and deletes the files that a previous process left there.
-func newVerifier(reader client.Reader, o options) (*verifier.Prover, error) {
+func newVerifier(reader client.Reader, o options) (*verifier.Verifier, error) {
 	scratch, err := artifact.NewScratch(o.scratchDir, int64(o.scratchLimit), 1)
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
@@ -40,7 +40,7 @@ func newVerifier(reader client.Reader, o options) (*verifier.Prover, error) {
 	if dir == "" {
 		dir = etcdutlDir()
 	}
-	return &verifier.Prover{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
+	return &verifier.Verifier{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
 }
 
 // etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.

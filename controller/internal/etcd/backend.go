@@ -9,7 +9,7 @@ import (
 )
 
 // Backend maintains the database file of one member.
-type Upkeep interface {
+type Backend interface {
 	// AwaitCompaction returns once the member has physically deleted all compacted revisions. It needs quorum. The revision must already
 	// be compacted, as that of a staged snapshot is; a later one would be compacted by this call.
 	AwaitCompaction(ctx context.Context, revision int64) error
@@ -18,8 +18,8 @@ type Upkeep interface {
 	Close() error
 }
 
-// DialUpkeep implements Dialer.
-func (d NetDialer) DialUpkeep(t Target) (Upkeep, error) { return dialAs[Upkeep](d, t) }
+// DialBackend implements Dialer.
+func (d NetDialer) DialBackend(t Target) (Backend, error) { return dialAs[Backend](d, t) }
 
 // AwaitCompaction repeats the compaction. etcd rejects that, but for a physical compaction only after the earlier ones have finished.
 func (r *conn) AwaitCompaction(ctx context.Context, revision int64) error {

@@ -39,7 +39,7 @@ func TestAwaitCompactionAndDefragment(t *testing.T) {
 
 	c, target := serve(t, restored, fmt.Sprintf("--quota-backend-bytes=%d", quota),
 		"--compaction-batch-limit=20", "--compaction-sleep-interval=500ms")
-	u, err := NetDialer{}.DialUpkeep(target)
+	u, err := NetDialer{}.DialBackend(target)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, u.Close()) }()
 	require.NoError(t, u.AwaitCompaction(ctx, 1121))

@@ -24,13 +24,13 @@ var _ Dialer = NetDialer{}
 // capabilities lists the interfaces that dialAs can return.
 type capabilities interface {
 	Reader
-	Changes
+	History
 	Leader
 	Login
 	Maintenance
 	Snapshots
-	Space
-	Upkeep
+	KeySpace
+	Backend
 }
 
 // dialAs returns a connection as one of its capabilities. On error the interface is nil, not a typed nil pointer.

@@ -14,7 +14,7 @@ import (
 
 // WithDataStoreLogin returns the target with the CA, client certificate and user of a Kamaji DataStore. It reads only the Secrets that
 // the DataStore names, so reader should be uncached.
-func AsDataStore(ctx context.Context, reader client.Reader, store *kamajiv1alpha1.DataStore, target Target) (Target, error) {
+func WithDataStoreLogin(ctx context.Context, reader client.Reader, store *kamajiv1alpha1.DataStore, target Target) (Target, error) {
 	d := dataStore{reader: reader, store: store}
 	spec := store.Spec.TLSConfig
 	if spec == nil || spec.ClientCertificate == nil {

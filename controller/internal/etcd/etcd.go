@@ -25,7 +25,7 @@ type Dialer interface {
 	// Dial returns a client of exactly one member. It does not wait for the connection; the first call does, within its context.
 	Dial(target Target) (Reader, error)
 	// DialHistory opens a connection to detect writes.
-	DialChanges(target Target) (Changes, error)
+	DialHistory(target Target) (History, error)
 	// DialKeys opens a connection to list keys.
 	DialKeys(target Target) (Keys, error)
 	// DialLeader opens a connection to transfer the leadership.
@@ -39,11 +39,11 @@ type Dialer interface {
 	// DialSnapshot opens a connection to copy a member's database.
 	DialSnapshot(target Target) (Snapshots, error)
 	// DialKeySpace opens a connection to read and write keys.
-	DialSpace(target Target) (Space, error)
+	DialKeySpace(target Target) (KeySpace, error)
 	// RejectsCA reports whether a member rejects the CA of the target's client certificate. It is false for any other failure.
-	Distrusts(ctx context.Context, target Target) bool
+	RejectsCA(ctx context.Context, target Target) bool
 	// DialBackend opens a connection to maintain a member's database file.
-	DialUpkeep(target Target) (Upkeep, error)
+	DialBackend(target Target) (Backend, error)
 }
 
 // Reader reads the state of one member.

@@ -24,7 +24,7 @@ type Baseline struct {
 const historyTimeout = 10 * time.Second
 
 // History detects writes to a cluster.
-type Changes interface {
+type History interface {
 	// WrittenSince returns a revision after the baseline at or before which a client wrote or deleted a key; 0 if none did.
 	// Keys that expired with their lease do not count, as that happens while all clients are stopped. It needs quorum.
 	// ErrCompacted means that the history is gone and the baseline has no key count to compare with.
@@ -32,8 +32,8 @@ type Changes interface {
 	Close() error
 }
 
-// DialChanges implements Dialer.
-func (d NetDialer) DialChanges(t Target) (Changes, error) { return dialAs[Changes](d, t) }
+// DialHistory implements Dialer.
+func (d NetDialer) DialHistory(t Target) (History, error) { return dialAs[History](d, t) }
 
 // WrittenSince reads the history. If that is compacted, it compares the current keys with the baseline.
 func (r *conn) WrittenSince(ctx context.Context, since Baseline) (int64, error) {

@@ -14,7 +14,7 @@ import (
 
 func TestWrittenSinceReportsClientWritesButNotLeaseExpiry(t *testing.T) {
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
-	changes, err := NetDialer{}.DialChanges(target)
+	changes, err := NetDialer{}.DialHistory(target)
 	require.NoError(t, err)
 	defer func() { _ = changes.Close() }()
 	since := func(revision int64) int64 {
@@ -49,7 +49,7 @@ func TestWrittenSinceReportsClientWritesButNotLeaseExpiry(t *testing.T) {
 func TestCompactionIsNotMistakenForAWrite(t *testing.T) {
 	ctx := t.Context()
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
-	changes, err := NetDialer{}.DialChanges(target)
+	changes, err := NetDialer{}.DialHistory(target)
 	require.NoError(t, err)
 	defer func() { _ = changes.Close() }()
 	must := func(_ any, err error) { require.NoError(t, err) }
@@ -91,7 +91,7 @@ func TestCompactionIsNotMistakenForAWrite(t *testing.T) {
 
 func TestWrittenSinceDoesNotLoadALargeHistory(t *testing.T) {
 	c, target := serve(t, filepath.Join(t.TempDir(), "data"))
-	changes, err := NetDialer{}.DialChanges(target)
+	changes, err := NetDialer{}.DialHistory(target)
 	require.NoError(t, err)
 	defer func() { _ = changes.Close() }()
 	for range pageBytes>>20 + 1 {

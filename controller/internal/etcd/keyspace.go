@@ -11,7 +11,7 @@ import (
 )
 
 // KeySpace reads and writes the keys of a cluster through one member. It needs quorum.
-type Space interface {
+type KeySpace interface {
 	// Range returns the keys from ≤ key < to in order, with their values: etcd 3.7.0 omits the lease in a keys-only read.
 	// Each page is read at the current revision, because an older one may be compacted at any time. Yielded keys and values stay valid.
 	Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error]
@@ -23,10 +23,10 @@ type Space interface {
 
 // KeyValue is a live key.
 type KeyValue struct {
-	Key, Value []byte
-	Leased     bool
-	Revision   int64 // of the last write to the key
-	At         int64 // the cluster's revision when the key was read
+	Key, Value   []byte
+	Leased       bool
+	Revision     int64 // of the last write to the key
+	ReadRevision int64 // the cluster's revision when the key was read
 }
 
 // Write puts a value, or deletes the key.
@@ -48,8 +48,8 @@ func (e notAppliedError) Unwrap() error { return e.error }
 // NotApplied reports whether an error of Space.Write is certain to have changed no key.
 func NotApplied(err error) bool { return errors.As(err, &notAppliedError{}) }
 
-// DialSpace implements Dialer.
-func (d NetDialer) DialSpace(t Target) (Space, error) { return dialAs[Space](d, t) }
+// DialKeySpace implements Dialer.
+func (d NetDialer) DialKeySpace(t Target) (KeySpace, error) { return dialAs[KeySpace](d, t) }
 
 func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
@@ -59,7 +59,7 @@ func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, e
 				return
 			}
 			for _, kv := range page.Kvs {
-				item := KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision, At: page.Header.Revision}
+				item := KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision, ReadRevision: page.Header.Revision}
 				if !yield(item, nil) {
 					return
 				}

@@ -36,7 +36,7 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	s, err := r.Status(ctx)
 	require.NoError(t, err)
 	want := []observed.Alarm{{Type: observed.AlarmNoSpace, MemberID: s.MemberID}}
-	require.Equal(t, want, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
+	require.Equal(t, want, observed.MemberStatus{Alarms: s.Errors}.ActiveAlarms())
 	_, err = c.Compact(ctx, s.Revision) // like an automatic compaction, it does not commit when it has finished
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
@@ -82,7 +82,7 @@ func TestCORRUPTIsClearedOnlyForARemovedMember(t *testing.T) {
 	s, err = r.Status(ctx)
 	require.NoError(t, err)
 	want := []observed.Alarm{{Type: observed.AlarmCorrupt, MemberID: s.MemberID}, {Type: observed.AlarmCorrupt}}
-	require.ElementsMatch(t, want, observed.Answer{Alarms: s.Errors}.ActiveAlarms())
+	require.ElementsMatch(t, want, observed.MemberStatus{Alarms: s.Errors}.ActiveAlarms())
 }
 
 func TestRejectedCredentialsAreRecognized(t *testing.T) {

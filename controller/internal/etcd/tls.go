@@ -21,7 +21,7 @@ import (
 const caKey = "ca.crt"
 
 // ClientTLS is the client configuration that is derived from a cluster's Secrets.
-type Access struct {
+type ClientTLS struct {
 	// TLS is nil for a cluster without client TLS.
 	TLS *tls.Config
 	// Secret holds the server certificate. Certificate is the cert-manager object that issues it, if known.
@@ -36,19 +36,19 @@ const certificateName = "cert-manager.io/certificate-name"
 // LoadClientTLS builds a client configuration from the Secrets in the cluster's spec. The roots are the ca.crt of the server Secret,
 // which members also use to verify clients. The certificate is the operator's, if it has one. Only those Secrets are read, so reader
 // should be uncached.
-func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (Access, error) {
+func LoadClientTLS(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (ClientTLS, error) {
 	if cluster.ServerSecret() == "" {
-		return Access{}, nil
+		return ClientTLS{}, nil
 	}
 	server, err := secretOf(ctx, reader, cluster.Namespace, cluster.ServerSecret())
 	if err != nil {
-		return Access{}, err
+		return ClientTLS{}, err
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(server.Data[caKey]) {
-		return Access{}, fmt.Errorf("Secret %s/%s: %s contains no certificate", server.Namespace, server.Name, caKey)
+		return ClientTLS{}, fmt.Errorf("Secret %s/%s: %s contains no certificate", server.Namespace, server.Name, caKey)
 	}
-	access := Access{
+	access := ClientTLS{
 		TLS:    &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 		Secret: server.Name, Certificate: server.Annotations[certificateName],
 	}
@@ -73,7 +73,7 @@ func AccessTo(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.E
 
 // VerifyServer returns an error if the Secrets show that a client that dials host would reject the server certificate. Members may still
 // serve the previous certificate for a minute after the Secret has changed.
-func (a Access) Refused(host string) error {
+func (a ClientTLS) VerifyServer(host string) error {
 	if len(a.server) == 0 {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (a Access) Refused(host string) error {
 }
 
 // VerifyClient returns an error if the Secrets show that members would reject a client certificate. It is nil if they require none.
-func (a Access) TurnsAway(client tls.Certificate) error {
+func (a ClientTLS) VerifyClient(client tls.Certificate) error {
 	if len(a.TLS.Certificates) == 0 || client.Leaf == nil {
 		return nil
 	}

@@ -21,24 +21,24 @@ func TestServerCertificateIsVerifiedForTheDialedHost(t *testing.T) {
 	_, issuerCA := pem.Decode(chain)
 	foreign, _, err := cert.GenerateSelfSignedCertKey("other", nil, nil)
 	require.NoError(t, err)
-	access := func(ca, server []byte) Access {
+	access := func(ca, server []byte) ClientTLS {
 		secret := &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "server"},
 			Data:       map[string][]byte{caKey: ca, corev1.TLSCertKey: server, corev1.TLSPrivateKeyKey: key},
 		}
 		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd"}}
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}}}
-		a, err := AccessTo(t.Context(), fake.NewClientBuilder().WithObjects(secret).Build(), cluster)
+		a, err := LoadClientTLS(t.Context(), fake.NewClientBuilder().WithObjects(secret).Build(), cluster)
 		require.NoError(t, err)
 		return a
 	}
 	good := access(issuerCA, chain)
-	require.NoError(t, good.Refused("etcd.tenant.svc"))
-	require.NoError(t, good.Refused("etcd-abcde.etcd.tenant.svc"))
-	require.ErrorContains(t, good.Refused("etcd-client.tenant.svc"), "not etcd-client.tenant.svc")
-	require.ErrorContains(t, access(foreign, chain).Refused("etcd.tenant.svc"), "unknown authority")
-	require.NoError(t, access(issuerCA, nil).Refused("etcd.tenant.svc"), "the certificate has not been issued yet")
-	require.NoError(t, Access{}.Refused("etcd.tenant.svc"), "a cluster without TLS")
+	require.NoError(t, good.VerifyServer("etcd.tenant.svc"))
+	require.NoError(t, good.VerifyServer("etcd-abcde.etcd.tenant.svc"))
+	require.ErrorContains(t, good.VerifyServer("etcd-client.tenant.svc"), "not etcd-client.tenant.svc")
+	require.ErrorContains(t, access(foreign, chain).VerifyServer("etcd.tenant.svc"), "unknown authority")
+	require.NoError(t, access(issuerCA, nil).VerifyServer("etcd.tenant.svc"), "the certificate has not been issued yet")
+	require.NoError(t, ClientTLS{}.VerifyServer("etcd.tenant.svc"), "a cluster without TLS")
 }
 
 func TestSecretsThatNewMembersCannotUse(t *testing.T) {
@@ -121,9 +121,9 @@ func TestClientTLSWithCertificatesThatTheOperatorRequests(t *testing.T) {
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{
 			Client: &etcdv1alpha2.ClientTLS{CertManager: &etcdv1alpha2.ClientCertManager{OperatorClientIssuerRef: issuer}},
 		}
-		access, err := AccessTo(t.Context(), reader, cluster)
+		access, err := LoadClientTLS(t.Context(), reader, cluster)
 		require.NoError(t, err)
-		require.NoError(t, access.Refused("etcd.tenant.svc"))
+		require.NoError(t, access.VerifyServer("etcd.tenant.svc"))
 		require.Len(t, access.TLS.Certificates, certificates)
 	}
 }

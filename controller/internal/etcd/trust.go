@@ -20,7 +20,7 @@ import (
 const peerPort = 2380
 
 // RejectsCA implements Dialer. It sends a request, because a server may reject the certificate only after the handshake.
-func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
+func (d NetDialer) RejectsCA(ctx context.Context, t Target) bool {
 	address := net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
 	if t.Port == peerPort && d.Resolve.Address(address) != address {
 		return false // resolver rules point to client ports
@@ -50,7 +50,7 @@ func (d NetDialer) Distrusts(ctx context.Context, t Target) bool {
 
 // PeerTarget returns a member's peer endpoint, with the certificate that a member that starts now would present. TLS is nil if the
 // cluster has no peer Secret.
-func PeerOf(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string) (Target, error) {
+func PeerTarget(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string) (Target, error) {
 	target := Target{Host: host, Port: peerPort}
 	if cluster.PeerSecret() == "" {
 		return target, nil

@@ -42,12 +42,12 @@ func TestRunningMemberRejectsAnUnknownCA(t *testing.T) {
 		}
 		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd"}}
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "peer"}}}
-		target, err := PeerOf(t.Context(), fake.NewClientBuilder().WithObjects(secret).Build(), cluster, "localhost")
+		target, err := PeerTarget(t.Context(), fake.NewClientBuilder().WithObjects(secret).Build(), cluster, "localhost")
 		require.NoError(t, err)
 		_, port, _ := strings.Cut(address, ":")
 		target.Port, err = strconv.Atoi(port)
 		require.NoError(t, err)
-		return NetDialer{}.Distrusts(t.Context(), target)
+		return NetDialer{}.RejectsCA(t.Context(), target)
 	}
 	require.Eventually(t, func() bool { return rejects(others, othersKey) }, 30*time.Second, 100*time.Millisecond)
 	require.False(t, rejects(chain, key))

@@ -14,7 +14,7 @@ import (
 const cacheTTL = time.Minute
 
 // SecretCache shares Secrets between jobs, so that many jobs that wait for one application cause one read. The zero value is ready.
-type Looks struct {
+type SecretCache struct {
 	mu      sync.Mutex
 	secrets map[client.ObjectKey]cachedSecret
 }
@@ -26,20 +26,20 @@ type cachedSecret struct {
 
 // CachedReader reads for one job. It uses a cached Secret only if that was read after the job was created, so a job that a user creates
 // after fixing a Secret sees the fix.
-type Look struct {
+type CachedReader struct {
 	client.Reader // uncached
-	cache         *Looks
+	cache         *SecretCache
 	created, now  time.Time
 	read          map[client.ObjectKey]cachedSecret
 }
 
 // NewReader returns the reader for a job that was created at the given time.
-func (l *Looks) For(reader client.Reader, created, now time.Time) *Look {
-	return &Look{reader, l, created, now, map[client.ObjectKey]cachedSecret{}}
+func (l *SecretCache) NewReader(reader client.Reader, created, now time.Time) *CachedReader {
+	return &CachedReader{reader, l, created, now, map[client.ObjectKey]cachedSecret{}}
 }
 
 // Get implements client.Reader.
-func (l *Look) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+func (l *CachedReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 	secret, ok := o.(*corev1.Secret)
 	if !ok {
 		return l.Reader.Get(ctx, key, o, opts...)
@@ -56,12 +56,12 @@ func (l *Look) Get(ctx context.Context, key client.ObjectKey, o client.Object, o
 }
 
 // isFresh allows for creation timestamps, which are truncated to seconds.
-func (l *Look) isFresh(by cachedSecret) bool {
+func (l *CachedReader) isFresh(by cachedSecret) bool {
 	return !by.at.Before(l.created.Add(time.Second)) && l.now.Sub(by.at) < cacheTTL
 }
 
 // Share adds the Secrets that were read to the cache. Call it only if they were valid.
-func (l *Look) Share() {
+func (l *CachedReader) Share() {
 	l.cache.mu.Lock()
 	defer l.cache.mu.Unlock()
 	if l.cache.secrets == nil {
@@ -71,7 +71,7 @@ func (l *Look) Share() {
 	maps.Copy(l.cache.secrets, l.read)
 }
 
-func (l *Looks) get(key client.ObjectKey) cachedSecret {
+func (l *SecretCache) get(key client.ObjectKey) cachedSecret {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.secrets[key]
@@ -82,12 +82,12 @@ type RecentReader struct {
 	client.Reader // uncached
 	Now           func() time.Time
 
-	cache Looks
+	cache SecretCache
 }
 
 // Get implements client.Reader.
 func (r *RecentReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-	reader := r.cache.For(r.Reader, time.Time{}, r.Now())
+	reader := r.cache.NewReader(r.Reader, time.Time{}, r.Now())
 	defer reader.Share()
 	return reader.Get(ctx, key, o, opts...)
 }

@@ -15,9 +15,9 @@ func TestNewJobReadsACorrectedSecret(t *testing.T) {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"}, Data: map[string][]byte{"key": []byte("wrong")},
 	}
-	c, cache, began := fake.NewClientBuilder().WithObjects(secret).Build(), &Looks{}, time.Now()
-	reader := func(created, now time.Duration) (*Look, string) {
-		l, got := cache.For(c, began.Add(created), began.Add(now)), &corev1.Secret{}
+	c, cache, began := fake.NewClientBuilder().WithObjects(secret).Build(), &SecretCache{}, time.Now()
+	reader := func(created, now time.Duration) (*CachedReader, string) {
+		l, got := cache.NewReader(c, began.Add(created), began.Add(now)), &corev1.Secret{}
 		require.NoError(t, l.Get(t.Context(), client.ObjectKeyFromObject(secret), got))
 		return l, string(got.Data["key"])
 	}

@@ -25,7 +25,7 @@ import (
 )
 
 // SecretName is the name of the copy, as Cozystack's strategies expect it.
-const CopyName = "cozy-backups-creds"
+const SecretName = "cozy-backups-creds"
 
 const fieldManager = "cozy-etcd-credentials"
 
@@ -58,24 +58,24 @@ func (c *Copier) Refresh(ctx context.Context, namespace string, to backupstrateg
 	if !c.copies(to) {
 		return nil
 	}
-	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}}
+	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: SecretName}}
 	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read Secret %q: %w", CopyName, err)
+		return fmt.Errorf("read Secret %q: %w", SecretName, err)
 	}
-	return c.Renew(ctx, c.Reader, existing, to)
+	return c.RefreshSecret(ctx, c.Reader, existing, to)
 }
 
 // RefreshSecret is Refresh for a Secret that has already been read. One without a resource version does not exist.
 //
 // A Secret without the managed-by label belongs to a user and is not changed. A failure to refresh an existing copy is only logged, because
 // a restore does not need the source. Copies are never deleted: other drivers and the Pods of restored members read them.
-func (c *Copier) Renew(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
+func (c *Copier) RefreshSecret(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
 	missing := existing.ResourceVersion == ""
 	if !c.copies(to) || !missing && existing.Labels[backupsv1alpha1.LabelManagedBy] != backupsv1alpha1.LabelManagedByCozystackBackup {
 		return nil
 	}
 	if err := c.copy(ctx, reader, existing, to); err != nil {
-		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, existing.Namespace, CopyName, err)
+		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, existing.Namespace, SecretName, err)
 		if missing {
 			return err
 		}
@@ -85,7 +85,7 @@ func (c *Copier) Renew(ctx context.Context, reader client.Reader, existing *core
 }
 
 func (c *Copier) copies(to backupstrategy.Destination) bool {
-	return c != nil && c.Source.Name != "" && to.CredentialsSecretName == CopyName
+	return c != nil && c.Source.Name != "" && to.CredentialsSecretName == SecretName
 }
 
 func (c *Copier) copy(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
@@ -97,7 +97,7 @@ func (c *Copier) copy(ctx context.Context, reader client.Reader, existing *corev
 	if err != nil || maps.EqualFunc(data, existing.Data, bytes.Equal) {
 		return err
 	}
-	wanted := corev1ac.Secret(CopyName, existing.Namespace).WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
+	wanted := corev1ac.Secret(SecretName, existing.Namespace).WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
 		WithLabels(map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}).
 		WithType(corev1.SecretTypeOpaque).WithData(data)
 	if err := c.Client.Apply(ctx, wanted, client.FieldOwner(fieldManager), client.ForceOwnership); err != nil {

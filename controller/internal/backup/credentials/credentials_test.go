@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 var destination = backupstrategy.Destination{
-	Endpoint: "https://s3.example", Region: "us-east-1", ForcePathStyle: true, CredentialsSecretName: CopyName,
+	Endpoint: "https://s3.example", Region: "us-east-1", ForcePathStyle: true, CredentialsSecretName: SecretName,
 }
 
 // newCopier creates the administrator's Secret where Cozystack keeps it.
@@ -75,7 +75,7 @@ func clientWithChartRBAC(t *testing.T, e *env.Env) client.Client {
 func read(t *testing.T, c client.Client, namespace string) *corev1.Secret {
 	t.Helper()
 	secret := &corev1.Secret{}
-	require.NoError(t, c.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: CopyName}, secret))
+	require.NoError(t, c.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: SecretName}, secret))
 	return secret
 }
 
@@ -98,7 +98,7 @@ func TestCopyMatchesTheBuiltInDriver(t *testing.T) {
 			BackupClassName: "others", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"},
 		}}))
 	require.Eventually(t, func() bool {
-		return c.Get(ctx, types.NamespacedName{Namespace: theirs, Name: CopyName}, &corev1.Secret{}) == nil
+		return c.Get(ctx, types.NamespacedName{Namespace: theirs, Name: SecretName}, &corev1.Secret{}) == nil
 	}, time.Minute, 20*time.Millisecond)
 	d.Stop()
 	require.NoError(t, copier.Refresh(ctx, ours, destination))
@@ -132,7 +132,7 @@ func TestOtherSecretsAreNotChanged(t *testing.T) {
 	require.Empty(t, secrets.Items)
 
 	own := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: CopyName}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: SecretName}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"},
 	}
 	require.NoError(t, c.Create(ctx, own))
 	require.NoError(t, copier.Refresh(ctx, namespace, destination))

@@ -20,21 +20,21 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=patch
 
 // Marked returns the annotations of a Backup that a Plan's rules replace with a newer one.
-func By(plan, successor string) map[string]any {
+func Marked(plan, successor string) map[string]any {
 	return map[string]any{
 		backupsv1alpha1.AnnotationRemove: "true", backupsv1alpha1.AnnotationRemoveBy: plan, backupsv1alpha1.AnnotationSuccessor: successor,
 	}
 }
 
 // Unmarked returns the patch values that remove the annotations of Marked.
-func None() map[string]any {
+func Unmarked() map[string]any {
 	return map[string]any{
 		backupsv1alpha1.AnnotationRemove: nil, backupsv1alpha1.AnnotationRemoveBy: nil, backupsv1alpha1.AnnotationSuccessor: nil,
 	}
 }
 
 // Patch sets annotations on a Backup, and conflicts if its resource version has changed. A missing Backup is not an error.
-func Write(ctx context.Context, c client.Client, backup types.NamespacedName, version string, annotations map[string]any) error {
+func Patch(ctx context.Context, c client.Client, backup types.NamespacedName, version string, annotations map[string]any) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": version, "annotations": annotations}})
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func Write(ctx context.Context, c client.Client, backup types.NamespacedName, ve
 }
 
 // IsUsable reports whether a Backup can be restored, as far as is known.
-func Good(b *backupsv1alpha1.Backup) bool {
+func IsUsable(b *backupsv1alpha1.Backup) bool {
 	failed := meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionVerified) ||
 		meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionRestorable) ||
 		meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionReady)
@@ -56,24 +56,24 @@ func Good(b *backupsv1alpha1.Backup) bool {
 }
 
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
-func Displaces(b *backupsv1alpha1.Backup) bool {
+func CanReplaceOlder(b *backupsv1alpha1.Backup) bool {
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	return Good(b) && !backupsv1alpha1.IsImported(b) && len(backupstrategy.HalfRestored(controlPlanes)) == 0
+	return IsUsable(b) && !backupsv1alpha1.IsImported(b) && len(backupstrategy.HalfRestored(controlPlanes)) == 0
 }
 
 // IsVerified reports whether a Backup's object was read and found intact.
-func Proven(b *backupsv1alpha1.Backup) bool {
+func IsVerified(b *backupsv1alpha1.Backup) bool {
 	return meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionVerified) ||
 		meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionRestorable)
 }
 
 // RestoreUses reports whether a RestoreJob restores a Backup or created it as its safety snapshot.
-func Of(j *backupsv1alpha1.RestoreJob, backup metav1.Object) bool {
+func RestoreUses(j *backupsv1alpha1.RestoreJob, backup metav1.Object) bool {
 	return backup.GetName() == j.Spec.BackupRef.Name || backup.GetName() == j.Name ||
 		backup.GetLabels()[backupsv1alpha1.LabelRestoreJobName] == j.Name
 }
 
 // RestoreInProgress reports whether a RestoreJob may still read its Backup.
-func AtWork(j *backupsv1alpha1.RestoreJob) bool {
+func RestoreInProgress(j *backupsv1alpha1.RestoreJob) bool {
 	return !j.Status.Phase.Terminal() || controllerutil.ContainsFinalizer(j, backupsv1alpha1.RestoreFinalizer)
 }

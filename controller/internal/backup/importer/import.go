@@ -54,10 +54,10 @@ func (k Importer) createBackup(ctx context.Context, item *Item) error {
 	existing := &backupsv1alpha1.Backup{}
 	err := k.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
 	switch {
-	case err == nil && snapshots.Holds(existing, item.request.Snapshot) && existing.Status.Phase != "":
+	case err == nil && snapshots.IsBackupOf(existing, item.request.Snapshot) && existing.Status.Phase != "":
 		item.Outcome = Present
 		return nil
-	case err == nil && !snapshots.Holds(existing, item.request.Snapshot):
+	case err == nil && !snapshots.IsBackupOf(existing, item.request.Snapshot):
 		item.refuse("Backup %q of this namespace holds another snapshot", item.Backup)
 		return nil
 	case client.IgnoreNotFound(err) != nil:
@@ -70,7 +70,7 @@ func (k Importer) createBackup(ctx context.Context, item *Item) error {
 	if k.DryRun {
 		return nil
 	}
-	err = snapshots.Maker{Client: k.Client, Reader: k.Client}.Keep(ctx, item.request)
+	err = snapshots.Manager{Client: k.Client, Reader: k.Client}.CreateBackup(ctx, item.request)
 	if fault.ClassOf(err) == fault.Terminal {
 		item.refuse("%v", err)
 		return nil
@@ -99,7 +99,7 @@ func (k Importer) ensureCredentials(ctx context.Context, key client.ObjectKey) (
 		return false, fmt.Errorf("read Secret %s: %w", key, err)
 	case err == nil:
 		return true, nil
-	case k.DryRun || k.Credentials == nil || key.Name == credentials.CopyName:
+	case k.DryRun || k.Credentials == nil || key.Name == credentials.SecretName:
 		return false, nil
 	}
 	err = k.Client.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Data: k.Credentials})

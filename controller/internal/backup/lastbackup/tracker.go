@@ -35,7 +35,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
 // Tracker records the last successful backup of each application, and exports it for those in use. The zero value supports only Succeeded.
-type Ages struct {
+type Tracker struct {
 	client.Client // reads from a cache
 	// Reader reads from the API server.
 	Reader client.Reader
@@ -52,13 +52,13 @@ type age struct {
 }
 
 // Succeeded records a successful backup.
-func (a *Ages) Succeeded(application client.ObjectKey, at time.Time) {
+func (a *Tracker) Succeeded(application client.ObjectKey, at time.Time) {
 	a.update(application, at, false, at)
 }
 
 // update records the state of an application and, unless completed is zero, a backup. For an application that comes back into use the age
 // restarts at zero: its data has not changed meanwhile, and it would otherwise alert at once.
-func (a *Ages) update(application client.ObjectKey, completed time.Time, idle bool, now time.Time) {
+func (a *Tracker) update(application client.ObjectKey, completed time.Time, idle bool, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known := a.last[application]
@@ -81,7 +81,7 @@ func (a *Ages) update(application client.ObjectKey, completed time.Time, idle bo
 }
 
 // drop deletes the metric of each application in a namespace that has no Backup left, as after an uninstall. It would alert forever.
-func (a *Ages) drop(namespace string, left []backupsv1alpha1.Backup) {
+func (a *Tracker) drop(namespace string, left []backupsv1alpha1.Backup) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	kept := map[string]bool{}
@@ -99,7 +99,7 @@ func (a *Ages) drop(namespace string, left []backupsv1alpha1.Backup) {
 }
 
 // knows reports whether an application is tracked.
-func (a *Ages) knows(application client.ObjectKey) bool {
+func (a *Tracker) knows(application client.ObjectKey) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, known := a.last[application]
@@ -110,7 +110,7 @@ func (a *Ages) knows(application client.ObjectKey) bool {
 const pageSize = 500
 
 // loadAll reads all Backups at startup. Jobs get deleted, and a restart must not hide an application whose backups have stopped.
-func (a *Ages) loadAll(ctx context.Context) error {
+func (a *Tracker) loadAll(ctx context.Context) error {
 	last := map[client.ObjectKey]time.Time{}
 	for next := ""; ; {
 		page := &backupsv1alpha1.BackupList{}
@@ -127,7 +127,7 @@ func (a *Ages) loadAll(ctx context.Context) error {
 	return a.updateAll(ctx, last)
 }
 
-func (a *Ages) updateAll(ctx context.Context, last map[client.ObjectKey]time.Time) error {
+func (a *Tracker) updateAll(ctx context.Context, last map[client.ObjectKey]time.Time) error {
 	for key, completed := range last {
 		if err := a.updateUsage(ctx, key, completed); err != nil {
 			return err
@@ -151,7 +151,7 @@ func keepLatest(last map[client.ObjectKey]time.Time, backup *backupsv1alpha1.Bac
 }
 
 // updateUsage is update with the application's current state.
-func (a *Ages) updateUsage(ctx context.Context, key client.ObjectKey, completed time.Time) error {
+func (a *Tracker) updateUsage(ctx context.Context, key client.ObjectKey, completed time.Time) error {
 	state, err := cozystack.StateOf(ctx, a.Client, key, a.Flux)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (a *Ages) updateUsage(ctx context.Context, key client.ObjectKey, completed 
 }
 
 // refresh updates the metrics of a namespace after Backups were deleted or imported.
-func (a *Ages) refresh(ctx context.Context, namespace string) error {
+func (a *Tracker) refresh(ctx context.Context, namespace string) error {
 	metrics.ForgetTenant(ctx, a.Reader, namespace)
 	var backups backupsv1alpha1.BackupList
 	if err := a.Reader.List(ctx, &backups, client.InNamespace(namespace)); err != nil {
@@ -178,7 +178,7 @@ func (a *Ages) refresh(ctx context.Context, namespace string) error {
 // SetupWithManager adds the controller, wrapped by wrap. There are three kinds of requests. An empty one loads all Backups at startup. One
 // with only a namespace refreshes it, so that deleting many Backups costs one list. One with a name means that an application was created,
 // deleted, or scaled to or from zero.
-func (a *Ages) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+func (a *Tracker) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	everything := source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		queue.Add(reconcile.Request{})
 		return nil

@@ -43,7 +43,7 @@ type fixture struct {
 	client.Client
 	namespace string
 	backup    *backupsv1alpha1.Backup
-	tracker   *Ages
+	tracker   *Tracker
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -57,7 +57,7 @@ func newFixture(t *testing.T) *fixture {
 		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(t, err)
-	s.tracker = &Ages{
+	s.tracker = &Tracker{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: func() time.Time { return time.Now().Add(72 * time.Hour) }, Flux: true,
 	}
 	require.NoError(t, s.tracker.SetupWithManager(mgr, func(r reconcile.Reconciler) reconcile.Reconciler { return r }))

@@ -31,7 +31,7 @@ type Applications struct {
 }
 
 // Get returns the application, or nil if neither it nor a HelmRelease exists.
-func (a Applications) Of(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
+func (a Applications) Get(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
 	if a.Apps {
 		u := &unstructured.Unstructured{}
 		u.SetGroupVersionKind(ApplicationKind)

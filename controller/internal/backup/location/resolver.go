@@ -22,23 +22,23 @@ import (
 )
 
 // Resolver derives locations from strategies and BackupClasses.
-type Strategies struct {
+type Resolver struct {
 	Client client.Client // cached: strategies and classes rarely change
 	Reader client.Reader // uncached
 }
 
 // Source returns the object of a Backup. The error is terminal if the location cannot be trusted.
-func (s Strategies) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
+func (s Resolver) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
 	return s.find(ctx, backup, backupstrategy.TrustedSource)
 }
 
 // Removable is Source for a deletion. It also requires that no other tenant's objects can be in the same location.
-func (s Strategies) Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
+func (s Resolver) Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (Source, error) {
 	return s.find(ctx, backup, backupstrategy.RemovableSource)
 }
 
 // RestoreMethod returns the default restore method that the BackupClasses set for a Backup, or "".
-func (s Strategies) Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
+func (s Resolver) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
 	classes := &backupsv1alpha1.BackupClassList{}
 	if err := s.Client.List(ctx, classes); err != nil {
 		return "", fmt.Errorf("list BackupClasses: %w", err)
@@ -55,7 +55,7 @@ func (s Strategies) Method(ctx context.Context, backup *backupsv1alpha1.Backup) 
 	return restoring.Method(parameters), nil
 }
 
-func (s Strategies) find(
+func (s Resolver) find(
 	ctx context.Context, backup *backupsv1alpha1.Backup,
 	of func(*backupsv1alpha1.Backup, backupstrategy.Trust) (backupstrategy.S3Object, error),
 ) (Source, error) {
@@ -92,7 +92,7 @@ func (s Strategies) find(
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
 // not serve it, the values of the HelmRelease are used.
-func (s Strategies) application(
+func (s Resolver) application(
 	ctx context.Context, strategy *strategyv1alpha1.Etcd, ref corev1.TypedLocalObjectReference, namespace string,
 ) (map[string]any, error) {
 	if NeedsOnlyNames(strategy) {
@@ -115,7 +115,7 @@ func (s Strategies) application(
 	return nil, fmt.Errorf("read application %q: %w", ref.Name, err)
 }
 
-func (s Strategies) releaseValues(ctx context.Context, name types.NamespacedName) (map[string]any, error) {
+func (s Resolver) releaseValues(ctx context.Context, name types.NamespacedName) (map[string]any, error) {
 	release := &fluxv2.HelmRelease{}
 	err := s.Reader.Get(ctx, name, release)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
@@ -145,7 +145,7 @@ type Source struct {
 
 // BackupRequest returns a request with the strategy, parameters and destination that a BackupClass gives an application. Invalid
 // configuration is a terminal error.
-func (s Strategies) Place(
+func (s Resolver) BackupRequest(
 	ctx context.Context, className, namespace string, ref corev1.TypedLocalObjectReference,
 ) (backupstrategy.BackupRequest, error) {
 	r := backupstrategy.BackupRequest{Namespace: namespace, ApplicationRef: ref}

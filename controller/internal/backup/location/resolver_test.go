@@ -25,12 +25,12 @@ func TestRestoreMethodComesFromMatchingEntries(t *testing.T) {
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{
 		entry("s3", "Postgres", "Replace"), entry("s3", "Etcd", "Live"), entry("other", "Etcd", "Replace"),
 	}
-	s := Strategies{Client: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class).Build()}
+	s := Resolver{Client: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class).Build()}
 	backup := &backupsv1alpha1.Backup{}
 	backup.Spec.ApplicationRef.Kind = "Etcd"
 	for strategy, want := range map[string]string{"s3": "Live", "other": "Replace", "none": ""} {
 		backup.Spec.StrategyRef = backupstrategy.StrategyRef(strategy)
-		method, err := s.Method(t.Context(), backup)
+		method, err := s.RestoreMethod(t.Context(), backup)
 		require.NoError(t, err)
 		require.Equal(t, want, method, strategy)
 	}

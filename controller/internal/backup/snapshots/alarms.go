@@ -20,8 +20,8 @@ var corruptAlarm = regexp.MustCompile(`memberID:\s*(\d+)\s+alarm:\s*CORRUPT`)
 
 // Alarms asks all members and uses the first answer, because each member knows the alarms of the whole cluster.
 // Members are dialed by their own names, which resolve even if they are not ready. Without an answer there are no alarms.
-func (m Maker) Alarms(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []etcdv1alpha2.EtcdMember) Alarms {
-	access, err := etcd.AccessTo(ctx, m.Reader, cluster)
+func (m Manager) Alarms(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []etcdv1alpha2.EtcdMember) Alarms {
+	access, err := etcd.LoadClientTLS(ctx, m.Reader, cluster)
 	if err != nil {
 		return Alarms{}
 	}

@@ -39,8 +39,8 @@ func snapshotHost(cluster *etcdv1alpha2.EtcdCluster) string {
 
 // fixCertificate adds the snapshot host to a Certificate that lacks it. Each upgrade of a chart that omits the name removes it again, so
 // any snapshot may need this. It always returns an error: either what to wait for, or why the certificate cannot be fixed.
-func (m Maker) fixCertificate(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, access etcd.Access, refused error) error {
-	if m.MendCertificates && access.Certificate != "" && errors.As(refused, new(x509.HostnameError)) {
+func (m Manager) fixCertificate(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, access etcd.ClientTLS, refused error) error {
+	if m.FixCertificates && access.Certificate != "" && errors.As(refused, new(x509.HostnameError)) {
 		issuing, err := m.addName(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: access.Certificate}, access.Secret,
 			snapshotHost(cluster))
 		switch {
@@ -72,7 +72,7 @@ func isPermanent(err error) bool {
 var errOtherSecret = errors.New("it is for another Secret")
 
 // addName adds a DNS name to a Certificate. If the name is already there, it returns cert-manager's progress.
-func (m Maker) addName(ctx context.Context, key client.ObjectKey, secret, name string) (issuing string, err error) {
+func (m Manager) addName(ctx context.Context, key client.ObjectKey, secret, name string) (issuing string, err error) {
 	certificate := &unstructured.Unstructured{}
 	certificate.SetGroupVersionKind(certificateKind)
 	if err := m.Reader.Get(ctx, key, certificate); err != nil {
@@ -108,7 +108,7 @@ func issuingMessage(certificate *unstructured.Unstructured) string {
 
 // statusOfReadyMember queries all ready members, because a snapshot Job may reach any of them, and returns one status. It returns a waiting
 // error while a member still serves a certificate without the snapshot host: a changed Secret takes a minute or two to reach a Pod.
-func (m Maker) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, config *tls.Config) (etcd.Status, error) {
+func (m Manager) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, config *tls.Config) (etcd.Status, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	if err := m.Client.List(ctx, list, client.InNamespace(cluster.Namespace)); err != nil {
 		return etcd.Status{}, fmt.Errorf("list EtcdMembers: %w", err)
@@ -138,7 +138,7 @@ func (m Maker) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.Et
 }
 
 // statusAndHostCheck returns the status of a member, and an error if its certificate is not valid for the other host name.
-func (m Maker) statusAndHostCheck(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
+func (m Manager) statusAndHostCheck(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
 	var served error
 	if config != nil {
 		config = config.Clone()

@@ -23,7 +23,7 @@ const controlPlanesTimeout = 10 * time.Second
 
 // ControlPlanes returns the value of Facts.ControlPlanes for an EtcdCluster. If Kamaji's objects cannot be read it is empty, which
 // means "not recorded": a fault in Kamaji must not stop backups.
-func (m Maker) ControlPlanes(ctx context.Context, namespace, cluster string) string {
+func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) string {
 	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
 	defer cancel()
 	controlPlanes, err := m.controlPlanes(ctx, namespace, cluster)
@@ -34,8 +34,8 @@ func (m Maker) ControlPlanes(ctx context.Context, namespace, cluster string) str
 	return backupstrategy.EncodeControlPlanes(controlPlanes)
 }
 
-func (m Maker) controlPlanes(ctx context.Context, namespace, cluster string) ([]backupstrategy.ManifestControlPlane, error) {
-	finder := kamaji.Finder{Reader: m.Reader, MayLag: true}
+func (m Manager) controlPlanes(ctx context.Context, namespace, cluster string) ([]backupstrategy.ManifestControlPlane, error) {
+	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true}
 	_, users, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (m Maker) controlPlanes(ctx context.Context, namespace, cluster string) ([]
 
 // halfRestored reports whether a control plane is annotated as half restored, or was left scaled to zero by a job that has ended.
 // The latter is the only trace that earlier releases leave of an unfinished write.
-func (m Maker) halfRestored(ctx context.Context, namespace string, p *kamajiv1alpha1.TenantControlPlane) (bool, error) {
+func (m Manager) halfRestored(ctx context.Context, namespace string, p *kamajiv1alpha1.TenantControlPlane) (bool, error) {
 	if _, annotated := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]; annotated {
 		return true, nil
 	}

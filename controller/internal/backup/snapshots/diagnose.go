@@ -21,7 +21,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list
 
 // DiagnoseAfter is how long a snapshot may take before it is diagnosed.
-const Quiet = 30 * time.Second
+const DiagnoseAfter = 30 * time.Second
 
 // sidecarTimeout is how long a sidecar may keep the Pod running after the snapshot is stored.
 const sidecarTimeout = 5 * time.Minute
@@ -33,18 +33,18 @@ const storeTimeout = 5 * time.Second
 
 // Store checks objects in the object store. A missing object or a wrong size is an error of package store.
 type Store interface {
-	Confirm(ctx context.Context, namespace string, source location.Source, wanted verifier.Prepared) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
 	// CheckWritable checks that a new object could be written.
-	Takes(ctx context.Context, namespace string, source location.Source) error
+	CheckWritable(ctx context.Context, namespace string, source location.Source) error
 }
 
 // NeedsDiagnosis reports whether a snapshot has failed, or has not completed within DiagnoseAfter.
-func InTrouble(s *etcdv1alpha2.EtcdSnapshot, now time.Time) bool {
+func NeedsDiagnosis(s *etcdv1alpha2.EtcdSnapshot, now time.Time) bool {
 	switch s.Status.Phase {
 	case etcdv1alpha2.SnapshotFailed:
 		return true
 	case etcdv1alpha2.SnapshotPending, etcdv1alpha2.SnapshotStarted:
-		return !now.Before(s.CreationTimestamp.Add(Quiet))
+		return !now.Before(s.CreationTimestamp.Add(DiagnoseAfter))
 	}
 	return false
 }
@@ -54,7 +54,7 @@ func InTrouble(s *etcdv1alpha2.EtcdSnapshot, now time.Time) bool {
 // The operator reports the same message for every cause, which appears only in the log of the Job's Pod. So Diagnose reads the Pod's status
 // and repeats its first S3 request with the same credentials. It contacts only the administrator's destination, never one that was edited
 // into the snapshot. If the snapshot cannot complete, its phase is set to Failed in memory.
-func (m Maker) Trouble(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, destination backupstrategy.Destination, now time.Time) string {
+func (m Manager) Diagnose(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, destination backupstrategy.Destination, now time.Time) string {
 	if s.Status.Phase == etcdv1alpha2.SnapshotPending {
 		return m.diagnoseAuth(ctx, s)
 	}
@@ -65,7 +65,7 @@ func (m Maker) Trouble(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, destin
 }
 
 // diagnoseAuth detects that the operator delays the Job until authentication is enabled. The operator's status does not show that.
-func (m Maker) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) string {
+func (m Manager) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) string {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	if err := m.Reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.ClusterRef.Name}, cluster); err != nil {
 		return ""
@@ -79,7 +79,7 @@ func (m Maker) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) s
 		cluster.Name, auth.RootCredentialsSecretRef.Name)
 }
 
-func (m Maker) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, d backupstrategy.Destination) string {
+func (m Manager) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, d backupstrategy.Destination) string {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	key := d.ObjectKey(s.Name)
@@ -87,9 +87,9 @@ func (m Maker) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, 
 		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
 		CredentialsSecretName: d.CredentialsSecretName,
 	}
-	err := m.Store.Confirm(ctx, s.Namespace, object, verifier.Prepared{Key: key})
+	err := m.Store.CheckExists(ctx, s.Namespace, object, verifier.StagedSnapshot{Key: key})
 	if errors.Is(err, store.ErrNotFound) && s.Status.Phase == etcdv1alpha2.SnapshotFailed { // a running Pod may be writing the object
-		err = m.Store.Takes(ctx, s.Namespace, object)
+		err = m.Store.CheckWritable(ctx, s.Namespace, object)
 	}
 	if err == nil || errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrChanged) {
 		return "" // the credentials work
@@ -98,7 +98,7 @@ func (m Maker) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, 
 }
 
 // diagnosePod returns the problem of the latest Pod of the operator's Job.
-func (m Maker) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, now time.Time) string {
+func (m Manager) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, now time.Time) string {
 	job, list := s.Name+"-snapshot", &corev1.PodList{}
 	if err := m.Reader.List(ctx, list, client.InNamespace(s.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job}); err != nil {
 		return fmt.Sprintf("; its Pods cannot be read: %v", err)
@@ -116,9 +116,9 @@ func (m Maker) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, no
 	case latest == nil:
 		return ""
 	}
-	problem := pods.Trouble(latest, now)
-	if sidecar, since := pods.Outlives(latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
-		now.Sub(since) > Quiet {
+	problem := pods.Diagnose(latest, now)
+	if sidecar, since := pods.LingeringSidecar(latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
+		now.Sub(since) > DiagnoseAfter {
 		problem = fmt.Sprintf("the snapshot was stored at %s, but container %s is still running, "+
 			"and the etcd operator waits for the Pod to exit. "+
 			"Exclude this Pod from sidecar injection, or inject sidecars as init containers with restartPolicy Always", storedAt(s), sidecar)

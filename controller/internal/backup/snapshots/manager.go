@@ -30,17 +30,17 @@ import (
 const statusTimeout = 3 * time.Second
 
 // Manager creates snapshots and Backups.
-type Maker struct {
+type Manager struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Etcd   etcd.Dialer
 	Store  Store
 	// FixCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.
-	MendCertificates bool
+	FixCertificates bool
 }
 
 // Submit creates the EtcdSnapshot. An existing one is accepted only if this job controls it.
-func (m Maker) Submit(ctx context.Context, job metav1.Object, snapshot *etcdv1alpha2.EtcdSnapshot) error {
+func (m Manager) Submit(ctx context.Context, job metav1.Object, snapshot *etcdv1alpha2.EtcdSnapshot) error {
 	err := m.Client.Create(ctx, snapshot)
 	switch {
 	case apierrors.IsAlreadyExists(err):
@@ -55,7 +55,7 @@ func (m Maker) Submit(ctx context.Context, job metav1.Object, snapshot *etcdv1al
 	return nil
 }
 
-func (m Maker) adopt(ctx context.Context, job metav1.Object, snapshot *etcdv1alpha2.EtcdSnapshot) error {
+func (m Manager) adopt(ctx context.Context, job metav1.Object, snapshot *etcdv1alpha2.EtcdSnapshot) error {
 	existing := &etcdv1alpha2.EtcdSnapshot{}
 	if err := m.Reader.Get(ctx, client.ObjectKeyFromObject(snapshot), existing); err != nil {
 		return fmt.Errorf("read EtcdSnapshot %q: %w", snapshot.Name, err)
@@ -70,13 +70,13 @@ func (m Maker) adopt(ctx context.Context, job metav1.Object, snapshot *etcdv1alp
 
 // Facts returns the metadata of a cluster for its Backup. If no member responds, version and revision are absent, and a restore treats them
 // as unknown. It fails if the operator's snapshot Job would reject the members' certificate.
-func (m Maker) Facts(ctx context.Context, object *unstructured.Unstructured) (backupstrategy.Facts, error) {
+func (m Manager) Facts(ctx context.Context, object *unstructured.Unstructured) (backupstrategy.Facts, error) {
 	facts, _, err := m.Inspect(ctx, object)
 	return facts, err
 }
 
 // Inspect returns the Facts, and the status of the member that reported them. The status is empty if no member answered.
-func (m Maker) Inspect(ctx context.Context, object *unstructured.Unstructured) (backupstrategy.Facts, etcd.Status, error) {
+func (m Manager) Inspect(ctx context.Context, object *unstructured.Unstructured) (backupstrategy.Facts, etcd.Status, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(object)
 	if err != nil {
 		return backupstrategy.Facts{}, etcd.Status{}, err
@@ -91,8 +91,8 @@ func (m Maker) Inspect(ctx context.Context, object *unstructured.Unstructured) (
 	}
 	facts := backupstrategy.Facts{ClusterSpec: raw, ClusterUID: string(cluster.UID), ClusterID: cluster.Status.ClusterID}
 	facts.Lineage, facts.ControlPlanes = lineage.OfCluster(object), m.ControlPlanes(ctx, cluster.Namespace, cluster.Name)
-	access, err := etcd.AccessTo(ctx, m.Reader, cluster)
-	if refused := access.Refused(snapshotHost(cluster)); refused != nil {
+	access, err := etcd.LoadClientTLS(ctx, m.Reader, cluster)
+	if refused := access.VerifyServer(snapshotHost(cluster)); refused != nil {
 		return facts, etcd.Status{}, m.fixCertificate(ctx, cluster, access, refused)
 	}
 	var s etcd.Status
@@ -120,7 +120,7 @@ func hasAlarm(s etcd.Status, alarm string) bool {
 }
 
 // memberStatus reads the status of one member.
-func (m Maker) memberStatus(ctx context.Context, host string, config *tls.Config) (etcd.Status, error) {
+func (m Manager) memberStatus(ctx context.Context, host string, config *tls.Config) (etcd.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	reader, err := m.Etcd.Dial(etcd.Target{Host: host, Port: 2379, TLS: config})
@@ -132,13 +132,13 @@ func (m Maker) memberStatus(ctx context.Context, host string, config *tls.Config
 }
 
 // IsBackupOf reports whether a Backup holds the snapshot, whose name contains the UID of its job.
-func Holds(b *backupsv1alpha1.Backup, snapshot string) bool {
+func IsBackupOf(b *backupsv1alpha1.Backup, snapshot string) bool {
 	return backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) && b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName] == snapshot
 }
 
 // CreateBackup creates the Backup, or completes an existing one of the same snapshot: if the CRD has a status subresource, a create drops
 // the status. On success the Backup is Ready.
-func (m Maker) Keep(ctx context.Context, request backupstrategy.BackupRequest) error {
+func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.BackupRequest) error {
 	backup, err := backupstrategy.NewBackup(request)
 	if err != nil {
 		return err
@@ -160,12 +160,12 @@ func (m Maker) Keep(ctx context.Context, request backupstrategy.BackupRequest) e
 	return nil
 }
 
-func (m Maker) complete(ctx context.Context, wanted *backupsv1alpha1.Backup, snapshot string) error {
+func (m Manager) complete(ctx context.Context, wanted *backupsv1alpha1.Backup, snapshot string) error {
 	live := &backupsv1alpha1.Backup{}
 	if err := m.Reader.Get(ctx, client.ObjectKeyFromObject(wanted), live); err != nil {
 		return fmt.Errorf("read Backup %q: %w", wanted.Name, err)
 	}
-	if !Holds(live, snapshot) {
+	if !IsBackupOf(live, snapshot) {
 		return fault.Terminalf(backupsv1alpha1.ReasonBackupExists,
 			"Backup %q already exists and holds another snapshot: a Backup is never overwritten", live.Name)
 	}

@@ -21,7 +21,7 @@ func TestDiscardDeletesAllVersions(t *testing.T) {
 	bucket := &s3.Versioned{}
 	front := httptest.NewServer(bucket)
 	defer front.Close()
-	v := &Prover{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
 		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}

@@ -27,7 +27,7 @@ type Login struct {
 }
 
 // checkLogin compares the cluster's password with that in the snapshot, because a restore also restores the users.
-func (v *Prover) checkLogin(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
+func (v *Verifier) checkLogin(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
 	if login.SecretName == "" || !auth.Enabled {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (v *Prover) checkLogin(ctx context.Context, namespace string, auth artifact
 // CheckCertificate checks that the operator can connect to a restored cluster. The operator sends no password until it has discovered the
 // cluster, so etcd takes the user from the common name of the client certificate. If that fails, the operator gives up on the cluster, and
 // a rollback fails in the same way.
-func (v *Prover) CheckCertificate(ctx context.Context, namespace string, login Login) error {
+func (v *Verifier) CheckCertificate(ctx context.Context, namespace string, login Login) error {
 	if login.OwnCertificate {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 
 // The operator needs this Secret to log in. The restored member does not.
 func TestMissingRootPasswordSecretIsReported(t *testing.T) {
-	v := &Prover{Reader: fake.NewClientBuilder().Build()}
+	v := &Verifier{Reader: fake.NewClientBuilder().Build()}
 	err := v.checkLogin(t.Context(), "tenant", artifact.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true})
 	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
 		"create it with the root password from the time of the snapshot")
@@ -34,7 +34,7 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 	root := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "login"}, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
 	}
-	v := &Prover{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
 	on := artifact.Auth{Enabled: true}
 	for _, c := range []struct {
 		name    string

@@ -12,7 +12,7 @@ import (
 )
 
 // CheckExists checks that an object exists and has the expected size. It uses the same credentials as the first restored member.
-func (v *Prover) Confirm(ctx context.Context, namespace string, source location.Source, prepared Prepared) error {
+func (v *Verifier) CheckExists(ctx context.Context, namespace string, source location.Source, prepared StagedSnapshot) error {
 	from, err := v.store(ctx, namespace, source)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func (v *Prover) Confirm(ctx context.Context, namespace string, source location.
 
 // PutIfAbsent writes an object whose key is that of the source plus the suffix. It never overwrites one: the first version was written when
 // the snapshot was taken, and a cluster that imported the snapshot knows less about it.
-func (v *Prover) PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error {
+func (v *Verifier) PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error {
 	to, err := v.store(ctx, namespace, source)
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func (v *Prover) PutIfAbsent(ctx context.Context, namespace string, source locat
 }
 
 // Exists reports whether the store has an object whose key is that of the source plus the suffix.
-func (v *Prover) Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error) {
+func (v *Verifier) Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error) {
 	from, err := v.store(ctx, namespace, source)
 	if err != nil {
 		return false, err
@@ -54,7 +54,7 @@ func (v *Prover) Exists(ctx context.Context, namespace string, source location.S
 }
 
 // CheckWritable checks that the object store would accept an object at the source's key, which must not exist.
-func (v *Prover) Takes(ctx context.Context, namespace string, source location.Source) error {
+func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
 	to, err := v.store(ctx, namespace, source)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (v *Prover) Takes(ctx context.Context, namespace string, source location.So
 
 // Remove permanently deletes a Backup's object, all its versions and its accompanying files. Missing objects are not an error. If only
 // hidden versions remain, everything else is deleted and the error is a store.HiddenError.
-func (v *Prover) Remove(ctx context.Context, namespace string, source location.Source) error {
+func (v *Verifier) Remove(ctx context.Context, namespace string, source location.Source) error {
 	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err

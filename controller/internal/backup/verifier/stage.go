@@ -13,9 +13,9 @@ import (
 )
 
 // Stage creates the planned staged snapshot and uploads it. It downloads the source again, which must still have the verified sha256.
-func (v *Prover) Prepare(
-	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan Prepared,
-) (Prepared, error) {
+func (v *Verifier) Stage(
+	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
+) (StagedSnapshot, error) {
 	source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
 	file, w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
@@ -48,7 +48,7 @@ func (v *Prover) Prepare(
 }
 
 // Discard deletes a staged snapshot and all its versions. It refuses a key that does not belong to the owner.
-func (v *Prover) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
+func (v *Verifier) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
 	if uid, ok := artifact.PreparedFor(key); !ok || uid != owner {
 		return fmt.Errorf("%s is not a staged snapshot of RestoreJob %s", key, owner)
 	}
@@ -61,7 +61,7 @@ func (v *Prover) Discard(ctx context.Context, namespace, owner string, source lo
 
 // StagedSnapshot is the copy of a snapshot from which the restored cluster starts. It is saved in the checkpoint before the upload, so that
 // the object can be found after a controller restart.
-type Prepared struct {
+type StagedSnapshot struct {
 	Key string `json:"key"` // next to the source's key
 	// Bump is added to the revision. Live is the highest revision that a member reported, or 0.
 	Bump int64 `json:"bump"`
@@ -79,7 +79,7 @@ type Prepared struct {
 }
 
 // Stored reports whether the upload has finished.
-func (p *Prepared) Stored() bool { return p != nil && p.Revision > 0 }
+func (p *StagedSnapshot) Stored() bool { return p != nil && p.Revision > 0 }
 
 // Pending reports whether the restore has not yet tried to delete the object.
-func (p *Prepared) Pending() bool { return p != nil && !p.Discarded && p.FailedAt == nil }
+func (p *StagedSnapshot) Pending() bool { return p != nil && !p.Discarded && p.FailedAt == nil }

@@ -77,19 +77,19 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 			etcdv1alpha2.AccessKeyIDKey: []byte("tenant-key"), etcdv1alpha2.SecretAccessKeyKey: []byte("tenant-secret"),
 		},
 	}
-	v := &Prover{Reader: fake.NewClientBuilder().WithObjects(keys).Build(), Scratch: scratch, Tools: artifact.Tools{Dir: tools(t)}}
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(keys).Build(), Scratch: scratch, Tools: artifact.Tools{Dir: tools(t)}}
 	source := location.Source{
 		Endpoint: store.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content)),
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a test that fails
 	defer cancel()
-	first, err := v.Prove(ctx, "tenant", source, Login{})
+	first, err := v.Verify(ctx, "tenant", source, Login{})
 	require.NoError(t, err)
 	first.Minor = "3.6"
 
 	ended := make(chan error, 1)
 	go func() {
-		prepared, err := v.Prepare(ctx, "tenant", "uid", source, first, Prepared{Key: artifact.PreparedKey(source.Key, "uid"), Bump: 1000})
+		prepared, err := v.Stage(ctx, "tenant", "uid", source, first, StagedSnapshot{Key: artifact.PreparedKey(source.Key, "uid"), Bump: 1000})
 		if err == nil && prepared.SizeBytes != stored.Load() {
 			err = io.ErrShortWrite
 		}
@@ -100,7 +100,7 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 	case err := <-ended:
 		require.NoError(t, err)
 	}
-	_, err = v.Prove(ctx, "tenant", source, Login{})
+	_, err = v.Verify(ctx, "tenant", source, Login{})
 	close(verified)
 	require.NoError(t, err)
 	require.NoError(t, <-ended)

@@ -15,7 +15,7 @@ const streamedFile = "streamed.db"
 
 // Store verifies a snapshot that a member streams, and uploads it as the source's object. owner is the UID of the requesting object. The
 // source's size is an estimate of the database size.
-func (v *Prover) Store(
+func (v *Verifier) Store(
 	ctx context.Context, namespace, owner string, source location.Source, stream func(context.Context, io.Writer) error,
 ) (Verified, error) {
 	to, err := v.storeWithFreshCredentials(ctx, namespace, source)

@@ -31,7 +31,7 @@ import (
 )
 
 // Verifier works in a scratch directory, whose slots limit how many snapshots are unpacked at a time.
-type Prover struct {
+type Verifier struct {
 	Reader  client.Reader // uncached, for Secrets
 	Scratch *artifact.Scratch
 	Tools   artifact.Tools
@@ -39,7 +39,7 @@ type Prover struct {
 	Credentials *credentials.Copier
 }
 
-func (v *Prover) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
 	if err := v.Credentials.Refresh(ctx, namespace, backupstrategy.Destination{
 		Endpoint: source.Endpoint, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
 		CredentialsSecretName: source.CredentialsSecretName,
@@ -49,7 +49,7 @@ func (v *Prover) storeWithFreshCredentials(ctx context.Context, namespace string
 	return v.store(ctx, namespace, source)
 }
 
-func (v *Prover) store(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+func (v *Verifier) store(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
 	secret, err := v.secret(ctx, namespace, source.CredentialsSecretName,
 		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
 	if err != nil {
@@ -66,7 +66,7 @@ func (v *Prover) store(ctx context.Context, namespace string, source location.So
 	}), nil
 }
 
-func (v *Prover) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
+func (v *Verifier) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	err := v.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
 	if apierrors.IsNotFound(err) {

@@ -34,13 +34,13 @@ type Verified struct {
 
 // Verify downloads a snapshot and checks its size and sha256 against the Backup, etcd's own sha256, and every page and entry of the
 // database. If authentication is on, it also checks the login. It fails early if there is not enough space to stage the snapshot.
-func (v *Prover) Prove(ctx context.Context, namespace string, source location.Source, login Login) (Verified, error) {
+func (v *Verifier) Verify(ctx context.Context, namespace string, source location.Source, login Login) (Verified, error) {
 	verified, _, err := v.Examine(ctx, namespace, source, login, nil)
 	return verified, err
 }
 
 // Examine is Verify, and also returns all facts of the snapshot. If live is not nil, they include the difference from those keys.
-func (v *Prover) Examine(
+func (v *Verifier) Examine(
 	ctx context.Context, namespace string, source location.Source, login Login, live iter.Seq2[[]byte, error],
 ) (Verified, artifact.Facts, error) {
 	file, w, err := v.fetch(ctx, namespace, source)
@@ -66,7 +66,7 @@ type TestRestoreFunc func(ctx context.Context, w *artifact.Workspace, file artif
 
 // VerifyInBackground checks a snapshot as Verify does, but is cancelled as soon as a restore needs the scratch directory. If testRestore is
 // not nil, it runs it as well.
-func (v *Prover) VerifyInBackground(
+func (v *Verifier) VerifyInBackground(
 	ctx context.Context, namespace string, source location.Source, testRestore TestRestoreFunc,
 ) (artifact.Facts, error) {
 	from, err := v.store(ctx, namespace, source)
@@ -101,9 +101,9 @@ func (v *Prover) VerifyInBackground(
 }
 
 // OpenSnapshot is a verified snapshot that stays in the scratch directory until it is closed.
-type Opened struct {
-	Proof Verified
-	Facts artifact.Facts
+type OpenSnapshot struct {
+	Verified Verified
+	Facts    artifact.Facts
 	// Keys are the keys below the requested prefix.
 	Keys *keyspace.Snapshot
 
@@ -111,23 +111,23 @@ type Opened struct {
 }
 
 // Close frees the scratch space.
-func (o *Opened) Close() error { return errors.Join(o.Keys.Close(), o.Release()) }
+func (o *OpenSnapshot) Close() error { return errors.Join(o.Keys.Close(), o.Release()) }
 
 // Open verifies a snapshot as Verify does, without the login check, and keeps it open for reading keys. It does not block other snapshots
 // from being unpacked.
-func (v *Prover) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*Opened, error) {
+func (v *Verifier) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*OpenSnapshot, error) {
 	file, w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
-	o := &Opened{Release: w.Close}
+	o := &OpenSnapshot{Release: w.Close}
 	if o.Facts, err = artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()}); err == nil {
 		o.Keys, err = keyspace.Open(ctx, file.Path, keyspace.Options{DatabaseBytes: file.Sums.DatabaseSize(), Prefix: prefix})
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", source.Key, err), w.Close())
 	}
-	o.Proof = verifiedOf(file, o.Facts)
+	o.Verified = verifiedOf(file, o.Facts)
 	w.Keep()
 	return o, nil
 }
@@ -150,7 +150,7 @@ func corruptMember(alarms []artifact.Alarm) string {
 	return ""
 }
 
-func (v *Prover) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
+func (v *Verifier) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
 	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return artifact.File{}, nil, err

@@ -21,7 +21,7 @@ func TestDeletionIsCancelledIfTheSuccessorIsNoSubstitute(t *testing.T) {
 		edit(old, newer)
 		require.NoError(t, s.Update(t.Context(), old))
 		require.NoError(t, s.Update(t.Context(), newer))
-		s.mark(old, deletionmark.By("nightly", newer.Name))
+		s.mark(old, deletionmark.Marked("nightly", newer.Name))
 		_, err := s.reconcile(old)
 		require.NoError(t, err)
 		now := &backupsv1alpha1.Backup{}

@@ -73,11 +73,11 @@ func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range jobs.Items {
-		if j := &jobs.Items[i]; deletionmark.AtWork(j) && deletionmark.Of(j, p.backup) {
+		if j := &jobs.Items[i]; deletionmark.RestoreInProgress(j) && deletionmark.RestoreUses(j, p.backup) {
 			return fmt.Sprintf("RestoreJob %q", j.Name), nil
 		}
 	}
-	if p.cluster != nil && p.source.Key != "" && clusterspec.StartsFrom(p.cluster) == p.source.Key {
+	if p.cluster != nil && p.source.Key != "" && clusterspec.PendingBootstrapKey(p.cluster) == p.source.Key {
 		return fmt.Sprintf("EtcdCluster %q", p.cluster.GetName()), nil
 	}
 	return "", nil
@@ -99,7 +99,7 @@ func (p *reconcileContext) checkSuccessor(ctx context.Context) (string, error) {
 		return fmt.Sprintf("the newer Backup %q no longer exists", name), nil
 	case err != nil:
 		return "", fmt.Errorf("read Backup %q: %w", name, err)
-	case !deletionmark.Displaces(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
+	case !deletionmark.CanReplaceOlder(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
 		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
 	return p.exempt(ctx, newer)

@@ -93,7 +93,7 @@ func (r *Reconciler) report(before, _ *backupsv1alpha1.Backup, p *reconcileConte
 	case d.Verb == statemachine.Do || d.Reason == backupsv1alpha1.ReasonStillNeeded:
 		kind = corev1.EventTypeNormal
 	}
-	r.Events.Eventf(before, nil, kind, reason, "Remove", "%s", statemachine.Note(message))
+	r.Events.Eventf(before, nil, kind, reason, "Remove", "%s", statemachine.EventNote(message))
 }
 
 // SetupWithManager watches marked Backups by their metadata.

@@ -134,10 +134,10 @@ func (s *fixture) keys(prefix string) []string {
 
 func (s *fixture) reconciler(c client.WithWatch, objects Objects) *Reconciler {
 	if objects == nil {
-		objects = &verifier.Prover{Reader: s}
+		objects = &verifier.Verifier{Reader: s}
 	}
 	return &Reconciler{
-		Client: c, Reader: s, Metadata: s, Sources: location.Strategies{Client: s, Reader: s}, Objects: objects, Events: s.events, Now: time.Now,
+		Client: c, Reader: s, Metadata: s, Sources: location.Resolver{Client: s, Reader: s}, Objects: objects, Events: s.events, Now: time.Now,
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *fixture) reconcile(b *backupsv1alpha1.Backup) (ctrl.Result, error) {
 func (s *fixture) mark(b *backupsv1alpha1.Backup, annotations map[string]any) {
 	s.Helper()
 	require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(b), b))
-	require.NoError(s, deletionmark.Write(s.Context(), s, client.ObjectKeyFromObject(b), b.ResourceVersion, annotations))
+	require.NoError(s, deletionmark.Patch(s.Context(), s, client.ObjectKeyFromObject(b), b.ResourceVersion, annotations))
 }
 
 var manualMark = map[string]any{backupsv1alpha1.AnnotationRemove: "true"}
@@ -197,7 +197,7 @@ func TestKilledAfterEachChange(t *testing.T) {
 	for after := 1; after <= 4; after++ {
 		b := s.stored(fmt.Sprint("old-", after))
 		s.mark(b, manualMark)
-		k := &killer{Objects: &verifier.Prover{Reader: s}, after: after}
+		k := &killer{Objects: &verifier.Verifier{Reader: s}, after: after}
 		_, err := s.reconciler(k.client(s), k).Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(b)})
 		if after < 4 {
 			require.ErrorIs(t, err, errKilled)
@@ -252,13 +252,13 @@ func TestBackupsThatAreNotDeleted(t *testing.T) {
 			})
 		}, backupsv1alpha1.ReasonStillNeeded},
 		"a successor that is gone": {
-			func(s *fixture, b *backupsv1alpha1.Backup) { s.mark(b, deletionmark.By("nightly", "newer")) }, backupsv1alpha1.ReasonMarkTakenBack,
+			func(s *fixture, b *backupsv1alpha1.Backup) { s.mark(b, deletionmark.Marked("nightly", "newer")) }, backupsv1alpha1.ReasonMarkTakenBack,
 		},
 		"a successor that was found broken": {func(s *fixture, b *backupsv1alpha1.Backup) {
 			newer := s.stored("newer")
 			newer.Status.Phase = backupsv1alpha1.BackupFailed
 			require.NoError(s, s.Update(s.Context(), newer))
-			s.mark(b, deletionmark.By("nightly", "newer"))
+			s.mark(b, deletionmark.Marked("nightly", "newer"))
 		}, backupsv1alpha1.ReasonMarkTakenBack},
 		"another tenant's object": {func(s *fixture, b *backupsv1alpha1.Backup) {
 			b.Status.Artifact.URI = strings.Replace(b.Status.Artifact.URI, s.namespace, "other", 1)
@@ -359,8 +359,8 @@ func TestMarkTriggersDeletion(t *testing.T) {
 	require.NoError(t, err)
 	r := &Reconciler{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Metadata: mgr.GetCache(),
-		Sources: location.Strategies{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Objects: &verifier.Prover{Reader: mgr.GetAPIReader()}, Events: s.events, Now: time.Now,
+		Sources: location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
+		Objects: &verifier.Verifier{Reader: mgr.GetAPIReader()}, Events: s.events, Now: time.Now,
 	}
 	require.NoError(t, r.SetupWithManager(mgr))
 	ctx, stop := context.WithCancel(t.Context())

@@ -87,7 +87,7 @@ func (p *reconcileContext) deleteAll(ctx context.Context) error {
 }
 
 func (p *reconcileContext) unmark(ctx context.Context) error {
-	return deletionmark.Write(ctx, p.Client, client.ObjectKeyFromObject(p.backup), p.backup.ResourceVersion, deletionmark.None())
+	return deletionmark.Patch(ctx, p.Client, client.ObjectKeyFromObject(p.backup), p.backup.ResourceVersion, deletionmark.Unmarked())
 }
 
 // deleteBackup deletes the BackupJob that created the Backup, and with it the EtcdSnapshot, and then the Backup.

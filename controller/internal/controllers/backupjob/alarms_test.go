@@ -88,7 +88,7 @@ func TestAnAlarmEndsASnapshotThatCannotReachAMember(t *testing.T) {
 	snapshot := s.snapshot(j)
 	snapshot.Status.Phase = etcdv1alpha2.SnapshotStarted
 	require.NoError(t, s.Status().Update(t.Context(), snapshot))
-	s.r.Etcd, s.now = unreadyEtcd{alarmedEtcd{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(snapshots.Quiet)
+	s.r.Etcd, s.now = unreadyEtcd{alarmedEtcd{alarm: "NOSPACE"}}, snapshot.CreationTimestamp.Add(snapshots.DiagnoseAfter)
 	s.noMemberReady()
 	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonQuorumLost, "Raise spec.options.quotaBackendBytes")

@@ -43,12 +43,12 @@ type fixture struct {
 }
 
 // CheckExists fakes a read from the object store.
-func (s *fixture) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
+func (s *fixture) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {
 	return s.readErr
 }
 
 // CheckWritable fakes a write to the object store.
-func (s *fixture) Takes(context.Context, string, location.Source) error { return s.writeErr }
+func (s *fixture) CheckWritable(context.Context, string, location.Source) error { return s.writeErr }
 
 // newFixture creates a class, a strategy, credentials and a cluster with three ready voters.
 func newFixture(t *testing.T) *fixture {

@@ -27,7 +27,7 @@ func (r *Reconciler) observeLock(ctx context.Context, job *backupsv1alpha1.Backu
 	if o.lock, err = r.Locks.Get(ctx, job.Namespace, application); err != nil {
 		return err
 	}
-	verdict, err := r.Locks.Judge(ctx, o.lock, me, func() ([]lock.Claim, error) {
+	verdict, err := r.Locks.Evaluate(ctx, o.lock, me, func() ([]lock.Claim, error) {
 		restores, err := lock.RestoreClaims(ctx, r.Client, job.Namespace, application)
 		if err != nil {
 			return nil, err
@@ -35,7 +35,7 @@ func (r *Reconciler) observeLock(ctx context.Context, job *backupsv1alpha1.Backu
 		backups, err := lock.BackupClaims(ctx, r.Client, job.Namespace, application)
 		return append(restores, backups...), err
 	})
-	o.state.Queue.HoldsLock, o.state.Queue.Ahead = verdict.Mine, verdict.Ahead
+	o.state.Queue.HoldsLock, o.state.Queue.Ahead = verdict.Held, verdict.BlockedBy
 	return err
 }
 
@@ -44,7 +44,7 @@ func (r *Reconciler) acquireLock(ctx context.Context, job *backupsv1alpha1.Backu
 	if o.state.Queue.HoldsLock {
 		return nil
 	}
-	o.lock.Take(lock.BackupClaim(job))
+	o.lock.Acquire(lock.BackupClaim(job))
 	return r.Locks.Save(ctx, o.lock)
 }
 

@@ -103,7 +103,7 @@ func TestWatchesTriggerReconciles(t *testing.T) {
 	s.create(restore)
 	held, err := s.r.Locks.Get(ctx, s.namespace, "etcd")
 	require.NoError(t, err)
-	held.Take(lock.RestoreClaim(restore))
+	held.Acquire(lock.RestoreClaim(restore))
 	require.NoError(t, s.r.Locks.Save(ctx, held))
 	s.setMember(s.getMember("etcd-1"), true, true)
 	s.await(j, backupsv1alpha1.ReasonWaitingForLock)

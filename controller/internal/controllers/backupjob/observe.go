@@ -42,13 +42,13 @@ type observation struct {
 	members     []etcdv1alpha2.EtcdMember
 	lock        *lock.Lock
 	snapshot    *etcdv1alpha2.EtcdSnapshot
-	secrets     *credentials.Look
+	secrets     *credentials.CachedReader
 }
 
 // observe reads only what can affect the decision: nothing for a succeeded job, and only caches for one that has not started.
 func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob) (observation, error) {
 	o := observation{state: Observed{Now: r.Now(), Limits: r.limits(), Job: jobFacts(job)}}
-	o.secrets = r.secretCache.For(r.APIReader, job.CreationTimestamp.Time, o.state.Now)
+	o.secrets = r.secretCache.NewReader(r.APIReader, job.CreationTimestamp.Time, o.state.Now)
 	o.state.Snapshot.Name = backupstrategy.SnapshotName(job)
 	o.state.Application.Name = job.Spec.ApplicationRef.Name
 	o.state.Application.Supported = backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
@@ -123,8 +123,8 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	case err == nil:
 		o.snapshot = snapshot
 		observeSnapshot(job, snapshot, f)
-		if f.Owned && !job.Status.Phase.Terminal() && snapshots.InTrouble(snapshot, o.state.Now) {
-			f.Detail += r.maker(o).Trouble(ctx, snapshot, r.currentDestination(ctx, job), o.state.Now)
+		if f.Owned && !job.Status.Phase.Terminal() && snapshots.NeedsDiagnosis(snapshot, o.state.Now) {
+			f.Detail += r.maker(o).Diagnose(ctx, snapshot, r.currentDestination(ctx, job), o.state.Now)
 			f.Phase = snapshot.Status.Phase
 			if err := r.observeSnapshotSource(ctx, job, o); err != nil {
 				return err
@@ -137,7 +137,7 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 	switch {
 	case err == nil:
 		o.state.Backup.Exists = true
-		o.state.Backup.Owned = snapshots.Holds(backup, f.Name)
+		o.state.Backup.Owned = snapshots.IsBackupOf(backup, f.Name)
 		o.state.Backup.Ready = backup.Status.Phase == backupsv1alpha1.BackupReady
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %s/%s: %w", job.Namespace, job.Name, err)
@@ -227,7 +227,7 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", f.Name, err)
 	}
-	if err := r.Credentials.Renew(ctx, o.secrets, secret, o.destination); err != nil {
+	if err := r.Credentials.RefreshSecret(ctx, o.secrets, secret, o.destination); err != nil {
 		f.Message = err.Error()
 		return nil //nolint:nilerr // reported in the status
 	}
@@ -261,7 +261,7 @@ func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.Bac
 	}
 	// Invalid parameters do not block a backup. The strategy's Ready condition reports them.
 	if spread, err := backupstrategy.ParseSchedule(o.entry.Parameters, plan.Annotations); err == nil {
-		o.state.Job.NotBefore = cron.Turn(plan, job.CreationTimestamp.Time, spread.Window)
+		o.state.Job.NotBefore = cron.StartTime(plan, job.CreationTimestamp.Time, spread.Window)
 	}
 	return nil
 }

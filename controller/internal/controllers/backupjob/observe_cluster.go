@@ -64,7 +64,7 @@ func (r *Reconciler) application(
 	if o.cluster != nil && location.NeedsOnlyNames(o.strategy) {
 		return nil, nil
 	}
-	return location.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Of(ctx, job.Spec.ApplicationRef, key)
+	return location.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}.Get(ctx, job.Spec.ApplicationRef, key)
 }
 
 // lostReasons are the operator's reasons for an outage. Others, such as Paused or a pending seed member, are temporary.

@@ -54,7 +54,7 @@ func TestMissingOrInvalidCredentials(t *testing.T) {
 func (s *fixture) usePlatformCredentials() types.NamespacedName {
 	s.Helper()
 	require.NoError(s, s.Patch(s.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType,
-		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.CopyName+`"}}}}}}`))))
+		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.SecretName+`"}}}}}}`))))
 	return types.NamespacedName{Namespace: s.namespace, Name: "platform"}
 }
 

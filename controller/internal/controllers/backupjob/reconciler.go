@@ -45,7 +45,7 @@ type Reconciler struct {
 	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
 	Credentials *credentials.Copier
 	// FixCertificates allows adding a missing name to a server certificate.
-	MendCertificates bool
+	FixCertificates bool
 	// Store is probed to diagnose a failing snapshot.
 	Store snapshots.Store
 	// Locks holds the applications' locks. It may read Leases from a cache.
@@ -66,8 +66,8 @@ type Reconciler struct {
 
 	slots       slots
 	stores      stores
-	lastBackups lastbackup.Ages
-	secretCache credentials.Looks
+	lastBackups lastbackup.Tracker
+	secretCache credentials.SecretCache
 	// flux and apps report whether HelmReleases and Cozystack's application API are served.
 	flux, apps bool
 
@@ -112,16 +112,16 @@ func (r *Reconciler) init() {
 
 func (r *Reconciler) limits() Limits {
 	return Limits{
-		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, SlowAfter: snapshots.Quiet,
+		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, SlowAfter: snapshots.DiagnoseAfter,
 		MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning), Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
 	}
 }
 
-// Begun returns a job and the driver that started it. The Cozystack guard calls it through an optional interface.
-func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
+// Started returns a job and the driver that started it. The Cozystack guard calls it through an optional interface.
+func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.BackupJob{}
 	if r.Get(ctx, key, job) != nil || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
-		return nil, cozystack.Nobody
+		return nil, cozystack.Unclaimed
 	}
-	return job, cozystack.BackupJobBy(job)
+	return job, cozystack.BackupJobOwner(job)
 }

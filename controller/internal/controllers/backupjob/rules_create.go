@@ -181,6 +181,6 @@ func (r *Reconciler) submitSnapshot(ctx context.Context, job *backupsv1alpha1.Ba
 	return r.maker(o).Submit(ctx, job, snapshot)
 }
 
-func (r *Reconciler) maker(o *observation) snapshots.Maker {
-	return snapshots.Maker{Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, MendCertificates: r.MendCertificates}
+func (r *Reconciler) maker(o *observation) snapshots.Manager {
+	return snapshots.Manager{Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, FixCertificates: r.FixCertificates}
 }

@@ -80,5 +80,5 @@ func (p *reconcileContext) storeBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.maker(&p.observation).Keep(ctx, request)
+	return p.maker(&p.observation).CreateBackup(ctx, request)
 }

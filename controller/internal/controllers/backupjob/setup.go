@@ -77,7 +77,7 @@ func isEtcdJob() predicate.Predicate {
 func leftQueue() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
-		UpdateFunc:  lock.LetsPass,
+		UpdateFunc:  lock.BackupLeftQueue,
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
 }

@@ -92,7 +92,7 @@ func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, _ *reconci
 		return
 	}
 	if after.Status.Phase.Terminal() {
-		r.Locks.Over(after.Namespace, after.Spec.ApplicationRef.Name, after.UID)
+		r.Locks.MarkEnded(after.Namespace, after.Spec.ApplicationRef.Name, after.UID)
 	}
 	switch after.Status.Phase {
 	case backupsv1alpha1.BackupJobSucceeded:
@@ -127,5 +127,5 @@ func readyReason(job *backupsv1alpha1.BackupJob) string {
 }
 
 func (r *Reconciler) event(job *backupsv1alpha1.BackupJob, kind string, d Decision) {
-	r.Events.Eventf(job, nil, kind, d.Reason, "Backup", "%s", statemachine.Note(d.Message))
+	r.Events.Eventf(job, nil, kind, d.Reason, "Backup", "%s", statemachine.EventNote(d.Message))
 }

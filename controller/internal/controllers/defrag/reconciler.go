@@ -29,11 +29,11 @@ import (
 
 // Reconciler creates a Defragment request at each tick for a cluster that needs one.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
-	Ask    *members.Asker
-	Events events.EventRecorder
-	Now    func() time.Time
+	Client       client.Client
+	Reader       client.Reader // uncached
+	MemberClient *members.Connector
+	Events       events.EventRecorder
+	Now          func() time.Time
 
 	lastTick map[types.NamespacedName]time.Time // the last tick for which each cluster was checked
 }
@@ -65,7 +65,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 	policy, err := policyOf(cluster.GetAnnotations())
 	if err != nil {
-		r.Events.Eventf(cluster, nil, corev1.EventTypeWarning, ReasonScheduleInvalid, "Defragment", "%s", statemachine.Note(err.Error()))
+		r.Events.Eventf(cluster, nil, corev1.EventTypeWarning, ReasonScheduleInvalid, "Defragment", "%s", statemachine.EventNote(err.Error()))
 	}
 	if policy == nil || cluster.GetDeletionTimestamp() != nil {
 		return ctrl.Result{}, nil
@@ -128,7 +128,7 @@ func (r *Reconciler) needsDefrag(
 		hosts[i] = m.Host()
 	}
 	var errs []error
-	for i, answer := range r.Ask.AskRevisions(ctx, raw, hosts) {
+	for i, answer := range r.MemberClient.Statuses(ctx, raw, hosts) {
 		if answer.Error != "" {
 			errs = append(errs, fmt.Errorf("query member %s: %s", hosts[i], answer.Error))
 		} else if policy.needsDefrag(etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}, found[i].RunningQuota()) {

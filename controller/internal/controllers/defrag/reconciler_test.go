@@ -122,7 +122,7 @@ func TestOneRequestForATick(t *testing.T) {
 	plain := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	start := func() *Reconciler {
 		return &Reconciler{
-			Client: api, Reader: api, Ask: &members.Asker{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1),
+			Client: api, Reader: api, MemberClient: &members.Connector{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1),
 			Now: func() time.Time { return now },
 		}
 	}

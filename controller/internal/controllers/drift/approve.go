@@ -131,7 +131,7 @@ func (r *Reconciler) slotDelay(ctx context.Context, cluster *unstructured.Unstru
 	waiting := func(format string, args ...any) (*delay, error) {
 		return &delay{recheckSlot, opsv1alpha1.ReasonWaitingForSlot, "Waiting for a slot: " + fmt.Sprintf(format, args...)}, nil
 	}
-	if r.AtOnce == 0 {
+	if r.MaxChanging == 0 {
 		return waiting("automatic changes are turned off (controller.maxChangingClusters is 0)")
 	}
 	busy, own, err := r.slots(ctx, cluster)
@@ -148,8 +148,8 @@ func (r *Reconciler) slotDelay(ctx context.Context, cluster *unstructured.Unstru
 		return nil, err
 	case !first:
 		return waiting("the controller changes one cluster per namespace at a time")
-	case ahead >= r.AtOnce-busy.Len():
-		return waiting("the controller changes at most %s at a time (controller.maxChangingClusters)", text.Count(r.AtOnce, "cluster"))
+	case ahead >= r.MaxChanging-busy.Len():
+		return waiting("the controller changes at most %s at a time (controller.maxChangingClusters)", text.Count(r.MaxChanging, "cluster"))
 	case !complete:
 		return &delay{recheck: recheckStart}, nil
 	}
@@ -175,7 +175,7 @@ func (r *Reconciler) slots(ctx context.Context, cluster client.Object) (busy set
 				busy.Insert(o.Namespace)
 			}
 		}
-		if busy.Len() >= r.AtOnce || busy.Has(cluster.GetNamespace()) {
+		if busy.Len() >= r.MaxChanging || busy.Has(cluster.GetNamespace()) {
 			break
 		}
 	}

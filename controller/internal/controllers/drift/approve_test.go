@@ -52,7 +52,7 @@ func (p *platform) requireWithheld(cluster, reason, text string) {
 
 func TestRequestsThatATenantApprovedTakeNoSlot(t *testing.T) {
 	p := newPlatform(t)
-	for i := range p.AtOnce {
+	for i := range p.MaxChanging {
 		forged := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
 			Namespace: fmt.Sprint("other-", i), Name: "forged", Labels: map[string]string{opsv1alpha1.LabelEdited: "etcd"},
 			Annotations: map[string]string{opsv1alpha1.AnnotationApproved: opsv1alpha1.ChangesAutomatic},
@@ -66,7 +66,7 @@ func TestRequestsThatATenantApprovedTakeNoSlot(t *testing.T) {
 
 func TestANamespaceGetsOneSlotAndWaitingRequestsReportIt(t *testing.T) {
 	p := newPlatform(t)
-	p.AtOnce = 2
+	p.MaxChanging = 2
 	p.patched(opsv1alpha1.ChangesAutomatic, "a", "a.2", "a.3", "b", "c")
 	require.Len(t, p.approved(), 2)
 	require.False(t, p.requestOf("b").AwaitsWord())
@@ -83,7 +83,7 @@ func TestANamespaceGetsOneSlotAndWaitingRequestsReportIt(t *testing.T) {
 func TestARequestThatOnlyWaitsGivesUpItsSlot(t *testing.T) {
 	for _, started := range []bool{false, true} {
 		p := newPlatform(t)
-		p.AtOnce = 1
+		p.MaxChanging = 1
 		p.patched(opsv1alpha1.ChangesAutomatic, "broken", "healthy")
 		stuck := p.requestOf("broken")
 		if stuck.Status.WaitingSince = (&metav1.Time{Time: p.now}); started {
@@ -98,7 +98,7 @@ func TestARequestThatOnlyWaitsGivesUpItsSlot(t *testing.T) {
 
 func TestScalingFromACommitNeedsASlot(t *testing.T) {
 	p := newPlatform(t)
-	p.AtOnce = 0
+	p.MaxChanging = 0
 	c := p.cluster("etcd", opsv1alpha1.ChangesManual, oneReplica)
 	update(p, "etcd", "etcd", c, func(c *etcdv1alpha2.EtcdCluster) { c.Annotations[gitopsv1alpha1.AnnotationWrapper] = "" })
 	scaling := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
@@ -108,7 +108,7 @@ func TestScalingFromACommitNeedsASlot(t *testing.T) {
 	scaling.Spec.ClusterRef.Name, scaling.Spec.Type = c.Name, opsv1alpha1.HorizontalScaling
 	require.NoError(t, p.Create(t.Context(), scaling))
 	p.requireWithheld("etcd", "WaitingForSlot", "maxChangingClusters is 0")
-	p.AtOnce = 1
+	p.MaxChanging = 1
 	require.False(t, p.requestOf("etcd").AwaitsWord())
 }
 

@@ -29,7 +29,7 @@ type Reconciler struct {
 	Reader client.Reader // uncached
 	Now    func() time.Time
 	// MaxChanging limits the clusters that are changed automatically at a time. At installation, many clusters may have old edits.
-	AtOnce int
+	MaxChanging int
 	// RestorableMinors returns the etcd minor versions whose backups can be restored. If it is nil, all can.
 	RestorableMinors func(context.Context) ([]string, error)
 
@@ -38,7 +38,7 @@ type Reconciler struct {
 }
 
 // DefaultMaxChanging is the default of MaxChanging.
-const DefaultAtOnce = 5
+const DefaultMaxChanging = 5
 
 const (
 	fieldManager = "cozy-etcd-ops"

@@ -75,7 +75,7 @@ func newPlatform(t *testing.T) *platform {
 			return c.Delete(ctx, o, opts...)
 		},
 	}).Build()
-	p.Reconciler = &Reconciler{Client: p.Client, Reader: p.Client, Now: func() time.Time { return p.now }, AtOnce: DefaultAtOnce}
+	p.Reconciler = &Reconciler{Client: p.Client, Reader: p.Client, Now: func() time.Time { return p.now }, MaxChanging: DefaultMaxChanging}
 	return p
 }
 
@@ -219,12 +219,12 @@ func TestOldEditsAreApprovedLast(t *testing.T) {
 	for i := range clusters {
 		p.reconcileCluster(fmt.Sprintf("etcd-%02d", i))
 	}
-	for _, next := range p.queue.first(p.AtOnce) { // their requeue
+	for _, next := range p.queue.first(p.MaxChanging) { // their requeue
 		p.reconcileCluster(next.Name)
 	}
 	var order []string
 	for active := p.approved(); len(active) > 0; active = p.approved() {
-		require.LessOrEqual(t, len(active), p.AtOnce)
+		require.LessOrEqual(t, len(active), p.MaxChanging)
 		for _, r := range active {
 			if !slices.Contains(order, r.Spec.ClusterRef.Name) {
 				order = append(order, r.Spec.ClusterRef.Name)
@@ -241,8 +241,8 @@ func TestOldEditsAreApprovedLast(t *testing.T) {
 			p.reconcileCluster(clusters.Name)
 		}
 	}
-	require.ElementsMatch(t, newestFirst[:p.AtOnce], order[:p.AtOnce])
-	require.Equal(t, newestFirst[p.AtOnce:], order[p.AtOnce:])
+	require.ElementsMatch(t, newestFirst[:p.MaxChanging], order[:p.MaxChanging])
+	require.Equal(t, newestFirst[p.MaxChanging:], order[p.MaxChanging:])
 }
 
 // An upgrade that touches all clusters does not make the edits that were proposed earlier any newer.

@@ -122,9 +122,9 @@ func (want desiredState) next() *opsv1alpha1.EtcdOpsRequest {
 
 // versionWarning warns if a member created now could not join the others. The admission policy may be missing, or newer than the edit.
 func versionWarning(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string {
-	why := specdiff.Misfit(members, cluster.Spec.Version)
+	why := specdiff.VersionConflict(members, cluster.Spec.Version)
 	if target := cluster.Status.Observed; why == "" && target != nil {
-		why = specdiff.Misfit(members, target.Version)
+		why = specdiff.VersionConflict(members, target.Version)
 	}
 	if why == "" {
 		return ""

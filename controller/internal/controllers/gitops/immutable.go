@@ -115,7 +115,7 @@ func (p *reconcileContext) setNextStep(a fieldRequest) {
 func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	p.state.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 	other := specdiff.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
-	secret, arrived, err := specdiff.Password(ctx, p.Reader, p.cluster, other)
+	secret, arrived, err := specdiff.ComparePassword(ctx, p.Reader, p.cluster, other)
 	if err != nil || arrived {
 		return nil, err
 	}

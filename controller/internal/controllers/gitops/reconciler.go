@@ -100,7 +100,7 @@ func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContex
 	if d.Verb == statemachine.Fail || d.Detail.warning {
 		kind = corev1.EventTypeWarning
 	}
-	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", statemachine.Note(d.Message))
+	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", statemachine.EventNote(d.Message))
 }
 
 // concurrency is the number of workers. A reconcile mostly waits for the API server.

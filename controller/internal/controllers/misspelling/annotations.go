@@ -75,7 +75,7 @@ func (r *Reconciler) checkAnnotations(cache client.Reader, empty client.Object) 
 			return ctrl.Result{}, nil
 		}
 		r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUnknownAnnotation, "CheckAnnotations",
-			"%s", statemachine.Note(strings.Join(messages, "; ")))
+			"%s", statemachine.EventNote(strings.Join(messages, "; ")))
 		return ctrl.Result{RequeueAfter: repeatEvery}, nil
 	}
 }

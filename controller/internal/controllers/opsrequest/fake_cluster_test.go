@@ -128,11 +128,11 @@ func (f *fakeCluster) restart() {
 	f.dead = false
 	c := interceptor.NewClient(f.store, f.interceptors())
 	now := func() time.Time { return f.now }
-	ask := &members.Asker{Reader: c, Dialer: f, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
+	ask := &members.Connector{Reader: c, Dialer: f, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
 		return nil, nil
 	}}
 	f.controller = &Reconciler{
-		Dependencies: handler.Dependencies{Client: c, Reader: c, Ask: ask, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
+		Dependencies: handler.Dependencies{Client: c, Reader: c, MemberClient: ask, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
 		Locks:        &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
 	}
 }
@@ -397,9 +397,9 @@ func (f *fakeCluster) DialMaintenance(t etcd.Target) (etcd.Maintenance, error) {
 func (f *fakeCluster) Dial(t etcd.Target) (etcd.Reader, error) {
 	return fakeReader{fakeConn: f.dial(t)}, nil
 }
-func (f *fakeCluster) DialUpkeep(t etcd.Target) (etcd.Upkeep, error) { return f.dial(t), nil }
-func (f *fakeCluster) DialLeader(t etcd.Target) (etcd.Leader, error) { return f.dial(t), nil }
-func (*fakeCluster) Distrusts(context.Context, etcd.Target) bool     { return false }
+func (f *fakeCluster) DialBackend(t etcd.Target) (etcd.Backend, error) { return f.dial(t), nil }
+func (f *fakeCluster) DialLeader(t etcd.Target) (etcd.Leader, error)   { return f.dial(t), nil }
+func (*fakeCluster) RejectsCA(context.Context, etcd.Target) bool       { return false }
 func (o fakeConn) AwaitCompaction(context.Context, int64) error {
 	return cmp.Or(o.etcdError, o.reachable())
 }

@@ -53,8 +53,8 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	rc.Timeout = s.Timeout
 	s.Ended, s.InPlace, s.Outcome = request.Status.Phase.Terminal(), rc.hooks.InPlace != nil, rc.hooks.Outcome
 	s.Online, s.IfInterrupted, s.Replaces = rc.hooks.Online, rc.hooks.IfInterrupted, rc.hooks.Replaces
-	if r.Leaving != nil && !s.Ended {
-		s.Uninstalling = r.Leaving(ctx)
+	if r.Uninstalling != nil && !s.Ended {
+		s.Uninstalling = r.Uninstalling(ctx)
 	}
 	s.IfReady = request.Spec.Apply != opsv1alpha1.ApplyAlways && !s.Online
 	s.Retries = int(request.Spec.MaxRetries - request.Status.Retries)
@@ -243,7 +243,7 @@ func restartRecordOf(m *etcdv1alpha2.EtcdMember, request types.UID) *restartReco
 }
 
 func (rc *reconcileContext) memberState(m *handler.Member) Member {
-	f := Member{Name: m.Name, Leader: m.Answer.Leads, Problem: rc.Problem(m), Down: m.Down()}
+	f := Member{Name: m.Name, Leader: m.Answer.IsLeader, Problem: rc.Problem(m), Down: m.Down()}
 	f.Healthy, f.Learner, f.Ended, f.Broken = f.Problem == "", !m.Status.IsVoter, m.PodEnded(), rc.broken(m)
 	if m.Pod != nil {
 		f.Pod, f.Terminating = string(m.Pod.UID), !m.Pod.DeletionTimestamp.IsZero()

@@ -28,7 +28,7 @@ func awaitLock(s Observed) Decision {
 
 func acquireLock(Observed) Decision {
 	return decide.Do(action("Lock", func(rc *reconcileContext) error {
-		rc.lock.Take(claim(rc.Request))
+		rc.lock.Acquire(claim(rc.Request))
 		return rc.locks.Save(rc.ctx, rc.lock)
 	}), opsv1alpha1.ReasonWaitingForLock, "acquiring the application's lock").WithoutStatus()
 }
@@ -58,7 +58,7 @@ func (rc *reconcileContext) observeRequests() error {
 }
 
 func claim(r *opsv1alpha1.EtcdOpsRequest) lock.Claim {
-	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Begun: r.Status.StartedAt != nil}
+	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Started: r.Status.StartedAt != nil}
 }
 
 func (rc *reconcileContext) observeLock() error {
@@ -74,8 +74,8 @@ func (rc *reconcileContext) observeLock() error {
 			return nil
 		}
 	}
-	verdict, err := rc.locks.Judge(rc.ctx, l, claim(rc.Request), rc.contenders)
-	rc.state.Lock = LockState{Held: verdict.Mine, Ahead: verdict.Ahead}
+	verdict, err := rc.locks.Evaluate(rc.ctx, l, claim(rc.Request), rc.contenders)
+	rc.state.Lock = LockState{Held: verdict.Held, Ahead: verdict.BlockedBy}
 	return err
 }
 

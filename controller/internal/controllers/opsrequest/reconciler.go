@@ -45,7 +45,7 @@ type Reconciler struct {
 	Events events.EventRecorder
 	Now    func() time.Time
 	// Uninstalling returns why the controller must not start new work, or an empty string.
-	Leaving func(context.Context) string
+	Uninstalling func(context.Context) string
 
 	once    sync.Once
 	machine statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]

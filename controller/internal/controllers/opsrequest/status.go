@@ -83,5 +83,5 @@ func (r *Reconciler) recordEvent(_, after *opsv1alpha1.EtcdOpsRequest, _ *reconc
 	if d.Verb == statemachine.Fail {
 		eventType = corev1.EventTypeWarning
 	}
-	r.Events.Eventf(after, nil, eventType, d.Reason, "Change", "%s", statemachine.Note(after.Status.Message))
+	r.Events.Eventf(after, nil, eventType, d.Reason, "Change", "%s", statemachine.EventNote(after.Status.Message))
 }

@@ -61,7 +61,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, err // the cluster may be absent during a restore
 	}
 	state, err := cozystack.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
-	s.Gone, s.ScaledToZero = state == cozystack.Gone, state == cozystack.Parked
+	s.Gone, s.ScaledToZero = state == cozystack.Gone, state == cozystack.ScaledToZero
 	return s, err
 }
 
@@ -175,7 +175,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 	}
 	restores, err := lock.RestoreClaims(ctx, r.Client, plan.Namespace, plan.Spec.ApplicationRef.Name)
 	for _, restore := range restores {
-		if restore.Begun {
+		if restore.Started {
 			s.Active = restore.String()
 		}
 	}

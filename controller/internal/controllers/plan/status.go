@@ -57,9 +57,9 @@ func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext
 	case !run.Tick.IsZero():
 		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
 		r.Events.Eventf(before, nil, corev1.EventTypeWarning, run.Reason, "Plan", "%s",
-			statemachine.Note(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
+			statemachine.EventNote(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
 	case d.Verb == statemachine.Fail && readyReason(before) != d.Reason:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.Note(d.Message))
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.EventNote(d.Message))
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // writers is a double of etcd that tells when somebody wrote last.
 type writers struct{ at int64 }
 
-func (g *rig) DialChanges(etcd.Target) (etcd.Changes, error) { return g.writers, nil }
+func (g *rig) DialHistory(etcd.Target) (etcd.History, error) { return g.writers, nil }
 func (writers) Close() error                                 { return nil }
 func (w writers) WrittenSince(_ context.Context, since etcd.Baseline) (int64, error) {
 	if since.UnleasedKeys == nil {

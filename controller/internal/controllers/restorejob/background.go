@@ -91,11 +91,11 @@ func (t *Tools) recordShutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	process := t.Background.ActiveSince(t.Now()).UnixNano()
-	records, err := t.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	records, err := t.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	for _, cp := range records {
 		if cp.Attempt.Process == process && cp.Outcome == nil {
 			cp.Attempt.Process = 0
-			err = errors.Join(err, t.Records.Save(ctx, cp))
+			err = errors.Join(err, t.Checkpoints.Save(ctx, cp))
 		}
 	}
 	if err != nil {

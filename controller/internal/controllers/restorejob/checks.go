@@ -108,7 +108,7 @@ func (rc *reconcileContext) checkTLSChange(
 	if options.TLS == "" {
 		return nil, nil
 	}
-	dropped := clusterspec.DroppedTLS(cluster, clusterspec.Changed(&checkpoint.Checkpoint{Cluster: cluster, Options: options}))
+	dropped := clusterspec.DroppedTLS(cluster, clusterspec.WithChanges(&checkpoint.Checkpoint{Cluster: cluster, Options: options}))
 	confirmation, _, _ := unstructured.NestedString(cluster, "metadata", "annotations", backupsv1alpha1.AnnotationAllowTLSDowngrade)
 	if len(dropped) > 0 && !strings.EqualFold(confirmation, "true") {
 		return &observed.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: fmt.Sprintf(
@@ -119,7 +119,7 @@ func (rc *reconcileContext) checkTLSChange(
 	probe := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: rc.Job.Namespace, Name: tlsChangeProbe}}
 	probe.Spec.BackupRef.Name = tlsChangeProbe
 	switch err := rc.Client.Create(ctx, probe, client.DryRunAll); {
-	case cozystack.RefusedBy(err, tlsChangePolicy):
+	case cozystack.DeniedByPolicy(err, tlsChangePolicy):
 		return nil, nil
 	case err != nil && !apierrors.IsAlreadyExists(err):
 		return nil, fmt.Errorf("check ValidatingAdmissionPolicy %s: %w", tlsChangePolicy, err)
@@ -135,9 +135,9 @@ func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, er
 	if err != nil {
 		return refusalOf(err)
 	}
-	p := cp.Proof
+	p := cp.Verified
 	facts := artifact.Facts{InUseBytes: p.InUseBytes, StorageVersion: p.Minor, Auth: artifact.Auth{Enabled: p.AuthEnabled}}
-	if p.CorruptMember != "" && cp.OldUID != "" { // without a live cluster, such data are better than none
+	if p.CorruptMember != "" && cp.PreviousUID != "" { // without a live cluster, such data are better than none
 		facts.Alarms = []artifact.Alarm{{MemberID: p.CorruptMember, Type: artifact.AlarmCorrupt}}
 	}
 	if err := artifact.Fit(facts, artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), t); err != nil {
@@ -148,10 +148,10 @@ func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, er
 
 // fitTarget returns the properties of the recreated cluster that a snapshot has to fit.
 func fitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, error) {
-	t, cluster := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}, clusterspec.Changed(cp)
+	t, cluster := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}, clusterspec.WithChanges(cp)
 	t.Version, _, _ = unstructured.NestedString(cluster, "spec", "version")
 	t.AuthEnabled, _, _ = unstructured.NestedBool(cluster, "spec", "auth", "enabled")
-	t.QuotaBytes, _ = clusterspec.Number(cluster, "spec", "options", "quotaBackendBytes")
+	t.QuotaBytes, _ = clusterspec.NestedInt(cluster, "spec", "options", "quotaBackendBytes")
 	size, found, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "storage", "size")
 	if !found {
 		return t, nil
@@ -166,9 +166,9 @@ func fitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, err
 
 // largestStagedSize returns the size of the larger of the staged snapshot and the staged safety snapshot, as far as known.
 func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
-	size := artifact.PreparedBytes(cp.Proof.DatabaseBytes, cp.Proof.InUseBytes)
-	if s := cp.Safety; s != nil && s.Proof != nil {
-		size = max(size, artifact.PreparedBytes(s.Proof.DatabaseBytes, s.Proof.InUseBytes))
+	size := artifact.PreparedBytes(cp.Verified.DatabaseBytes, cp.Verified.InUseBytes)
+	if s := cp.Safety; s != nil && s.Verified != nil {
+		size = max(size, artifact.PreparedBytes(s.Verified.DatabaseBytes, s.Verified.InUseBytes))
 	}
 	return size
 }
@@ -176,7 +176,7 @@ func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
 // checkMembersCanStart returns why new members could not start. Running members have already read their Secrets and bound their volumes,
 // so they do not notice what is missing, and a rollback would fail in the same way.
 func (rc *reconcileContext) checkMembersCanStart(ctx context.Context) (*observed.Problem, error) {
-	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.Changed(rc.Checkpoint)})
+	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.WithChanges(rc.Checkpoint)})
 	if err != nil {
 		// returned as the problem
 		return &observed.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil //nolint:nilerr
@@ -227,7 +227,7 @@ func (rc *reconcileContext) checkPodsCanTerminate(ctx context.Context) error {
 	if rc.Cluster == nil {
 		return nil
 	}
-	return rc.preflight().CheckEnds(ctx, rc.Job.Namespace, rc.application(), rc.State.Now)
+	return rc.preflight().CheckPodsCanTerminate(ctx, rc.Job.Namespace, rc.application(), rc.State.Now)
 }
 
 // refusalOf turns a terminal error into a refusal. Any other stays an error.

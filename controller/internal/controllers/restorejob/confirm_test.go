@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// Confirm implements Artifacts.
-func (g *rig) Confirm(ctx context.Context, ns string, source location.Source, prepared verifier.Prepared) error {
+// CheckExists implements Artifacts.
+func (g *rig) CheckExists(ctx context.Context, ns string, source location.Source, prepared verifier.StagedSnapshot) error {
 	if err := g.artifact("confirm"); err != nil {
 		return err
 	}
@@ -27,8 +27,10 @@ func (g *rig) Confirm(ctx context.Context, ns string, source location.Source, pr
 	return nil
 }
 
-// Takes implements Artifacts.
-func (g *rig) Takes(context.Context, string, location.Source) error { return g.artifact("takes") }
+// CheckWritable implements Artifacts.
+func (g *rig) CheckWritable(context.Context, string, location.Source) error {
+	return g.artifact("takes")
+}
 
 // What was proven and prepared may be gone minutes later, when the deletion has its turn.
 func TestNothingIsDeletedWithoutTheCopiesThatWerePrepared(t *testing.T) {

@@ -167,7 +167,7 @@ func (k *kamajiRig) drive(job string, want int, look func()) *backupsv1alpha1.Re
 func (g *rig) report(job string) (report.Report, *corev1.ConfigMap) {
 	g.t.Helper()
 	cm := &corev1.ConfigMap{}
-	require.NoError(g.t, g.admin.Get(g.t.Context(), client.ObjectKey{Namespace: g.ns, Name: report.ReportName(job)}, cm))
+	require.NoError(g.t, g.admin.Get(g.t.Context(), client.ObjectKey{Namespace: g.ns, Name: report.ConfigMapName(job)}, cm))
 	var r report.Report
 	require.NoError(g.t, json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &r))
 	return r, cm
@@ -215,8 +215,8 @@ func TestC32ConsumersAreRestartedOneByOne(t *testing.T) {
 		require.NoError(t, g.admin.Get(t.Context(), decoy, &corev1.Pod{}))
 	}
 	r, _ := g.report("again")
-	require.Equal(t, 4, r.Consumers.Restarted)
-	require.Zero(t, r.Consumers.Pending.Count)
+	require.Equal(t, 4, r.APIServerRestart.Restarted)
+	require.Zero(t, r.APIServerRestart.Pending.Count)
 	require.Empty(t, g.records())
 }
 
@@ -239,9 +239,9 @@ func TestC32ARefusedEvictionIsReportedAndHarmless(t *testing.T) {
 	require.NoError(t, g.admin.Status().Update(t.Context(), pdb))
 	refused := 0
 	job := k.drive("again", 1, func() {
-		if recs := g.records(); len(recs) == 1 && recs[0].Consumers != nil && recs[0].Consumers.Pods[0].TriedAt != nil {
+		if recs := g.records(); len(recs) == 1 && recs[0].APIServerRestart != nil && recs[0].APIServerRestart.Pods[0].TriedAt != nil {
 			refused++
-			require.Contains(t, recs[0].Consumers.Pods[0].Message, "disruption budget")
+			require.Contains(t, recs[0].APIServerRestart.Pods[0].Message, "disruption budget")
 			g.late += 10 * time.Second
 		}
 	})
@@ -252,7 +252,7 @@ func TestC32ARefusedEvictionIsReportedAndHarmless(t *testing.T) {
 	require.ElementsMatch(t, before, k.uids(stubborn), "it was left alone")
 	require.NotEqual(t, replaceable, k.uids(good))
 	r, cm := g.report("again")
-	require.Equal(t, 2, r.Consumers.Failed.Count)
+	require.Equal(t, 2, r.APIServerRestart.Failed.Count)
 	require.Contains(t, cm.Data[report.KeyText], "disruption budget")
 	require.Contains(t, g.told(), backupsv1alpha1.ReasonConsumersNotRestarted)
 }
@@ -287,7 +287,7 @@ func TestC62KilledWhileConsumersRestart(t *testing.T) {
 		require.Equal(t, "True/"+backupsv1alpha1.ReasonConsumersRestarted, condition(job, "ConsumersRestarted"))
 		require.Equal(t, 2, count(g.writes, "eviction Pod"), "%q", g.writes)
 		r, _ := g.report("again")
-		require.Equal(t, 2, r.Consumers.Restarted)
+		require.Equal(t, 2, r.APIServerRestart.Restarted)
 		require.Empty(t, g.records())
 		return g
 	}
@@ -302,28 +302,28 @@ func TestC62KilledWhileConsumersRestart(t *testing.T) {
 
 func TestAdvance(t *testing.T) {
 	at := func(d time.Duration) *metav1.Time { m := metav1.NewTime(now.Add(-d)); return &m }
-	pod := func(plane, uid string, state kamaji.ConsumerState, since *metav1.Time) kamaji.ConsumerPod {
-		return kamaji.ConsumerPod{Namespace: "n", ControlPlane: plane, Name: uid, UID: types.UID(uid), State: state, Since: since}
+	pod := func(plane, uid string, state kamaji.RestartState, since *metav1.Time) kamaji.APIServerPod {
+		return kamaji.APIServerPod{Namespace: "n", ControlPlane: plane, Name: uid, UID: types.UID(uid), State: state, Since: since}
 	}
-	list := func(pods ...kamaji.ConsumerPod) *kamaji.Consumers {
-		return &kamaji.Consumers{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
+	list := func(pods ...kamaji.APIServerPod) *kamaji.Restart {
+		return &kamaji.Restart{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
 	}
-	states := func(c *kamaji.Consumers) string {
+	states := func(c *kamaji.Restart) string {
 		s := ""
 		for _, p := range c.Pods {
 			s += string(p.State) + ";"
 		}
 		return s
 	}
-	refused := pod("a", "1", kamaji.ConsumerPending, at(time.Minute))
+	refused := pod("a", "1", kamaji.RestartPending, at(time.Minute))
 	refused.TriedAt, refused.Message = at(time.Second), "budget"
 	again := refused
 	again.TriedAt = at(kamaji.EvictionRetry)
 	tired := again
-	tired.Since = at(kamaji.ConsumerPatience + time.Second)
+	tired.Since = at(kamaji.PodRestartTimeout + time.Second)
 	for _, c := range []struct {
 		name    string
-		list    *kamaji.Consumers
+		list    *kamaji.Restart
 		pods    []kamaji.Pod
 		next    string
 		waiting string
@@ -331,25 +331,25 @@ func TestAdvance(t *testing.T) {
 	}{
 		{"nobody", list(), nil, "", "", ""},
 		{"the first", list(pod("a", "1", "", nil), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}, {UID: "2", Ready: true}}, "n/1", "", ";;"},
-		{"it is going", list(pod("a", "1", "", nil)), []kamaji.Pod{{UID: "1", Going: true}}, "", "", "Evicted;"},
+		{"it is going", list(pod("a", "1", "", nil)), []kamaji.Pod{{UID: "1", Terminating: true}}, "", "", "Evicted;"},
 		{"it is gone", list(pod("a", "1", "", nil)), nil, "", "", "Evicted;"},
 		{"its replacement is not ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "2", Ready: true}, {UID: "9"}}, "", "ready", "Evicted;;"},
 		{"it is", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)), []kamaji.Pod{{UID: "2", Ready: true}, {UID: "9", Ready: true}}, "", "", "Restarted;;"},
 		{"the first replacement does not count twice", list(pod("a", "1", "Restarted", at(0)), pod("a", "2", "Evicted", at(0))), []kamaji.Pod{{UID: "9", Ready: true}}, "", "ready", "Restarted;Evicted;"},
-		{"a Pod that is going is no replacement", list(pod("a", "1", "Evicted", at(0))), []kamaji.Pod{{UID: "9", Ready: true, Going: true}}, "", "ready", "Evicted;"},
-		{"one that never gets ready spares the rest", list(pod("a", "1", "Evicted", at(kamaji.ConsumerPatience+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "", "", "Failed;Failed;;"},
+		{"a Pod that is going is no replacement", list(pod("a", "1", "Evicted", at(0))), []kamaji.Pod{{UID: "9", Ready: true, Terminating: true}}, "", "ready", "Evicted;"},
+		{"one that never gets ready spares the rest", list(pod("a", "1", "Evicted", at(kamaji.PodRestartTimeout+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "", "", "Failed;Failed;;"},
 		{"refused a moment ago", list(refused), []kamaji.Pod{{UID: "1", Ready: true}}, "", "budget", ";"},
 		{"asked again", list(again), []kamaji.Pod{{UID: "1", Ready: true}}, "n/1", "", ";"},
 		{"refused for too long", list(tired, pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}}, "", "", "Failed;Failed;"},
-		{"too long altogether", &kamaji.Consumers{StartedAt: *at(2 * kamaji.ConsumersLimit), Pods: []kamaji.ConsumerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)}}, nil, "", "", "Restarted;Failed;"},
+		{"too long altogether", &kamaji.Restart{StartedAt: *at(2 * kamaji.RestartTimeout), Pods: []kamaji.APIServerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)}}, nil, "", "", "Restarted;Failed;"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			was := states(c.list)
-			s := kamaji.Advance(c.list, func(string, string) ([]kamaji.Pod, error) { return c.pods, nil }, now)
+			s := kamaji.AdvanceRestart(c.list, func(string, string) ([]kamaji.Pod, error) { return c.pods, nil }, now)
 			require.Equal(t, c.next, s.Next)
 			require.Contains(t, s.Waiting, c.waiting)
 			require.Equal(t, c.waiting == "", s.Waiting == "")
-			require.Equal(t, c.states, states(s.Consumers))
+			require.Equal(t, c.states, states(s.Restart))
 			require.Equal(t, was, states(c.list), "the record is left as it is")
 			require.Equal(t, was != c.states, s.Changed)
 		})

@@ -38,31 +38,31 @@ type Sources interface {
 	// Source returns the S3 object of a Backup. A terminal error says why it must not be read.
 	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 	// RestoreMethod returns the default restore method of the BackupClass, or "".
-	Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
+	RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
 }
 
 // Tools are the dependencies of a restore.
 type Tools struct {
-	Client  client.Client
-	Reader  client.Reader // uncached
-	Records *checkpoint.Store
-	Sources Sources
-	Locks   *lock.Store // uncached
+	Client      client.Client
+	Reader      client.Reader // uncached
+	Checkpoints *checkpoint.Store
+	Sources     Sources
+	Locks       *lock.Store // uncached
 	// QueueLimit is how long a job waits for the lock. The default is 24 hours.
 	QueueLimit time.Duration
 	// MissingFence lets a restore delete a cluster although the API server does not refuse an empty one.
 	MissingFence bool
 	// RepairCertificates lets safety snapshots add a missing name to a server certificate.
-	MendCertificates bool
+	RepairCertificates bool
 	// Artifacts verifies and stages snapshots. Background runs that work outside the reconciles.
 	Artifacts  staging.Artifacts
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
 	// KeySync writes the keys of live restores.
-	WriteBacks *keysync.Desk
-	TLS        members.TLSConfig
-	Events     events.EventRecorder
-	Now        func() time.Time
+	KeySync *keysync.Runner
+	TLS     members.TLSConfig
+	Events  events.EventRecorder
+	Now     func() time.Time
 	// RestoreMinors returns the etcd minor versions that the running operator can restore, such as 3.6.
 	RestoreMinors func(context.Context) ([]string, error)
 	// OperatorRuns, if set, returns an error if no operator would recreate a deleted cluster.
@@ -74,8 +74,8 @@ func NewBackground() *statemachine.Background[*checkpoint.Checkpoint] {
 	return statemachine.NewBackground[*checkpoint.Checkpoint](artifact.OnWaiting)
 }
 
-func (t *Tools) members() *members.Asker {
-	return &members.Asker{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
+func (t *Tools) members() *members.Connector {
+	return &members.Connector{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
 }
 
 func (t *Tools) preflight() *preflight.Checks { return &preflight.Checks{Reader: t.Reader} }
@@ -83,15 +83,15 @@ func (t *Tools) preflight() *preflight.Checks { return &preflight.Checks{Reader:
 func (t *Tools) finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
 
 // Staging returns the manager of staged snapshots and their credentials.
-func (t *Tools) Copies() *staging.Copies {
-	return &staging.Copies{
-		Records: t.Records, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Over: finished, Events: t.Events,
+func (t *Tools) Staging() *staging.Cleaner {
+	return &staging.Cleaner{
+		Checkpoints: t.Checkpoints, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Finished: finished, Events: t.Events,
 		Now: t.Now,
 	}
 }
 
-func (t *Tools) snapshots() snapshots.Maker {
-	return snapshots.Maker{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, MendCertificates: t.MendCertificates}
+func (t *Tools) snapshots() snapshots.Manager {
+	return snapshots.Manager{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, FixCertificates: t.RepairCertificates}
 }
 
 func (t *Tools) queueLimit() time.Duration { return cmp.Or(t.QueueLimit, lock.DefaultQueueLimit) }
@@ -111,12 +111,12 @@ type reconcileContext struct {
 	// Report is the job's report ConfigMap, if it exists and was read.
 	Report *metav1.PartialObjectMetadata
 	// APIServers is the checkpoint's list of Pods, updated with their current state.
-	APIServers *kamaji.Consumers
+	APIServers *kamaji.Restart
 	Lock       *lock.Lock
 	Safety     safetyObjects
 	Volumes    []corev1.PersistentVolume
 	// ControlPlanes are those that the restore scales down or up.
-	ControlPlanes []*kamaji.Plane
+	ControlPlanes []*kamaji.ControlPlane
 }
 
 // application returns the name of the application, its EtcdCluster and usually its HelmRelease; "" if it is not known to be an etcd.
@@ -150,7 +150,7 @@ func (rc *reconcileContext) listOfCluster(ctx context.Context, list client.Objec
 }
 
 func (rc *reconcileContext) saveCheckpoint(ctx context.Context) error {
-	return rc.Records.Save(ctx, rc.Checkpoint)
+	return rc.Checkpoints.Save(ctx, rc.Checkpoint)
 }
 
 // warn emits a Warning event for the job.
@@ -166,7 +166,7 @@ func (rc *reconcileContext) copyCheckpoint() *checkpoint.Checkpoint {
 	kept := *rc.Checkpoint
 	kept.Steps = maps.Clone(kept.Steps)
 	kept.Safety = copyOf(kept.Safety)
-	kept.Prepared = copyOf(kept.Prepared)
+	kept.Staged = copyOf(kept.Staged)
 	return &kept
 }
 

@@ -33,15 +33,15 @@ func leftBy(t *testing.T, change func(*checkpoint.Checkpoint), objects ...client
 	g.create(append(objects, storeSecret("p"))...)
 	rec := &checkpoint.Checkpoint{
 		Job: checkpoint.Job{Namespace: g.ns, Name: "again", UID: "u"}, Application: "etcd", Source: location.Source{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"},
-		Outcome: &checkpoint.Outcome{}, CopiesOnly: true, Prepared: &verifier.Prepared{Key: "p/x.prepared-u.db", Revision: 5},
+		Outcome: &checkpoint.Outcome{}, CleanupOnly: true, Staged: &verifier.StagedSnapshot{Key: "p/x.prepared-u.db", Revision: 5},
 	}
 	require.NoError(t, rec.SetCluster(map[string]any{"spec": map[string]any{}}))
 	if change != nil {
 		change(rec)
 	}
-	require.NoError(t, g.reconciler().Records.Save(t.Context(), rec))
-	require.NoError(t, g.reconciler().Copies().Keep(t.Context(), rec))
-	g.stored.Store(rec.Prepared.Key, true)
+	require.NoError(t, g.reconciler().Checkpoints.Save(t.Context(), rec))
+	require.NoError(t, g.reconciler().Staging().SaveCredentials(t.Context(), rec))
+	g.stored.Store(rec.Staged.Key, true)
 	return g
 }
 
@@ -84,7 +84,7 @@ func TestACopyStaysWhileASeedMayReadIt(t *testing.T) {
 func TestKeptCredentialsFollowARotation(t *testing.T) {
 	job := newJob("again")
 	job.UID = "u"
-	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.Outcome, rec.CopiesOnly = nil, false }, job)
+	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.Outcome, rec.CleanupOnly = nil, false }, job)
 	g.rotate("of another store")
 	g.sweepCopies()
 	require.Equal(t, "p", g.keptPassword(), "those that work stay")
@@ -113,25 +113,25 @@ func TestARemovalIsTriedForAWeek(t *testing.T) {
 	require.NotNil(t, g.kept())
 
 	before := tries
-	g.late = staging.RemovalLimit + time.Minute
+	g.late = staging.RetryPeriod + time.Minute
 	g.sweepCopies()
 	require.Equal(t, before, tries)
 	require.Nil(t, g.kept(), "no credentials lie about for ever")
-	require.Len(t, g.records()[0].Copies(), 1, "and the record tells what is left")
-	older, err := g.reconciler().Records.Older(t.Context(), g.ns, "etcd", "next")
+	require.Len(t, g.records()[0].StagedSnapshots(), 1, "and the record tells what is left")
+	older, err := g.reconciler().Checkpoints.FindWithSpec(t.Context(), g.ns, "etcd", "next")
 	require.NoError(t, err)
 	require.Nil(t, older, "nobody takes it for the last place of a spec")
 }
 
 // A record of the released version says nothing of all that, and kept no credentials.
 func TestTheSweepKnowsOldRecords(t *testing.T) {
-	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.CopiesOnly, rec.Outcome.Keep = false, true })
-	records := g.reconciler().Records
+	g := leftBy(t, func(rec *checkpoint.Checkpoint) { rec.CleanupOnly, rec.Outcome.KeepCheckpoint = false, true })
+	records := g.reconciler().Checkpoints
 	rec := g.records()[0]
 	raw, err := json.Marshal(rec)
 	require.NoError(t, err)
 	require.NotRegexp(t, "copiesOnly|failedAt|readyAt|renewed", string(raw), "what is new is optional")
-	require.NoError(t, records.DropCredentials(t.Context(), rec))
+	require.NoError(t, records.DeleteCredentials(t.Context(), rec))
 	g.sweepCopies()
 	require.Empty(t, g.left())
 	require.Len(t, g.records(), 1, "it is the last place of a spec")

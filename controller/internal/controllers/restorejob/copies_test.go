@@ -64,8 +64,8 @@ func (r onlyOwn) List(ctx context.Context, list client.ObjectList, opts ...clien
 
 func (g *rig) sweepCopies() {
 	g.t.Helper()
-	c := g.reconciler().Copies()
-	c.Records.Reader = onlyOwn{g.admin, g.ns}
+	c := g.reconciler().Staging()
+	c.Checkpoints.Reader = onlyOwn{g.admin, g.ns}
 	require.NoError(g.t, c.Sweep(g.t.Context()))
 }
 

@@ -24,7 +24,7 @@ func writable() state.Observed {
 	s.Release = &observed.Release{Name: "etcd"}
 	s.Lock.Fence, s.Lock.Fenced, s.Gates.Fenced = false, false, false
 	s.Checkpoint.ScaleDownAt = now
-	s.Working, s.Live = true, state.Live{Loaded: true, ControlPlanes: []observed.ControlPlane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerHeld: true, OwnerMarked: true, Marked: true}}}
+	s.Working, s.Live = true, state.Live{Loaded: true, ControlPlanes: []observed.ControlPlane{{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true}}}
 	s.Live.ControlPlanes[0].Paused, s.Live.ControlPlanes[0].OwnPause, s.Live.FinalSafety = true, true, true
 	return s
 }
@@ -38,9 +38,9 @@ func writing() state.Observed {
 func afterwards() state.Observed {
 	s := writing()
 	s.Working, s.Live.Loaded, s.Live.Writing = false, false, false
-	s.Checkpoint.Written = &checkpoint.Written{Keys: 7}
+	s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7}
 	s.Checkpoint.Outcome, s.Checkpoint.DecidedAt = &good, now.Add(-time.Second)
-	s.Cluster.Remembers = true
+	s.Cluster.RestoreListed = true
 	return s
 }
 
@@ -49,10 +49,10 @@ func liveCases() []decideCase {
 		return decideCase{row, name, with(from, func(s *state.Observed) { s.Live.ControlPlanes = slices.Clone(s.Live.ControlPlanes); change(s) }), verb, action, reason}
 	}
 	awake := func(s *state.Observed) {
-		s.Live.ControlPlanes, s.Live.FinalSafety = []observed.ControlPlane{{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1}}, false
+		s.Live.ControlPlanes, s.Live.FinalSafety = []observed.ControlPlane{{Name: "a/kube", WantsServers: true, Servers: 1, Ready: 1}}, false
 	}
 	released := func(s *state.Observed) {
-		s.Live.ControlPlanes[0].OwnerHeld, s.Live.ControlPlanes[0].OwnerMarked = false, false
+		s.Live.ControlPlanes[0].OwnerSuspended, s.Live.ControlPlanes[0].OwnerSuspendedByJob = false, false
 	}
 	halfInBackup := func(s *state.Observed) { s.Live.HalfInBackup = []string{"a/kube"} }
 	late := now.Add(2 * time.Hour)
@@ -69,7 +69,7 @@ func liveCases() []decideCase {
 		at("AwaitKeys", "they are being fetched", statemachine.Wait, "", "", writable(), func(s *state.Observed) { s.Live.Loaded = false }),
 		at("BeginScaleDown", "all that takes long is done", statemachine.Persist, actionBeginScaleDown.Name, backupsv1alpha1.ReasonSleeping, writable(), func(s *state.Observed) { s.Checkpoint.ScaleDownIntended = false; awake(s) }),
 		at("BeginWrite", "one that stays awake", statemachine.Persist, actionBeginWrite.Name, "", writable(), func(s *state.Observed) {
-			s.Checkpoint.Awake, s.Checkpoint.ScaleDownIntended, s.Live.ControlPlanes = true, false, nil
+			s.Checkpoint.KeepRunning, s.Checkpoint.ScaleDownIntended, s.Live.ControlPlanes = true, false, nil
 		}),
 		at("ScaleDownTimedOut", "an API server does not stop", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSleepRefused, writable(), func(s *state.Observed) {
 			s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
@@ -77,7 +77,7 @@ func liveCases() []decideCase {
 		at("AwaitScaleDown", "once there are writes, it is waited for", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
 			s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
 		}),
-		at("PauseOwner", "its owner would wake it", statemachine.Do, actionPauseOwner.Name, "", writable(), func(s *state.Observed) { s.Live.ControlPlanes[0].OwnerHeld = false }),
+		at("PauseOwner", "its owner would wake it", statemachine.Do, actionPauseOwner.Name, "", writable(), func(s *state.Observed) { s.Live.ControlPlanes[0].OwnerSuspended = false }),
 		at("ScaleDown", "it is awake", statemachine.Do, actionScaleDown.Name, "", writable(), awake),
 		at("ScaleDown", "somebody woke it", statemachine.Do, actionScaleDown.Name, "", writing(), awake),
 		at("AwaitScaleDown", "an API server is still there", statemachine.Wait, "", "", writable(), func(s *state.Observed) {
@@ -87,7 +87,7 @@ func liveCases() []decideCase {
 		at("Write", "and that is recorded", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) { s.Live.Writing = false }),
 		at("Write", "deleting the job changes nothing any more", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) { s.Live.Writing, s.Job.Deleting = false, true }),
 		at("AwaitWrite", "under way", statemachine.Wait, "", "", writing(), func(*state.Observed) {}),
-		at("Written", "done", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, writing(), func(s *state.Observed) { s.Checkpoint.Written = &checkpoint.Written{Keys: 7} }),
+		at("Written", "done", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, writing(), func(s *state.Observed) { s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7} }),
 		at("ExtendWriting", "nobody was there", statemachine.Persist, actionExtendDeadline.Name, "", writing(), func(s *state.Observed) { s.Now, s.ActiveSince = late, late }),
 		at("Unfinished", "too late", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Observed) { s.Now = late }),
 		at("Unfinished", "the cluster is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(), func(s *state.Observed) { s.Cluster = nil }),
@@ -115,7 +115,7 @@ func liveCases() []decideCase {
 			s.Live.ControlPlanes[0].Paused, s.Live.ControlPlanes[0].OwnPause = false, false
 		}),
 		at("AwaitWrite", "replicas do not matter under the pause", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
-			s.Live.ControlPlanes[0].Wanted = true
+			s.Live.ControlPlanes[0].WantsServers = true
 		}),
 		at("PlanFinalSafety", "it has stopped", statemachine.Persist, "PlanFinalSafety", "", writable(), func(s *state.Observed) {
 			s.Live.FinalSafety, s.Safety.Off = false, false
@@ -127,7 +127,7 @@ func liveCases() []decideCase {
 			s.Gates.SafetyCopied, s.Now = false, now.Add(maxDowntime)
 		}),
 		at("ScaleUp", "one of many that an unfinished restore has left asleep, as the etcd was made anew", statemachine.Do, actionScaleUp.Name, "", ended3(good), func(s *state.Observed) {
-			s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", Wanted: true, Ready: 1}, {Name: "b/kube", Marked: true}}
+			s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", WantsServers: true, Ready: 1}, {Name: "b/kube", ScaledDownByJob: true}}
 		}),
 		at("RecordStoppedTime", "its API servers may start", statemachine.Persist, actionRecordStoppedTime.Name, backupsv1alpha1.ReasonWaking, afterwards(), func(s *state.Observed) {
 			awake(s)
@@ -139,11 +139,11 @@ func liveCases() []decideCase {
 		}),
 		at("AwaitScaleUp", "one of two does not serve yet", statemachine.Wait, "", "", afterwards(), func(s *state.Observed) {
 			awake(s)
-			s.Live.ControlPlanes = append(s.Live.ControlPlanes, observed.ControlPlane{Name: "b/kube", Wanted: true})
+			s.Live.ControlPlanes = append(s.Live.ControlPlanes, observed.ControlPlane{Name: "b/kube", WantsServers: true})
 		}),
 		at("AwaitScaleUp", "none serves yet", statemachine.Wait, "", "", afterwards(), func(s *state.Observed) { awake(s); s.Live.ControlPlanes[0].Ready = 0 }),
 		at("RecordDowntime", "one does", statemachine.Persist, actionRecordDowntime.Name, "", afterwards(), awake),
-		at("RecordHistory", "the cluster knows what was restored", statemachine.Do, "RecordHistory", "", afterwards(), func(s *state.Observed) { awake(s); s.Checkpoint.DowntimeSeconds, s.Cluster.Remembers = 9, false }),
+		at("RecordHistory", "the cluster knows what was restored", statemachine.Do, "RecordHistory", "", afterwards(), func(s *state.Observed) { awake(s); s.Checkpoint.DowntimeSeconds, s.Cluster.RestoreListed = 9, false }),
 		at("Succeeded", "at last", statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded, afterwards(), func(s *state.Observed) { awake(s); s.Checkpoint.DowntimeSeconds = 9 }),
 		at("Succeeded", "one that never wakes is not waited for without end", statemachine.Succeed, "", "", afterwards(), func(s *state.Observed) { awake(s); s.Live.ControlPlanes[0].Ready, s.Now = 0, now.Add(time.Hour) }),
 	}
@@ -156,7 +156,7 @@ func shakePlane(rng *rand.Rand, s *state.Observed) {
 	}
 	s.Live.ControlPlanes = slices.Clone(s.Live.ControlPlanes)
 	plane := &s.Live.ControlPlanes[rng.IntN(len(s.Live.ControlPlanes))]
-	flip(rng, &plane.Wanted, &plane.Paused, &plane.Marked, &plane.OwnerHeld, &plane.OwnerMarked)
+	flip(rng, &plane.WantsServers, &plane.Paused, &plane.ScaledDownByJob, &plane.OwnerSuspended, &plane.OwnerSuspendedByJob)
 	if s.Checkpoint.Live() {
 		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Checkpoint.WriteIntended, &s.Checkpoint.ScaleDownIntended)
 	}
@@ -170,10 +170,10 @@ func shakePlane(rng *rand.Rand, s *state.Observed) {
 func brokenLiveRule(s state.Observed, d decision) string {
 	switch d.Action.Name {
 	case actionBeginWrite.Name:
-		if !allStopped(s) || (!s.Checkpoint.ScaleDownIntended && s.Checkpoint.Pauses()) || !s.Gates.Verified || !s.Gates.SafetyCopied || !s.Reported || s.Refusal != nil || s.Checkpoint.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
+		if !allStopped(s) || (!s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown()) || !s.Gates.Verified || !s.Gates.SafetyCopied || !s.Reported || s.Refusal != nil || s.Checkpoint.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
 			return "nothing is written before all is ready"
 		}
-		if s.Checkpoint.Pauses() && !s.Safety.Off && !s.Live.FinalSafety {
+		if s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety {
 			return "nothing is written before the final safety snapshot"
 		}
 	case actionWrite.Name:
@@ -185,7 +185,7 @@ func brokenLiveRule(s state.Observed, d decision) string {
 			return "one that is half restored sleeps on"
 		}
 	}
-	if live := s.Checkpoint != nil && s.Checkpoint.Live(); live && (d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail) && !state.Terminal(s) && anyControlPlane(func(p observed.ControlPlane) bool { return p.Marked })(s) && !endsHalfRestored(s) {
+	if live := s.Checkpoint != nil && s.Checkpoint.Live(); live && (d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail) && !state.Terminal(s) && anyControlPlane(func(p observed.ControlPlane) bool { return p.ScaledDownByJob })(s) && !endsHalfRestored(s) {
 		return "no other restore ends while its control plane sleeps"
 	}
 	return ""
@@ -201,9 +201,9 @@ func TestOptionsOfOneControlPlane(t *testing.T) {
 		`{"method":"live","controlPlane":" a/kube "}`:         {ControlPlane: "a/kube"},
 		`{"controlPlane":"kube"}`:                             {ControlPlane: "kube"},
 		`{"controlPlane":"/a/kube/"}`:                         {ControlPlane: "a/kube"},
-		`{"controlPlane":"a/kube","pauseControlPlane":false}`: {ControlPlane: "a/kube", Awake: true},
+		`{"controlPlane":"a/kube","pauseControlPlane":false}`: {ControlPlane: "a/kube", KeepRunning: true},
 		`{"prefix":"/a_kube/"}`:                               {Prefix: "/a_kube/"},
-		`{"prefix":"a_kube","safetySnapshot":false}`:          {Prefix: "/a_kube/", NoSafety: true},
+		`{"prefix":"a_kube","safetySnapshot":false}`:          {Prefix: "/a_kube/", SkipSafetySnapshot: true},
 		`{"prefix":"apps//config"}`:                           {Prefix: "/apps/config/"},
 		`{"prefix":"tenant.a_kube"}`:                          {Prefix: "/tenant.a_kube/"},
 		`{"prefix":"/a/../b"}`:                                {Prefix: "/a/../b/"}, // keys are no paths

@@ -14,7 +14,7 @@ func shaken(rng *rand.Rand, s state.Observed) state.Observed {
 		rec := *s.Checkpoint
 		s.Checkpoint = &rec
 		choose(rng, &rec.StagedKey, "", "p/x.prepared-1.db")
-		flip(rng, &rec.ZeroReplicas, &rec.DryRun, &rec.KeepConsumers, &rec.DeleteIntended, &rec.SuspendIntended, &rec.WasSuspended, &rec.HasRelease, &rec.FromLive)
+		flip(rng, &rec.ZeroReplicas, &rec.DryRun, &rec.SkipAPIServerRestart, &rec.DeleteIntended, &rec.SuspendIntended, &rec.WasSuspended, &rec.HasRelease, &rec.FromLive)
 		if rng.IntN(8) == 0 {
 			rec.RollbackAt = now.Add(-time.Second)
 		}
@@ -22,18 +22,18 @@ func shaken(rng *rand.Rand, s state.Observed) state.Observed {
 	if s.Cluster != nil {
 		c := *s.Cluster
 		s.Cluster = &c
-		flip(rng, &c.Ours, &c.Failed, &c.Owned, &c.Deleting, &c.Captured, &c.DeadlineRaised, &c.Reconciled)
+		flip(rng, &c.CreatedByJob, &c.Failed, &c.FieldsOwned, &c.Deleting, &c.Captured, &c.DeadlineRaised, &c.Reconciled)
 		choose(rng, &c.UID, "old", "new")
 		choose(rng, &c.ClusterID, "", "a1", "b2")
-		c.Failed = c.Failed && !c.Ours && s.RollingBack()
-		choose(rng, &c.StartsFrom, "", "p/x.prepared-1.db", "p/s.prepared-1.db")
+		c.Failed = c.Failed && !c.CreatedByJob && s.RollingBack()
+		choose(rng, &c.SourceKey, "", "p/x.prepared-1.db", "p/s.prepared-1.db")
 		choose(rng, &c.BootstrapFailed, "", "late")
 	}
 	if s.Release != nil {
 		r := *s.Release
 		s.Release = &r
 		refusedLate(rng, &r)
-		flip(rng, &r.Suspended, &r.Finalizer, &r.Marked, &r.Deleting, &r.Busy)
+		flip(rng, &r.Suspended, &r.Finalizer, &r.SuspendedByJob, &r.Deleting, &r.Busy)
 	}
 	shakePlane(rng, &s)
 	flip(rng, &s.Job.Deleting, &s.Job.Reconciling, &s.Job.Finalizer, &s.Job.CozystackFinalizer, &s.Job.Serving, &s.Namespace.Terminating)

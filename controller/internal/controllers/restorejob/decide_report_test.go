@@ -79,7 +79,7 @@ func consumerCases() []decideCase {
 		{"ReportAPIServers", "the report is behind", with(resumed, func(s *state.Observed) { s.APIServers.Reported, s.APIServers.Next = false, "a/b" }), statemachine.Do, actionReportAPIServers.Name, ""},
 		{"Evict", "the next Pod", with(resumed, func(s *state.Observed) { s.APIServers.Next = "a/b" }), statemachine.Do, actionEvict.Name, ""},
 		{"AwaitAPIServers", "a replacement is not ready", with(resumed, func(s *state.Observed) { s.APIServers.Waiting = "waiting" }), statemachine.Wait, "", backupsv1alpha1.ReasonRestartingConsumers},
-		{"Succeeded", "the consumers are not to be restarted", with(resumed, func(s *state.Observed) { s.APIServers, s.Checkpoint.KeepConsumers = state.APIServers{}, true }), statemachine.Succeed, "", ""},
+		{"Succeeded", "the consumers are not to be restarted", with(resumed, func(s *state.Observed) { s.APIServers, s.Checkpoint.SkipAPIServerRestart = state.APIServers{}, true }), statemachine.Succeed, "", ""},
 		{"Succeeded", "the job is deleted while consumers wait", with(resumed, func(s *state.Observed) { s.APIServers.Next, s.Job.Deleting = "a/b", true }), statemachine.Succeed, "", ""},
 		{"Succeeded", "a dry run leaves older records and consumers alone", with(dryRun(), func(s *state.Observed) { s.Checkpoint.Outcome, s.Lock.Fence = &good, false }), statemachine.Succeed, "", ""},
 		{"DeleteCheckpoint", "a dry run leaves the older record", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.DryRun, s.Checkpoint.Superseded = true, "restore-x" }), statemachine.Do, actionDeleteCheckpoint.Name, ""},

@@ -47,7 +47,7 @@ func captured() state.Observed {
 	s.Job.CapturedDigest, s.Reported = "5a", true
 	s.Lock.Fence, s.Lock.Fenced, s.Lock.FencedAt = true, true, now.Add(-time.Second)
 	s.Cluster.Captured = true
-	s.Release = &observed.Release{Name: "etcd", Suspended: true, Finalizer: true, Marked: true}
+	s.Release = &observed.Release{Name: "etcd", Suspended: true, Finalizer: true, SuspendedByJob: true}
 	return s
 }
 
@@ -65,13 +65,13 @@ func gone() state.Observed {
 }
 
 func member(name string) observed.Member {
-	return observed.Member{Name: name, Ready: true, Voter: true, Etcd: observed.Answer{Asked: true, ClusterID: "b2", Revision: 12, Hash: 7, HashKnown: true, Compacted: true}}
+	return observed.Member{Name: name, Ready: true, Voter: true, Etcd: observed.MemberStatus{Queried: true, ClusterID: "b2", Revision: 12, Hash: 7, HashKnown: true, Compacted: true}}
 }
 
 func whole3() state.Observed {
 	s := gone()
 	s.Cluster = &observed.Cluster{
-		UID: "new", Ours: true, Owned: true, Remembers: true, DeadlineRaised: true, ClusterID: "b2", Replicas: 3, ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Second), QuotaBytes: 1000,
+		UID: "new", CreatedByJob: true, FieldsOwned: true, RestoreListed: true, DeadlineRaised: true, ClusterID: "b2", Replicas: 3, ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Second), QuotaBytes: 1000,
 	}
 	s.Members, s.Read = []observed.Member{member("m1"), member("m2"), member("m3")}, state.ReadCheck{Asked: true}
 	return s
@@ -143,10 +143,10 @@ func finalCases() []decideCase {
 		{"Finished", "terminal, somebody else's finalizer on a live job", with(finished3(okPhase, good), func(s *state.Observed) { s.Job.Finalizer = false; s.Job.CozystackFinalizer = true }), statemachine.Idle, "", ""},
 		{"DeleteStaged", "the copy has done its work", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.StagedKey = "p/x.prepared-1.db" }), statemachine.Do, actionDeleteStaged.Name, ""},
 		{"DeleteStaged", "another object is what the cluster starts from", with(finished3(badPhase, broken), func(s *state.Observed) {
-			s.Checkpoint.StagedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.db", ""
+			s.Checkpoint.StagedKey, s.Cluster.SourceKey, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.db", ""
 		}), statemachine.Do, actionDeleteStaged.Name, ""},
 		{"RemoveFinalizer", "a seed may still read the copy", with(finished3(badPhase, broken), func(s *state.Observed) {
-			s.Checkpoint.StagedKey, s.Cluster.StartsFrom, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.prepared-1.db", ""
+			s.Checkpoint.StagedKey, s.Cluster.SourceKey, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.prepared-1.db", ""
 		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
 		{"DeleteSuperseded", "succeeded from an older record", with(finished3(okPhase, good), func(s *state.Observed) { s.Checkpoint.Superseded = "restore-x" }), statemachine.Do, actionDeleteSuperseded.Name, ""},
 		{"DeleteCheckpoint", "succeeded", finished3(okPhase, good), statemachine.Do, actionDeleteCheckpoint.Name, ""},
@@ -158,10 +158,10 @@ func finalCases() []decideCase {
 		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
 		{"Gone", "deleted, and nothing holds it", with(sound(), func(s *state.Observed) { s.Job.Deleting, s.Job.Finalizer, s.Lock.Mine = true, false, false }), statemachine.Idle, "", ""},
 		{"ResetProgressDeadline", "deadline first", ended3(good), statemachine.Do, actionResetProgressDeadline.Name, ""},
-		{"ResetFieldOwnersAgain", "then ownership", with(settled, func(s *state.Observed) { s.Cluster.Owned = false }), statemachine.Do, actionResetFieldOwners.Name, ""},
+		{"ResetFieldOwnersAgain", "then ownership", with(settled, func(s *state.Observed) { s.Cluster.FieldsOwned = false }), statemachine.Do, actionResetFieldOwners.Name, ""},
 		{"Resume", "then the release", settled, statemachine.Do, actionResume.Name, backupsv1alpha1.ReasonResuming},
 		{"Resume", "our mark alone", with(settled, func(s *state.Observed) { s.Release.Finalizer = false }), statemachine.Do, actionResume.Name, ""},
-		{"Resume", "our finalizer alone", with(settled, func(s *state.Observed) { s.Release.Marked = false }), statemachine.Do, actionResume.Name, ""},
+		{"Resume", "our finalizer alone", with(settled, func(s *state.Observed) { s.Release.SuspendedByJob = false }), statemachine.Do, actionResume.Name, ""},
 		{"LeaveSuspended", "somebody deletes the restored cluster", with(ended3(good), func(s *state.Observed) { s.Cluster.Deleting = true }), statemachine.Do, actionLeaveSuspended.Name, ""},
 		{"LeaveSuspended", "C26 nothing is live: resuming would bring up an empty cluster", with(settled, func(s *state.Observed) { s.Cluster = nil }), statemachine.Do, actionLeaveSuspended.Name, ""},
 		{"LeaveSuspended", "C26 the live cluster never got an ID", with(settled, func(s *state.Observed) { s.Cluster.ClusterID = "" }), statemachine.Do, actionLeaveSuspended.Name, ""},
@@ -171,7 +171,7 @@ func finalCases() []decideCase {
 		{"Succeeded", "without a release", with(resumed, func(s *state.Observed) { s.Release, s.Checkpoint.HasRelease = nil, false }), statemachine.Succeed, "", ""},
 		{"Failed", "or not", with(resumed, func(s *state.Observed) {
 			s.Checkpoint.Outcome = &broken
-			s.Release.Suspended, s.Release.Marked = true, true
+			s.Release.Suspended, s.Release.SuspendedByJob = true, true
 		}), statemachine.Fail, "", backupsv1alpha1.ReasonBootstrapFailed},
 		{"Failed", "without a release", with(resumed, func(s *state.Observed) {
 			s.Checkpoint.Outcome, s.Checkpoint.HasRelease, s.Release = &broken, false, nil
@@ -195,7 +195,7 @@ func untouchedCases() []decideCase {
 		refuse("RefuseNamespace", "C60 namespace goes", backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Namespace.Terminating = true }),
 		refuse("RefuseDeletingCluster", "C28 cluster goes", backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
 		refuse("RefuseDeletingRelease", "release goes", backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Release.Deleting = true }),
-		refuse("RefuseForeignRelease", "release of another namespace", backupsv1alpha1.ReasonReleaseUnsafe, func(s *state.Observed) { s.Release.Elsewhere = "flux/etcd" }),
+		refuse("RefuseForeignRelease", "release of another namespace", backupsv1alpha1.ReasonReleaseUnsafe, func(s *state.Observed) { s.Release.ForeignRelease = "flux/etcd" }),
 		refuse("RefuseUnsafeRelease", "C57 forced replace", backupsv1alpha1.ReasonReleaseUnsafe, func(s *state.Observed) { s.Release.Unsafe = "force" }),
 		refuse("RefuseNoSpec", "no spec anywhere", backupsv1alpha1.ReasonSpecUnavailable, func(s *state.Observed) { s.Request.SpecFrom, s.Cluster = "", nil }),
 		refuse("RefuseZeroReplicas", "parked", backupsv1alpha1.ReasonClusterParked, func(s *state.Observed) { s.Request.Replicas = 0 }),
@@ -223,7 +223,7 @@ func reversibleCases() []decideCase {
 		at("AbortRelease", "release is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, func(s *state.Observed) { s.Release = nil }),
 		at("AbortCluster", "somebody else deletes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
 		at("ScratchBusy", "clients are stopped", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWaitingForSlot, func(s *state.Observed) {
-			s.Checkpoint.Unwritten, s.Checkpoint.Waited = true, maxUnwrittenWait
+			s.Checkpoint.RequireUnmodified, s.Checkpoint.Waited = true, maxUnwrittenWait
 		}),
 		at("ExpiredReversible", "too late", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded, func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
 		at("Recapture", "C25 edited since", statemachine.Persist, actionCapture.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) { s.Cluster.Captured = false }),
@@ -241,11 +241,11 @@ func reversibleCases() []decideCase {
 		at("BeginSuspend", "before the suspension", statemachine.Persist, actionBeginSuspend.Name, backupsv1alpha1.ReasonSuspending, fresh),
 		at("Suspend", "suspension lifted", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Suspended = false }),
 		at("Suspend", "finalizer lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Finalizer = false }),
-		at("Suspend", "mark lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Marked = false }),
+		at("Suspend", "mark lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.SuspendedByJob = false }),
 		at("WaitIdle", "an action is under way", statemachine.Wait, "", backupsv1alpha1.ReasonSuspending, func(s *state.Observed) { s.Release.Busy = true }),
 		at("Fence", "fence", statemachine.Do, actionFence.Name, "", func(s *state.Observed) { s.Lock.Fenced, s.Gates.Fenced = false, false }),
 		at("BeginDelete", "all is ready", statemachine.Persist, actionBeginDelete.Name, backupsv1alpha1.ReasonDeleting, func(*state.Observed) {}),
-		at("BeginDelete", "C26 an administrator's suspension needs no mark", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Release.Marked = false; s.Checkpoint.WasSuspended = true }),
+		at("BeginDelete", "C26 an administrator's suspension needs no mark", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Release.SuspendedByJob = false; s.Checkpoint.WasSuspended = true }),
 		at("BeginDelete", "no release at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Release = nil; s.Checkpoint.HasRelease = false }),
 		at("BeginDelete", "no cluster at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) { s.Cluster = nil; s.Checkpoint.OldUID = "" }),
 	}
@@ -273,7 +273,7 @@ func deletedCases() []decideCase {
 		at("ShowDeleted", "gone, but it is not shown yet", statemachine.Persist, actionShowDeleted.Name, "", gone(), func(s *state.Observed) { s.Job.Deleted = false }),
 		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, backupsv1alpha1.ReasonRecreating, gone(), func(*state.Observed) {}),
 		at("Recreate", "C62 however late", statemachine.Do, actionRecreate.Name, "", gone(), func(s *state.Observed) { s.Now = now.Add(24 * time.Hour) }),
-		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", whole3(), func(s *state.Observed) { s.Cluster.Owned = false }),
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", whole3(), func(s *state.Observed) { s.Cluster.FieldsOwned = false }),
 		at("BootstrapFailed", "given up", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonBootstrapFailed, whole3(), func(s *state.Observed) {
 			s.Cluster.BootstrapFailed, s.Cluster.ClusterID, s.Cluster.Reconciled = "late", "", false
 		}),
@@ -284,7 +284,7 @@ func deletedCases() []decideCase {
 		at("ExpiredIncomplete", "slow", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) { s.Now = late; s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
 		at("ExpiredIncomplete", "no answer is no wrong answer", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, whole3(), func(s *state.Observed) {
 			s.Now = late
-			s.Members[1].Etcd = observed.Answer{Asked: true, Error: "refused"}
+			s.Members[1].Etcd = observed.MemberStatus{Queried: true, Error: "refused"}
 		}),
 		at("CheckMembers", "C35 members differ", statemachine.Wait, "", backupsv1alpha1.ReasonVerifying, whole3(), func(s *state.Observed) { s.Members[1].Etcd.Hash = 8 }),
 		at("WaitServing", "first member is up", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
@@ -323,7 +323,7 @@ func memberCases() []decideCase {
 		not("CheckMembers", "another cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "c3" })),
 		not("CheckMembers", "the former cluster", each(func(m *observed.Member) { m.Etcd.ClusterID = "a1" })),
 		not("CheckMembers", "hash unknown", each(func(m *observed.Member) { m.Etcd.HashKnown = false })),
-		not("CheckMembers", "not asked", each(func(m *observed.Member) { m.Etcd = observed.Answer{} })),
+		not("CheckMembers", "not asked", each(func(m *observed.Member) { m.Etcd = observed.MemberStatus{} })),
 		not("CheckMembers", "no answer", each(func(m *observed.Member) { m.Etcd.Error = "refused" })),
 	}
 }
@@ -366,7 +366,7 @@ func TestDecideKeepsItsRulesInEveryState(t *testing.T) {
 
 // brokenRule names the rule that a decision breaks.
 func brokenRule(s state.Observed, d decision) string {
-	held := s.Release == nil || (s.Release.Elsewhere != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended) || (s.Release.Suspended && s.Release.Finalizer)
+	held := s.Release == nil || (s.Release.ForeignRelease != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended) || (s.Release.Suspended && s.Release.Finalizer)
 	switch d.Action.Name {
 	case actionLock.Name:
 		if s.Lock.Mine || s.Lock.Ahead != "" || state.Terminal(s) || state.Decided(s) {
@@ -388,7 +388,7 @@ func brokenRule(s state.Observed, d decision) string {
 			return "nothing is deleted without a fence, or on an intent that is out of date"
 		}
 		known := s.Cluster.UID == s.Checkpoint.OldUID || (s.Cluster.Failed && s.RollingBack())
-		if !s.Checkpoint.DeleteIntended || !known || s.Cluster.Ours || !held {
+		if !s.Checkpoint.DeleteIntended || !known || s.Cluster.CreatedByJob || !held {
 			return "only the captured cluster, or one that failed, is deleted, after the intent, under a held release"
 		}
 	case actionRollBack.Name:
@@ -397,7 +397,7 @@ func brokenRule(s state.Observed, d decision) string {
 		}
 	case actionBeginDelete.Name:
 		ready := len(s.Volumes.Pending) == 0 && (s.Volumes.Intended || !s.Volumes.Wanted) && s.Gates == state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true} && s.Lock.Mine && s.Lock.Fenced && s.Job.CapturedDigest == s.Checkpoint.SHA256 && !captureIsStale(s)
-		if !ready || !s.Reported || s.Checkpoint.DryRun || s.Checkpoint.ZeroReplicas || (s.Release != nil && s.Release.Unsafe+s.Release.Elsewhere != "") || s.Refusal != nil || s.Checkpoint.StagedKey == "" || s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
+		if !ready || !s.Reported || s.Checkpoint.DryRun || s.Checkpoint.ZeroReplicas || (s.Release != nil && s.Release.Unsafe+s.Release.ForeignRelease != "") || s.Refusal != nil || s.Checkpoint.StagedKey == "" || s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
 			return "nothing is deleted before all is ready"
 		}
 	case actionRecreate.Name:

@@ -39,7 +39,7 @@ func (g *rig) history(snapshots ...fluxv2.Snapshot) {
 
 func (g *rig) seeOff() time.Duration {
 	g.t.Helper()
-	d := &Departures{Client: g.admin, Reader: g.admin, Events: g.events, Now: func() time.Time { return time.Now().Add(g.late) }}
+	d := &ReleaseUninstaller{Client: g.admin, Reader: g.admin, Events: g.events, Now: func() time.Time { return time.Now().Add(g.late) }}
 	res, err := d.Reconcile(g.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: g.ns, Name: "etcd"}})
 	require.NoError(g.t, err)
 	return res.RequeueAfter
@@ -130,11 +130,11 @@ func TestC26AStaleMarkDoesNotMakeASuspensionOurs(t *testing.T) {
 		require.NoError(t, g.admin.Patch(t.Context(), g.helmRelease(), client.RawPatch("application/merge-patch+json", []byte(patch)), client.FieldOwner(manager)))
 	}
 	release(fieldmanager.Restore, `{"metadata":{"annotations":{"cozy-etcd.io/suspended-by":"failed-job"}},"spec":{"suspend":true}}`)
-	require.True(t, flux.LeftSuspended(g.helmRelease()))
+	require.True(t, flux.SuspendedByRestore(g.helmRelease()))
 	release("flux", `{"spec":{"suspend":false}}`)
-	require.False(t, flux.LeftSuspended(g.helmRelease()))
+	require.False(t, flux.SuspendedByRestore(g.helmRelease()))
 	release("flux", `{"spec":{"suspend":true}}`)
-	require.False(t, flux.LeftSuspended(g.helmRelease()))
+	require.False(t, flux.SuspendedByRestore(g.helmRelease()))
 
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)

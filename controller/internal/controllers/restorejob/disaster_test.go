@@ -104,7 +104,7 @@ func TestRestoreWithoutALiveClusterFromTheHelmRelease(t *testing.T) {
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.Contains(t, messageOf(job, "Captured"), "of the spec from HelmRelease")
 	u := g.cluster()
-	quota, _ := clusterspec.Number(u.Object, "spec", "options", "quotaBackendBytes")
+	quota, _ := clusterspec.NestedInt(u.Object, "spec", "options", "quotaBackendBytes")
 	require.EqualValues(t, 3060164198, quota)
 	require.Contains(t, job.Status.Message, "the only member")
 	for _, leaf := range ownFields(t, u) {
@@ -118,10 +118,10 @@ func TestARecordThatTheClusterHasOutlivedComesAfterTheBackup(t *testing.T) {
 	g := newRig(t)
 	left := &checkpoint.Checkpoint{
 		Job: checkpoint.Job{Namespace: g.ns, Name: "long-ago", UID: types.UID("uid-" + g.ns)}, Application: "etcd", CreatedAt: metav1.NewTime(time.Now().Add(-time.Hour)),
-		Outcome: &checkpoint.Outcome{Reason: backupsv1alpha1.ReasonBootstrapFailed, Keep: true, At: metav1.NewTime(time.Now().Add(-time.Hour))},
+		Outcome: &checkpoint.Outcome{Reason: backupsv1alpha1.ReasonBootstrapFailed, KeepCheckpoint: true, At: metav1.NewTime(time.Now().Add(-time.Hour))},
 	}
 	require.NoError(t, left.SetCluster(chartCluster(g.ns, true).Object))
-	require.NoError(t, g.reconciler().Records.Save(t.Context(), left))
+	require.NoError(t, g.reconciler().Checkpoints.Save(t.Context(), left))
 	backup := newBackup()
 	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec] = `{"version":"3.6.11","replicas":3,"storage":{"size":"2Gi"}}`
 	g.create(newRelease(), backup, newJob("again"))
@@ -162,12 +162,12 @@ func TestRestoreWithoutAnySpecIsRefused(t *testing.T) {
 
 func TestManifestInRefusesWhatIsNoRelease(t *testing.T) {
 	for _, bad := range []string{"", "%", base64.StdEncoding.EncodeToString([]byte("x")), base64.StdEncoding.EncodeToString([]byte{0x1f, 0x8b, 0x08, 1})} {
-		_, err := clusterspec.ManifestIn([]byte(bad))
+		_, err := clusterspec.HelmManifest([]byte(bad))
 		require.Error(t, err, "%q", bad)
 	}
-	found, err := clusterspec.ClusterIn(releaseManifest, "another")
+	found, err := clusterspec.FromManifest(releaseManifest, "another")
 	require.NoError(t, err)
 	require.Nil(t, found)
-	_, err = clusterspec.ClusterIn("kind: [", "etcd")
+	_, err = clusterspec.FromManifest("kind: [", "etcd")
 	require.Error(t, err)
 }

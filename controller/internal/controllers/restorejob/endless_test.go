@@ -68,8 +68,8 @@ func TestAPodThatIsOvertimeIsEndless(t *testing.T) {
 		want  string
 	}{
 		{"good", corev1.PodRunning, 0, ""},
-		{"good", corev1.PodRunning, pods.Overtime, ""},
-		{"good", corev1.PodRunning, pods.Overtime + time.Second, `it should have ended at 2026-03-01T11:58:59Z on node "good"`},
+		{"good", corev1.PodRunning, pods.TerminationSlack, ""},
+		{"good", corev1.PodRunning, pods.TerminationSlack + time.Second, `it should have ended at 2026-03-01T11:58:59Z on node "good"`},
 		{"dead", corev1.PodRunning, 0, `node "dead" is not ready`},
 		{"dead", corev1.PodFailed, 0, ""}, // it was evicted before the node died
 		{"gone", corev1.PodRunning, 0, ""},

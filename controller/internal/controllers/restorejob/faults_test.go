@@ -366,7 +366,7 @@ func TestC35SeedTroubleAndBootstrapFailed(t *testing.T) {
 	require.Equal(t, true, g.suspended())
 	require.Equal(t, []string{"tests/helm", backupsv1alpha1.UninstallFinalizer}, g.helmRelease().GetFinalizers())
 	require.Len(t, g.records(), 1)
-	deadline, _ := clusterspec.Number(g.cluster().Object, "spec", "progressDeadlineSeconds")
+	deadline, _ := clusterspec.NestedInt(g.cluster().Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 600, deadline)
 
 	g.ops.bootstrapFails = false

@@ -200,7 +200,7 @@ func TestC33ARestoreWaitsForTheBackupThatHoldsTheLock(t *testing.T) {
 	locks := g.reconciler().Locks
 	l, err := locks.Get(t.Context(), g.ns, "etcd")
 	require.NoError(t, err)
-	l.Take(lock.BackupClaim(backup))
+	l.Acquire(lock.BackupClaim(backup))
 	require.NoError(t, locks.Save(t.Context(), l))
 	job := g.when("again", backupsv1alpha1.ReasonWaitingForLock)
 	require.Equal(t, backupsv1alpha1.RestoreJobPending, job.Status.Phase)

@@ -41,17 +41,17 @@ type keysOf struct {
 }
 
 // Open implements writeback.Openings.
-func (k *keysOf) Open(ctx context.Context, _ string, _ location.Source, prefix string) (*verifier.Opened, error) {
+func (k *keysOf) Open(ctx context.Context, _ string, _ location.Source, prefix string) (*verifier.OpenSnapshot, error) {
 	facts, err := artifact.Inspect(ctx, k.snapshot, artifact.Options{})
 	if err != nil {
 		return nil, err
 	}
 	keys, err := keyspace.Open(ctx, k.snapshot, keyspace.Options{Prefix: prefix})
-	return &verifier.Opened{Facts: facts, Keys: keys, Release: func() error { return nil }}, err
+	return &verifier.OpenSnapshot{Facts: facts, Keys: keys, Release: func() error { return nil }}, err
 }
 
-// DialSpace implements etcd.SpaceDialer.
-func (k *keysOf) DialSpace(etcd.Target) (etcd.Space, error) {
+// DialKeySpace implements etcd.SpaceDialer.
+func (k *keysOf) DialKeySpace(etcd.Target) (etcd.KeySpace, error) {
 	host, port, err := net.SplitHostPort(k.Address)
 	if err != nil {
 		return nil, err
@@ -60,18 +60,18 @@ func (k *keysOf) DialSpace(etcd.Target) (etcd.Space, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := etcd.NetDialer{}.DialSpace(etcd.Target{Host: host, Port: n})
+	s, err := etcd.NetDialer{}.DialKeySpace(etcd.Target{Host: host, Port: n})
 	return writtenSpace{s, k}, err
 }
 
 type writtenSpace struct {
-	etcd.Space
+	etcd.KeySpace
 	of *keysOf
 }
 
 func (s writtenSpace) Write(ctx context.Context, writes []etcd.Write) (int64, error) {
 	defer s.of.wrote()
-	return s.Space.Write(ctx, writes)
+	return s.KeySpace.Write(ctx, writes)
 }
 
 // fill sets all keys of a control plane.
@@ -156,7 +156,7 @@ func TestAllControlPlanesOfTheSnapshotSleep(t *testing.T) {
 	keys.wrote = func() {
 		seen = append(seen, *k.read(old).Spec.ControlPlane.Deployment.Replicas, *k.read(young).Spec.ControlPlane.Deployment.Replicas)
 	}
-	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
+	g.writeBacks = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
 	job := newJob("all")
 	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"method":"Live","safetySnapshot":false}`)}
 	g.create(job)
@@ -186,7 +186,7 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	keys.snapshot = snapshots.Of(t, keys.Server)
 	keys.fill(t, "bad")
 	keys.wrote = func() { keys.full(t) }
-	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
+	g.writeBacks = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
 
 	k := g.running()
 	ns, replicas := k.planeOf("a", 2)
@@ -221,7 +221,7 @@ func TestAControlPlaneThatIsHalfRestoredSleepsOn(t *testing.T) {
 	second := start("second")
 	g.run("second", func(*backupsv1alpha1.RestoreJob) bool {
 		return slices.ContainsFunc(g.records(), func(r *checkpoint.Checkpoint) bool {
-			return r.Job.UID == second.UID && r.Intended(checkpoint.StepSleep)
+			return r.Job.UID == second.UID && r.HasIntent(checkpoint.StepScaleDown)
 		})
 	})
 	require.NoError(t, g.admin.Delete(ctx, second))

@@ -19,19 +19,19 @@ import (
 )
 
 // desk is where a rig's restores into a running etcd write.
-type desk struct{ writeBacks *keysync.Desk }
+type desk struct{ writeBacks *keysync.Runner }
 
-// Method implements Sources.
-func (g *rig) Method(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
+// RestoreMethod implements Sources.
+func (g *rig) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
 	if g.sources != nil {
-		return g.sources.Method(ctx, backup)
+		return g.sources.RestoreMethod(ctx, backup)
 	}
 	return "", nil
 }
 
 // Examine implements Artifacts.
 func (g *rig) Examine(ctx context.Context, ns string, source location.Source, login verifier.Login, live iter.Seq2[[]byte, error]) (verifier.Verified, artifact.Facts, error) {
-	p, err := g.Prove(ctx, ns, source, login)
+	p, err := g.Verify(ctx, ns, source, login)
 	facts := g.facts
 	if live != nil {
 		facts.Difference = &artifact.Difference{}
@@ -120,8 +120,8 @@ type upkeep struct {
 	defragmented []string
 }
 
-// DialUpkeep implements etcd.UpkeepDialer.
-func (g *rig) DialUpkeep(target etcd.Target) (etcd.Upkeep, error) {
+// DialBackend implements etcd.UpkeepDialer.
+func (g *rig) DialBackend(target etcd.Target) (etcd.Backend, error) {
 	reader, err := g.Dial(target)
 	if err != nil {
 		return nil, err

@@ -189,8 +189,8 @@ func (g *rig) await(done func() bool) {
 func (g *rig) reconciler() *Reconciler {
 	c := g.watched()
 	return &Reconciler{Tools: Tools{
-		Client: c, Reader: g.admin, Records: &checkpoint.Store{Client: c, Reader: g.admin, Namespace: ownNamespace}, Sources: g, Dialer: g, Events: g.events,
-		Artifacts: g, Background: g.background, WriteBacks: g.writeBacks, MissingFence: g.missingFence,
+		Client: c, Reader: g.admin, Checkpoints: &checkpoint.Store{Client: c, Reader: g.admin, Namespace: ownNamespace}, Sources: g, Dialer: g, Events: g.events,
+		Artifacts: g, Background: g.background, KeySync: g.writeBacks, MissingFence: g.missingFence,
 		Locks:         &lock.Store{Client: c, Leases: g.admin, Live: g.admin, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
 		Now:           func() time.Time { return time.Now().Add(g.late) },
@@ -269,13 +269,13 @@ func (g *rig) artifact(verb string) error {
 	return nil
 }
 
-// Prove implements Artifacts.
-func (g *rig) Prove(context.Context, string, location.Source, verifier.Login) (verifier.Verified, error) {
+// Verify implements Artifacts.
+func (g *rig) Verify(context.Context, string, location.Source, verifier.Login) (verifier.Verified, error) {
 	return g.proven, g.artifact("prove")
 }
 
-// Prepare implements Artifacts.
-func (g *rig) Prepare(_ context.Context, _, owner string, source location.Source, proven verifier.Verified, plan verifier.Prepared) (verifier.Prepared, error) {
+// Stage implements Artifacts.
+func (g *rig) Stage(_ context.Context, _, owner string, source location.Source, proven verifier.Verified, plan verifier.StagedSnapshot) (verifier.StagedSnapshot, error) {
 	if err := g.artifact("prepare"); err != nil {
 		return plan, err
 	}

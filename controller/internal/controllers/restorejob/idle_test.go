@@ -17,12 +17,12 @@ import (
 func TestASuspendedReleaseIsIdleOnceFluxHasSeenIt(t *testing.T) {
 	hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Generation: 4}, Spec: fluxv2.HelmReleaseSpec{Suspend: true}}
 	hr.Status.ObservedGeneration = 3
-	require.True(t, flux.BusyRelease(hr, now.Add(-time.Second), now), "an action may have begun a moment ago")
-	require.False(t, flux.BusyRelease(hr, now.Add(-flux.NoticeTime), now), "helm-controller does not run")
+	require.True(t, flux.IsBusy(hr, now.Add(-time.Second), now), "an action may have begun a moment ago")
+	require.False(t, flux.IsBusy(hr, now.Add(-flux.SuspendGracePeriod), now), "helm-controller does not run")
 	hr.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReconciling, Status: metav1.ConditionTrue, Reason: "Progressing", LastTransitionTime: metav1.NewTime(now.Add(-time.Minute))}}
-	require.True(t, flux.BusyRelease(hr, now.Add(-flux.NoticeTime), now), "it is at work")
+	require.True(t, flux.IsBusy(hr, now.Add(-flux.SuspendGracePeriod), now), "it is at work")
 	hr.Status.ObservedGeneration = 4
-	require.False(t, flux.BusyRelease(hr, now, now), "what the condition speaks of is over")
+	require.False(t, flux.IsBusy(hr, now, now), "what the condition speaks of is over")
 }
 
 // Drift detection leaves such a condition behind when the release is suspended in the middle. It would hold the next restore beyond its own deadline.

@@ -36,7 +36,7 @@ func TestOvercomeAfterTheDeadline(t *testing.T) {
 		{"the recreation", at(gone(), lateRetryPeriod-time.Second), "Recreate", lost, false},
 		{"the recreation, again and again", at(gone(), lateRetryPeriod), "Recreate", lost, true},
 		{"the recreation, refused", at(gone(), 0), "Recreate", never, true},
-		{"the owners", at(with(whole3(), func(s *state.Observed) { s.Cluster.Owned = false }), time.Minute), "ResetFieldOwners", lost, false},
+		{"the owners", at(with(whole3(), func(s *state.Observed) { s.Cluster.FieldsOwned = false }), time.Minute), "ResetFieldOwners", lost, false},
 		{"an alarm is no reason to wait", at(with(whole3(), func(s *state.Observed) {
 			for i := range s.Members {
 				s.Members[i].Etcd.Alarms = []string{"memberID:1 alarm:NOSPACE "}

@@ -210,7 +210,7 @@ func TestLimitsAreThoseOfTheAPIServer(t *testing.T) {
 			}
 			limits, err := g.reconciler().preflight().LimitsOf(t.Context(), g.ns)
 			require.NoError(t, err)
-			members := preflight.Members(etcdv1alpha2.EtcdClusterSpec{Resources: chart, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")}}, "gold", "")
+			members := preflight.ClusterObjects(etcdv1alpha2.EtcdClusterSpec{Resources: chart, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")}}, "gold", "")
 			refusal := limits.Refusal(members, preflight.Objects{}, preflight.Objects{})
 			require.Equal(t, c.let, refusal == "", refusal)
 			refused := g.admit(members)

@@ -51,11 +51,11 @@ func newIncident(t *testing.T) *incident {
 	in.keys.fill(t, "bad")
 	in.kamajiRig, in.beforeTx = g.running(), func(string) error { return nil }
 	in.planeNS, _ = in.planeOf("a", 2)
-	g.writeBacks = &keysync.Desk{Openings: in, DialSpace: in.DialSpace}
+	g.writeBacks = &keysync.Runner{Opener: in, DialKeySpace: in.DialKeySpace}
 	return in
 }
 
-func (in *incident) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.Opened, error) {
+func (in *incident) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.OpenSnapshot, error) {
 	in.opens.Add(1)
 	return in.keys.Open(ctx, namespace, source, prefix)
 }
@@ -66,7 +66,7 @@ type proxy struct {
 	stop context.CancelFunc
 }
 
-func (in *incident) DialSpace(target etcd.Target) (etcd.Space, error) {
+func (in *incident) DialKeySpace(target etcd.Target) (etcd.KeySpace, error) {
 	p, ok := in.proxies.Load(target.Host)
 	if !ok {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,7 +78,7 @@ func (in *incident) DialSpace(target etcd.Target) (etcd.Space, error) {
 		p = proxy{port: listener.Addr().(*net.TCPAddr).Port, stop: stop}
 		in.proxies.Store(target.Host, p)
 	}
-	space, err := etcd.NetDialer{}.DialSpace(etcd.Target{Host: "127.0.0.1", Port: p.(proxy).port})
+	space, err := etcd.NetDialer{}.DialKeySpace(etcd.Target{Host: "127.0.0.1", Port: p.(proxy).port})
 	return interceptedSpace{space, func() error { return in.beforeTx(target.Host) }}, err
 }
 
@@ -101,7 +101,7 @@ func forward(ctx context.Context, listener net.Listener, to string) {
 }
 
 type interceptedSpace struct {
-	etcd.Space
+	etcd.KeySpace
 	before func() error
 }
 
@@ -109,7 +109,7 @@ func (s interceptedSpace) Write(ctx context.Context, writes []etcd.Write) (int64
 	if err := s.before(); err != nil {
 		return 0, err
 	}
-	return s.Space.Write(ctx, writes)
+	return s.KeySpace.Write(ctx, writes)
 }
 
 func (in *incident) start(options string) {
@@ -224,7 +224,7 @@ func TestAControlPlaneIsScaledBackUpIfEtcdRefusesTheFirstWrite(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t)
 	in.beforeTx = func(string) error {
-		in.writeBacks.Patience = time.Millisecond
+		in.writeBacks.UnavailableTimeout = time.Millisecond
 		in.keys.full(t)
 		return nil
 	}
@@ -301,7 +301,7 @@ func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 		"CORRUPT":                {alarm("memberID:7 alarm:CORRUPT "), backupsv1alpha1.ReasonCorruptAlarm, "CORRUPT alarm for member etcd-.*ReplaceMember"},
 		"a quota not rolled out": {(*incident).lowerMemberQuota, backupsv1alpha1.ReasonQuotaTooSmall, "members run with"},
 		"no member responds": {func(in *incident) {
-			in.writeBacks.Patience = time.Millisecond
+			in.writeBacks.UnavailableTimeout = time.Millisecond
 			in.answers = func(_ string, s etcd.Status) (etcd.Status, error) { return s, errors.New("connection refused") }
 		}, backupsv1alpha1.ReasonNotRunning, "0 of 3 members respond.*connection refused"},
 		"an API server on a dead node": {(*incident).apiServerOnDeadNode, backupsv1alpha1.ReasonSleepRefused, "is not ready.*--force"},
@@ -338,7 +338,7 @@ func (in *incident) apiServerOnDeadNode() {
 // endlessOpening never finishes, like a step that the controller does not survive.
 type endlessOpening struct{ started chan struct{} }
 
-func (e endlessOpening) Open(ctx context.Context, _ string, _ location.Source, _ string) (*verifier.Opened, error) {
+func (e endlessOpening) Open(ctx context.Context, _ string, _ location.Source, _ string) (*verifier.OpenSnapshot, error) {
 	e.started <- struct{}{}
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -348,7 +348,7 @@ func TestAStepThatKeepsKillingTheControllerIsGivenUp(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t)
 	opening := endlessOpening{started: make(chan struct{}, 10)}
-	in.writeBacks.Openings = opening
+	in.writeBacks.Opener = opening
 	in.start(`"dryRun":true`)
 	for n := 1; n <= 3; n++ {
 		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opening.started) == n || finished(j) })
@@ -363,7 +363,7 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t)
 	opening := endlessOpening{started: make(chan struct{}, 10)}
-	in.writeBacks.Openings = opening
+	in.writeBacks.Opener = opening
 	in.start(`"dryRun":true`)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()

@@ -15,7 +15,7 @@ import (
 
 func lostCases() []decideCase {
 	lost := with(finished3(badPhase, broken), func(s *state.Observed) {
-		s.Checkpoint, s.Release = nil, &observed.Release{Name: "etcd", Suspended: true, Marked: true, Finalizer: true}
+		s.Checkpoint, s.Release = nil, &observed.Release{Name: "etcd", Suspended: true, SuspendedByJob: true, Finalizer: true}
 	})
 	deleting := with(started(), func(s *state.Observed) { s.Cluster.Deleting, s.Job.Deleted = true, true })
 	return []decideCase{

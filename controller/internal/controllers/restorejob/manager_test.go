@@ -83,7 +83,7 @@ func TestManagerRestores(t *testing.T) {
 	require.NoError(t, err)
 	r := g.reconciler()
 	r.Client, r.Reader, r.Events = mgr.GetClient(), mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
-	r.Records = &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: ownNamespace}
+	r.Checkpoints = &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: ownNamespace}
 	r.Wrap = unaided
 	require.NoError(t, r.SetupWithManager(mgr))
 	ended := make(chan error, 1)

@@ -34,7 +34,7 @@ func TestMisfit(t *testing.T) {
 				spec["storage"] = map[string]any{"size": c.size}
 			}
 			c.proof.Minor = "3.6"
-			problem, err := checkFit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Proof: &c.proof, OldUID: c.live}, []string{"3.6"})
+			problem, err := checkFit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Verified: &c.proof, PreviousUID: c.live}, []string{"3.6"})
 			require.NoError(t, err)
 			if c.reason == "" {
 				require.Nil(t, problem)

@@ -33,7 +33,7 @@ func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 		Tools: t, Job: job, State: state.Observed{Now: now, ActiveSince: t.Background.ActiveSince(now), Job: observeJob(job)},
 	}
 	var err error
-	if rc.Checkpoint, err = t.Records.Get(ctx, job.UID); err != nil {
+	if rc.Checkpoint, err = t.Checkpoints.Get(ctx, job.UID); err != nil {
 		return nil, err
 	}
 	if rc.Checkpoint == nil && rc.State.StatusCleared() {
@@ -82,7 +82,7 @@ func (t *Tools) observePartial(ctx context.Context, job *backupsv1alpha1.Restore
 }
 
 func (rc *reconcileContext) observeCheckpointAndLock(ctx context.Context) (err error) {
-	if rc.Checkpoint, err = rc.Records.Get(ctx, rc.Job.UID); err != nil {
+	if rc.Checkpoint, err = rc.Checkpoints.Get(ctx, rc.Job.UID); err != nil {
 		return err
 	}
 	if rc.Checkpoint == nil {
@@ -154,41 +154,41 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 		return nil
 	}
 	f := &state.Checkpoint{
-		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.StartRevision(), Backup: rc.Job.Spec.BackupRef.Name,
-		SuspendIntended: cp.Intended(checkpoint.StepSuspend), DeleteIntended: cp.Intended(checkpoint.StepDelete),
+		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.Job.Spec.BackupRef.Name,
+		SuspendIntended: cp.HasIntent(checkpoint.StepSuspend), DeleteIntended: cp.HasIntent(checkpoint.StepDelete),
 		HasRelease: cp.Release != nil, WasSuspended: cp.Release.WasSuspended(),
 		Options: cp.Options, FromLive: cp.SpecFrom == checkpoint.FromLive,
 	}
 	_, f.UnsavedWait = rc.Background.Waiting(rc.Job.UID)
 	f.Waited = seconds(cp.WaitedSeconds) + f.UnsavedWait
-	replicas, set := clusterspec.Number(cp.Cluster, "spec", "replicas")
+	replicas, set := clusterspec.NestedInt(cp.Cluster, "spec", "replicas")
 	f.ZeroReplicas = set && replicas == 0
 	f.DeleteAt = cp.Steps[checkpoint.StepDelete].Time
-	f.ScaleDownIntended, f.WriteIntended = cp.Intended(checkpoint.StepSleep), cp.Intended(checkpoint.StepWrite)
+	f.ScaleDownIntended, f.WriteIntended = cp.HasIntent(checkpoint.StepScaleDown), cp.HasIntent(checkpoint.StepWrite)
 	f.WriteAt, f.Written = cp.Steps[checkpoint.StepWrite].Time, cp.Written
-	f.ScaleDownAt, f.StoppedAt = cp.Steps[checkpoint.StepSleep].Time, cp.AsleepAt.Time
-	f.DowntimeSeconds, f.StoppedFor = cp.SleptSeconds, time.Duration(cp.KeptMilliseconds)*time.Millisecond
+	f.ScaleDownAt, f.StoppedAt = cp.Steps[checkpoint.StepScaleDown].Time, cp.StoppedAt.Time
+	f.DowntimeSeconds, f.StoppedFor = cp.DowntimeSeconds, time.Duration(cp.StoppedMilliseconds)*time.Millisecond
 	if cp.GraceUntil != nil {
 		f.GraceUntil = cp.GraceUntil.Time
 	}
 	if cp.Findings != nil {
 		f.Warnings = cp.Findings.Warnings
 	}
-	oldUID, oldClusterID := cp.Former()
+	oldUID, oldClusterID := cp.ClusterToDelete()
 	f.OldUID, f.OldClusterID = string(oldUID), oldClusterID
-	f.UninstallNote, f.CleanupOnly = cp.Left, cp.CopiesOnly
+	f.UninstallNote, f.CleanupOnly = cp.UninstallLeftovers, cp.CleanupOnly
 	if b := cp.Rollback; b != nil {
 		f.RollbackAt, f.Cause = b.At.Time, b.Cause
 	}
-	if verified := cp.StartProof(); verified != nil {
+	if verified := cp.BootstrapVerified(); verified != nil {
 		f.Keys = verified.Keys
 	}
-	if cp.Prepared.Pending() {
-		f.StagedKey = cp.Prepared.Key
+	if cp.Staged.Pending() {
+		f.StagedKey = cp.Staged.Key
 	}
 	if o := cp.Outcome; o != nil {
 		f.DecidedAt = o.At.Time
-		f.Outcome = &state.Outcome{Succeeded: o.Succeeded, Resume: o.Resume, Keep: o.Keep, Reason: o.Reason, Message: o.Message}
+		f.Outcome = &state.Outcome{Succeeded: o.Succeeded, Resume: o.Resume, Keep: o.KeepCheckpoint, Reason: o.Reason, Message: o.Message}
 	}
 	rc.State.Checkpoint = f
 	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil {
@@ -197,7 +197,7 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 	if cp.Outcome == nil || !cp.Outcome.Succeeded || cp.DryRun || !state.Terminal(rc.State) {
 		return nil
 	}
-	older, err := rc.Records.Outlived(ctx, cp)
+	older, err := rc.Checkpoints.FindSuperseded(ctx, cp)
 	if older != nil {
 		f.Superseded = checkpoint.Name(older.Job.UID)
 	}
@@ -211,14 +211,14 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 		return nil
 	}
 	rc.State.Working = rc.Background.Running(rc.Job.UID)
-	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Proof != nil, cp.Prepared.Stored() || cp.Live()
+	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Verified != nil, cp.Staged.Stored() || cp.Live()
 	if err := rc.observeSafety(ctx); err != nil {
 		return err
 	}
 	if err := rc.observeVolumes(ctx); err != nil {
 		return err
 	}
-	if cp.Proof == nil || !state.Reversible(rc.State) {
+	if cp.Verified == nil || !state.Reversible(rc.State) {
 		return nil
 	}
 	if problem, err := rc.checkReview(ctx); problem != nil || err != nil {
@@ -250,9 +250,9 @@ func (rc *reconcileContext) observeCluster(ctx context.Context) error {
 		rc.observeHistory()
 	} else {
 		rc.observeFailedCluster()
-		rc.State.Cluster.Remembers = clusterspec.Remembers(u, rc.Checkpoint)
-		rc.State.Cluster.Captured = clusterspec.SameCapture(u, rc.Checkpoint.Cluster)
-		rc.State.Cluster.Owned = clusterspec.OwnedAsWanted(u, rc.Checkpoint)
+		rc.State.Cluster.RestoreListed = clusterspec.InHistory(u, rc.Checkpoint)
+		rc.State.Cluster.Captured = clusterspec.MatchesCapture(u, rc.Checkpoint.Cluster)
+		rc.State.Cluster.FieldsOwned = clusterspec.HasDesiredManagedFields(u, rc.Checkpoint)
 		rc.State.Cluster.DeadlineRaised = clusterspec.DeadlineRaised(u, rc.Checkpoint)
 	}
 	return nil
@@ -264,14 +264,14 @@ const defaultQuotaBytes = 2 << 30
 func clusterState(u *unstructured.Unstructured, job types.UID) *observed.Cluster {
 	f := &observed.Cluster{
 		UID: string(u.GetUID()), Deleting: u.GetDeletionTimestamp() != nil, Finalizers: u.GetFinalizers(),
-		CreatedAt: u.GetCreationTimestamp().Time,
-		Ours:      u.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
+		CreatedAt:    u.GetCreationTimestamp().Time,
+		CreatedByJob: u.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
 	}
 	f.ClusterID = members.ClusterID(u)
-	f.StartsFrom, _, _ = unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	f.Replicas, _ = clusterspec.Number(u.Object, "spec", "replicas")
-	f.ReadyMembers, _ = clusterspec.Number(u.Object, "status", "readyMembers")
-	if f.QuotaBytes, _ = clusterspec.Number(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
+	f.SourceKey, _, _ = unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
+	f.Replicas, _ = clusterspec.NestedInt(u.Object, "spec", "replicas")
+	f.ReadyMembers, _ = clusterspec.NestedInt(u.Object, "status", "readyMembers")
+	if f.QuotaBytes, _ = clusterspec.NestedInt(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
 		f.QuotaBytes = defaultQuotaBytes
 	}
 	readConditions(f, u)
@@ -285,7 +285,7 @@ func readConditions(f *observed.Cluster, u *unstructured.Unstructured) {
 		if !ok {
 			continue
 		}
-		observed, _ := clusterspec.Number(condition, "observedGeneration")
+		observed, _ := clusterspec.NestedInt(condition, "observedGeneration")
 		kind, value, reason := condition["type"], condition["status"], condition["reason"]
 		if kind == etcdv1alpha2.ConditionProgressing && value == "False" && reason == etcdv1alpha2.ReasonReconciled &&
 			observed == u.GetGeneration() {
@@ -306,8 +306,8 @@ func (rc *reconcileContext) observeHistory() {
 	if rc.Request == nil || rc.Request.Options.DryRun || rc.Cluster.GetDeletionTimestamp() != nil {
 		return
 	}
-	asked := clusterspec.Remembered{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID}
-	for _, m := range clusterspec.Memories(rc.Cluster) {
+	asked := clusterspec.HistoryEntry{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID}
+	for _, m := range clusterspec.History(rc.Cluster) {
 		if m.Same(asked) {
 			rc.State.Request.RestoredAt = m.At.Time
 		}
@@ -317,9 +317,9 @@ func (rc *reconcileContext) observeHistory() {
 // observeFailedCluster distinguishes the cluster of a rollback from the failed one. Both have this restore's annotation.
 func (rc *reconcileContext) observeFailedCluster() {
 	f, cp := rc.State.Cluster, rc.Checkpoint
-	if cp.Rollback == nil || !f.Ours {
+	if cp.Rollback == nil || !f.CreatedByJob {
 		return
 	}
-	f.Ours = f.UID != string(cp.Rollback.FailedUID) && f.StartsFrom == cp.Start().Key
-	f.Failed = !f.Ours
+	f.CreatedByJob = f.UID != string(cp.Rollback.FailedUID) && f.SourceKey == cp.BootstrapSource().Key
+	f.Failed = !f.CreatedByJob
 }

@@ -22,7 +22,7 @@ import (
 
 // observeScope resolves the control plane or prefix of a partial live restore.
 func (rc *reconcileContext) observeScope(ctx context.Context) error {
-	if rc.Request == nil || !rc.Request.Options.Live() || rc.Request.Options.Whole() || rc.State.Request.Options != nil {
+	if rc.Request == nil || !rc.Request.Options.Live() || rc.Request.Options.AllControlPlanes() || rc.State.Request.Options != nil {
 		return nil
 	}
 	stores, controlPlanes, err := rc.finder().ControlPlanes(ctx, rc.Job.Namespace, rc.application())
@@ -85,20 +85,20 @@ func (rc *reconcileContext) observeControlPlanes(ctx context.Context) error {
 		return nil
 	}
 	if cp.Live() {
-		stage := rc.WriteBacks.Stage(rc.Job.UID)
-		f.Loaded, f.Writing, f.LastError = stage.Loaded, stage.Writing, stage.Trouble
+		stage := rc.KeySync.Progress(rc.Job.UID)
+		f.Loaded, f.Writing, f.LastError = stage.Loaded, stage.Writing, stage.LastError
 	}
 	f.FinalSafety, f.ScaledBy, f.HalfInBackup = cp.Safety != nil && cp.Safety.Final, cp.ScaledBy, cp.HalfRestored
 	names, err := rc.controlPlanesToScale(ctx)
 	if err != nil {
 		return err
 	}
-	controlPlanes, errs := make([]*kamaji.Plane, len(names)), make([]error, len(names))
-	members.Each(len(names), func(i int) { controlPlanes[i], errs[i] = rc.scaler().Look(ctx, names[i]) })
+	controlPlanes, errs := make([]*kamaji.ControlPlane, len(names)), make([]error, len(names))
+	members.InParallel(len(names), func(i int) { controlPlanes[i], errs[i] = rc.scaler().Get(ctx, names[i]) })
 	for _, p := range controlPlanes {
 		if p != nil {
-			rc.ControlPlanes, f.ControlPlanes = append(rc.ControlPlanes, p), append(f.ControlPlanes, p.Seen)
-			f.ScaledBy = cmp.Or(f.ScaledBy, p.Seen.ScaledBy)
+			rc.ControlPlanes, f.ControlPlanes = append(rc.ControlPlanes, p), append(f.ControlPlanes, p.Observed)
+			f.ScaledBy = cmp.Or(f.ScaledBy, p.Observed.ScaledBy)
 		}
 	}
 	err = errors.Join(errs...)
@@ -127,11 +127,11 @@ func (rc *reconcileContext) controlPlanesToScale(ctx context.Context) ([]string,
 	switch {
 	case !cp.Live():
 		return rc.controlPlanesToScaleForReplace(ctx)
-	case cp.Awake && cp.Written == nil && !endsHalfRestored(rc.State):
+	case cp.KeepRunning && cp.Written == nil && !endsHalfRestored(rc.State):
 		return nil, nil
 	case cp.ControlPlane != "":
 		return []string{cp.ControlPlane}, nil
-	case !cp.Whole():
+	case !cp.AllControlPlanes():
 		return nil, nil
 	}
 	return rc.controlPlaneNames(ctx, rc.finder(), func(p *kamajiv1alpha1.TenantControlPlane) bool { return !notInRestore(cp, p) })
@@ -147,7 +147,7 @@ func (rc *reconcileContext) controlPlanesToScaleForReplace(ctx context.Context) 
 	}
 	switch {
 	case replaced(cp) && (len(cp.HalfRestored) > 0 || searchesStoppedControlPlanes(rc.State)):
-		finder.MayLag = needsHistory(rc.State) // they were stopped before this restore, and a second search follows
+		finder.AllowStale = needsHistory(rc.State) // they were stopped before this restore, and a second search follows
 		// The restore ends even if the control planes cannot be listed.
 		names, _ := rc.controlPlaneNames(ctx, finder, func(p *kamajiv1alpha1.TenantControlPlane) bool {
 			return listed(p) || metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationAsleepFor) ||
@@ -172,10 +172,10 @@ func notInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.Tenant
 	if cp.Findings.Skips("/" + kamaji.SchemaOf(controlPlane) + "/") {
 		return true
 	}
-	if cp.Findings == nil || cp.Findings.MoreTenants {
+	if cp.Findings == nil || cp.Findings.MoreRoots {
 		return false
 	}
-	_, found := slices.BinarySearch(cp.Findings.Tenants, kamaji.SchemaOf(controlPlane))
+	_, found := slices.BinarySearch(cp.Findings.Roots, kamaji.SchemaOf(controlPlane))
 	return !found
 }
 

@@ -16,7 +16,7 @@ func TestALaterControlPlaneIsLeftAlone(t *testing.T) {
 	for _, c := range []struct {
 		found *checkpoint.Findings
 		late  bool
-	}{{nil, false}, {&checkpoint.Findings{Tenants: []string{"a", "b"}}, false}, {&checkpoint.Findings{Tenants: []string{"a", "c"}}, true}, {&checkpoint.Findings{MoreTenants: true}, false}} {
+	}{{nil, false}, {&checkpoint.Findings{Roots: []string{"a", "b"}}, false}, {&checkpoint.Findings{Roots: []string{"a", "c"}}, true}, {&checkpoint.Findings{MoreRoots: true}, false}} {
 		require.Equal(t, c.late, notInRestore(&checkpoint.Checkpoint{Findings: c.found}, plane))
 	}
 }

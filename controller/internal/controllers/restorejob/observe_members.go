@@ -82,9 +82,9 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 			continue
 		}
 		delete(podless, c.UID)
-		if detail := pods.Trouble(pod, rc.State.Now); detail != "" {
+		if detail := pods.Diagnose(pod, rc.State.Now); detail != "" {
 			message := fmt.Sprintf("Pod %s: %s", pod.Name, status.Brief(detail))
-			if log := pods.Log(pod); log != "" {
+			if log := pods.LogsCommand(pod); log != "" {
 				message += "; for the cause, see " + log
 			}
 			problems = append(problems, message)
@@ -92,7 +92,7 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 	}
 	for _, m := range podless {
 		if rc.State.Now.Sub(m.CreationTimestamp.Time) > pods.SlowStart {
-			why, err := rc.preflight().WhyPodless(ctx, m)
+			why, err := rc.preflight().ExplainMissingPod(ctx, m)
 			if err != nil {
 				return err
 			}
@@ -111,25 +111,25 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 // queryMembers asks the ready members, or all if none is ready, for their status. If the cluster is complete, it also asks for their
 // hashes at a common revision. A missing answer is part of the state, not an error.
 func (rc *reconcileContext) queryMembers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*members.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*members.RequestTimeout)
 	defer cancel()
 	config, err := rc.TLS(ctx, rc.Cluster)
 	all, anyReady := rc.State.Members, rc.State.AnyReady()
 	readers := make([]etcd.Reader, len(all))
-	members.Each(len(all), func(i int) {
+	members.InParallel(len(all), func(i int) {
 		m := &all[i]
 		if !m.Ready && anyReady {
 			return
 		}
-		m.Etcd.Asked = true
+		m.Etcd.Queried = true
 		if err != nil {
 			m.Etcd.Error = status.Brief(err.Error())
 			return
 		}
-		readers[i], m.Etcd = rc.members().AskState(ctx, members.MemberTarget(m.Host, config))
+		readers[i], m.Etcd = rc.members().Status(ctx, members.MemberTarget(m.Host, config))
 	})
 	if rc.State.Complete() {
-		members.AskHashes(ctx, all, readers)
+		members.FetchHashes(ctx, all, readers)
 		if readers[0] != nil {
 			rc.countKeys(ctx, &all[0], readers[0])
 			rc.checkRead(ctx, members.MemberTarget(all[0].Host, config))
@@ -147,11 +147,11 @@ func (rc *reconcileContext) queryMembers(ctx context.Context) {
 // hashes are compared. Keys cannot be counted with auth enabled, or after a further compaction.
 func (rc *reconcileContext) countKeys(ctx context.Context, m *observed.Member, reader etcd.Reader) {
 	cp := rc.Checkpoint
-	verified, start := cp.StartProof(), cp.StartRevision()
-	if verified == nil || verified.AuthEnabled || !cp.Prepared.Stored() || m.Etcd.Error != "" || m.Etcd.Revision < start {
+	verified, start := cp.BootstrapVerified(), cp.BootstrapRevision()
+	if verified == nil || verified.AuthEnabled || !cp.Staged.Stored() || m.Etcd.Error != "" || m.Etcd.Revision < start {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
 	n, err := reader.CountKeys(ctx, start)
 	switch {
@@ -182,7 +182,7 @@ func (rc *reconcileContext) readAsClients(ctx context.Context, member etcd.Targe
 		return err
 	}
 	for i := range stores {
-		target, err := etcd.AsDataStore(ctx, rc.Reader, &stores[i], member)
+		target, err := etcd.WithDataStoreLogin(ctx, rc.Reader, &stores[i], member)
 		if err != nil {
 			return err
 		}
@@ -210,13 +210,13 @@ func (rc *reconcileContext) checkCompacted(ctx context.Context, config *tls.Conf
 	if !rc.State.Read.Asked && !rc.State.Full() {
 		return
 	}
-	members.Each(len(rc.State.Members), func(i int) {
+	members.InParallel(len(rc.State.Members), func(i int) {
 		m := &rc.State.Members[i]
-		if e := m.Etcd; !e.Asked || e.Error != "" || e.Learner || e.Revision < rc.Checkpoint.StartRevision() {
+		if e := m.Etcd; !e.Queried || e.Error != "" || e.Learner || e.Revision < rc.Checkpoint.BootstrapRevision() {
 			return
 		}
-		err := rc.members().Maintain(ctx, members.MemberTarget(m.Host, config), func(ctx context.Context, u etcd.Upkeep) error {
-			return u.AwaitCompaction(ctx, rc.Checkpoint.StartRevision())
+		err := rc.members().WithBackend(ctx, members.MemberTarget(m.Host, config), func(ctx context.Context, u etcd.Backend) error {
+			return u.AwaitCompaction(ctx, rc.Checkpoint.BootstrapRevision())
 		})
 		m.Etcd.Compacted = err == nil
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {

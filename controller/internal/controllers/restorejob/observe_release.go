@@ -22,7 +22,7 @@ func (rc *reconcileContext) observeRelease(ctx context.Context) error {
 	name, elsewhere := rc.releaseName()
 	if elsewhere != "" {
 		if held, err := rc.suspendedElsewhere(ctx, elsewhere); err != nil || !held {
-			rc.State.Release = &observed.Release{Name: name, Elsewhere: elsewhere}
+			rc.State.Release = &observed.Release{Name: name, ForeignRelease: elsewhere}
 			return err
 		}
 	}
@@ -39,9 +39,9 @@ func (rc *reconcileContext) observeRelease(ctx context.Context) error {
 	if rc.Release.Typed, err = flux.TypedRelease(u); err != nil {
 		return err
 	}
-	rc.State.Release = flux.ReleaseFacts(rc.Release, rc.Cluster, rc.Job.UID)
+	rc.State.Release = flux.Observe(rc.Release, rc.Cluster, rc.Job.UID)
 	if rc.Checkpoint != nil {
-		rc.State.Release.Busy = flux.BusyRelease(rc.Release.Typed, rc.Checkpoint.Steps[checkpoint.StepSuspend].Time, rc.State.Now)
+		rc.State.Release.Busy = flux.IsBusy(rc.Release.Typed, rc.Checkpoint.Steps[checkpoint.StepSuspend].Time, rc.State.Now)
 	}
 	return nil
 }
@@ -82,8 +82,8 @@ func (rc *reconcileContext) suspendedElsewhere(ctx context.Context, elsewhere st
 	if err != nil {
 		return false, err
 	}
-	safe := flux.ReleaseFacts(&flux.Release{Object: u, Typed: hr}, rc.Cluster, rc.Job.UID).Unsafe == ""
-	return safe && hr.Spec.Suspend && hr.Spec.TargetNamespace == rc.Job.Namespace && !flux.BusyRelease(hr, time.Time{}, rc.State.Now), nil
+	safe := flux.Observe(&flux.Release{Object: u, Typed: hr}, rc.Cluster, rc.Job.UID).Unsafe == ""
+	return safe && hr.Spec.Suspend && hr.Spec.TargetNamespace == rc.Job.Namespace && !flux.IsBusy(hr, time.Time{}, rc.State.Now), nil
 }
 
 // kindNotServed reports whether the API server does not serve the kind. Discovery may be incomplete, so the object may still exist.

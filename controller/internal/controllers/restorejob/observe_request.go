@@ -92,7 +92,7 @@ func (rc *reconcileContext) observeMethod(ctx context.Context) error {
 	if !rc.State.Request.Backup.Etcd {
 		return nil
 	}
-	method, err := rc.Sources.Method(ctx, rc.Request.Backup)
+	method, err := rc.Sources.RestoreMethod(ctx, rc.Request.Backup)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (rc *reconcileContext) observeSpec(ctx context.Context) error {
 	rc.Request.Spec, rc.Request.Older = object, older
 	f.SpecFrom = from
 	f.Version, _ = object["spec"].(map[string]any)["version"].(string)
-	replicas, set := clusterspec.Number(object, "spec", "replicas")
+	replicas, set := clusterspec.NestedInt(object, "spec", "replicas")
 	if f.Replicas = replicas; !set {
 		f.Replicas = etcdv1alpha2.DefaultReplicas
 	}
@@ -166,18 +166,18 @@ func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, strin
 	if rc.Cluster != nil {
 		return clusterspec.Capture(rc.Cluster), checkpoint.FromLive, nil, nil
 	}
-	older, err := rc.Records.Older(ctx, rc.Job.Namespace, rc.application(), rc.Job.UID)
+	older, err := rc.Checkpoints.FindWithSpec(ctx, rc.Job.Namespace, rc.application(), rc.Job.UID)
 	if err != nil {
 		return nil, "", nil, err
 	}
 	if older != nil && !rc.backupIsNewerThan(older) {
-		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromRecord, older, nil
+		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromCheckpoint, older, nil
 	}
 	manifest, err := rc.manifestOf(ctx)
 	if err != nil {
 		return nil, "", nil, err
 	}
-	switch spec := clusterspec.SpecOf(rc.Request.Backup); {
+	switch spec := clusterspec.SpecFromBackup(rc.Request.Backup); {
 	case spec != nil:
 		object := rc.buildCluster(manifest, spec)
 		keepTLS(object, manifest)
@@ -189,7 +189,7 @@ func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, strin
 		manifestSpec, _ := manifest["spec"].(map[string]any)
 		return rc.buildCluster(manifest, manifestSpec), checkpoint.FromRelease, nil, nil
 	case older != nil:
-		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromRecord, older, nil
+		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromCheckpoint, older, nil
 	}
 	return nil, "", nil, errNoSpec
 }
@@ -206,7 +206,7 @@ func keepTLS(cluster, known map[string]any) {
 // backupIsNewerThan reports whether the application had a cluster again after the checkpoint was left: it was recreated manually, or the
 // namespace now belongs to another tenant.
 func (rc *reconcileContext) backupIsNewerThan(older *checkpoint.Checkpoint) bool {
-	return rc.Request.Backup.Spec.TakenAt.After(older.LeftAt())
+	return rc.Request.Backup.Spec.TakenAt.After(older.HoldsSpecSince())
 }
 
 // buildCluster returns an EtcdCluster with a spec and the metadata by which Helm recognizes the object as its own.
@@ -271,10 +271,10 @@ func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, err
 	if err != nil {
 		return nil, fmt.Errorf("read the Helm release Secret %s: %w", name, err)
 	}
-	manifest, err := clusterspec.ManifestIn(secret.Data["release"])
+	manifest, err := clusterspec.HelmManifest(secret.Data["release"])
 	if err == nil {
 		var cluster map[string]any
-		if cluster, err = clusterspec.ClusterIn(manifest, rc.application()); err == nil {
+		if cluster, err = clusterspec.FromManifest(manifest, rc.application()); err == nil {
 			return cluster, nil
 		}
 	}

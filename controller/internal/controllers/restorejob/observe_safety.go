@@ -14,7 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -29,7 +29,7 @@ type safetyObjects struct {
 
 func (rc *reconcileContext) observeSafety(ctx context.Context) error {
 	cp, f := rc.Checkpoint, &rc.State.Safety
-	f.Off = cp.NoSafety
+	f.Off = cp.SkipSafetySnapshot
 	if err := rc.observeQuorum(ctx); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (rc *reconcileContext) observeSafety(ctx context.Context) error {
 		if state.Reversible(rc.State) {
 			revalidateSafety(f, s, rc.State)
 		}
-		if s.Taken() && s.Proof == nil {
+		if s.Wanted() && s.Verified == nil {
 			if err := rc.observeSafetyObjects(ctx); err != nil {
 				return err
 			}
@@ -52,24 +52,24 @@ func (rc *reconcileContext) observeSafety(ctx context.Context) error {
 	return nil
 }
 
-func safetyFromCheckpoint(f *state.Safety, s *checkpoint.Safety) {
+func safetyFromCheckpoint(f *state.Safety, s *checkpoint.SafetySnapshot) {
 	f.Decided, f.Skipped, f.Name, f.Backup = true, s.Skipped, s.Snapshot, s.Backup
-	f.Verified, f.Staged = s.Proof != nil, s.Ready()
+	f.Verified, f.Staged = s.Verified != nil, s.Ready()
 	f.Exists, f.Complete, f.Stored = f.Verified, f.Verified, f.Verified
-	if s.Prepared.Pending() {
-		f.Key = s.Prepared.Key
+	if s.Staged.Pending() {
+		f.Key = s.Staged.Key
 	}
 }
 
 // revalidateSafety invalidates a decision that was made for another cluster, or for one that has since regained its quorum.
-func revalidateSafety(f *state.Safety, s *checkpoint.Safety, now state.Observed) {
+func revalidateSafety(f *state.Safety, s *checkpoint.SafetySnapshot, now state.Observed) {
 	uid := ""
 	if now.Cluster != nil {
 		uid = now.Cluster.UID
 	}
 	other := string(s.ClusterUID) != uid
 	switch {
-	case !s.Taken():
+	case !s.Wanted():
 		f.Decided = !other && !now.Quorum.CanServe()
 	case uid == "":
 		f.Problem = "the EtcdCluster was deleted while its safety snapshot was being taken"
@@ -80,7 +80,7 @@ func revalidateSafety(f *state.Safety, s *checkpoint.Safety, now state.Observed)
 
 // observeQuorum counts the voters of the live cluster, as long as a safety snapshot may be needed.
 func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
-	if rc.Checkpoint.NoSafety || rc.Cluster == nil || !state.Reversible(rc.State) || rc.Checkpoint.Safety.Taken() {
+	if rc.Checkpoint.SkipSafetySnapshot || rc.Cluster == nil || !state.Reversible(rc.State) || rc.Checkpoint.Safety.Wanted() {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil
 	}
@@ -110,15 +110,15 @@ func (rc *reconcileContext) observeSafetyObjects(ctx context.Context) error {
 	case err == nil:
 		rc.Safety.Snapshot = snapshot
 		detail := ""
-		if snapshots.InTrouble(snapshot, rc.State.Now) {
-			detail = rc.snapshots().Trouble(ctx, snapshot, prepare.DestinationBeside(rc.Checkpoint.Safety.Source), rc.State.Now)
+		if snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
+			detail = rc.snapshots().Diagnose(ctx, snapshot, safetysnapshot.DestinationBeside(rc.Checkpoint.Safety.Source), rc.State.Now)
 		}
 		safetyFromSnapshot(f, snapshot, rc.Job, detail)
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read EtcdSnapshot %q: %w", f.Name, err)
 	}
 	switch err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: f.Backup}, backup); {
-	case err == nil && !snapshots.Holds(backup, f.Name):
+	case err == nil && !snapshots.IsBackupOf(backup, f.Name):
 		f.Problem = fmt.Sprintf("Backup %q exists already and holds another snapshot", f.Backup)
 	case err == nil:
 		rc.Safety.Backup = backup

@@ -78,7 +78,7 @@ func (o *operator) step() {
 		o.bootstrapFails = o.seedFails()
 	}
 	id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID")
-	wanted, _ := clusterspec.Number(cluster.Object, "spec", "replicas")
+	wanted, _ := clusterspec.NestedInt(cluster.Object, "spec", "replicas")
 	came := wanted
 	if o.members >= 0 {
 		came = min(came, int64(o.members))
@@ -113,7 +113,7 @@ func (o *operator) flux() {
 	if suspended, _, _ := unstructured.NestedBool(hr.Object, "spec", "suspend"); !suspended {
 		return
 	}
-	if seen, _ := clusterspec.Number(hr.Object, "status", "observedGeneration"); seen < hr.GetGeneration() {
+	if seen, _ := clusterspec.NestedInt(hr.Object, "status", "observedGeneration"); seen < hr.GetGeneration() {
 		status := fmt.Sprintf(`{"status":{"observedGeneration":%d}}`, hr.GetGeneration())
 		require.NoError(o.g.t, client.IgnoreNotFound(o.g.admin.Status().Patch(o.g.t.Context(), hr, client.RawPatch(types.MergePatchType, []byte(status)))))
 	}

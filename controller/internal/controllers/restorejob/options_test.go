@@ -95,9 +95,9 @@ func TestBusyRelease(t *testing.T) {
 	busy := func(reason string, age time.Duration, timeout *metav1.Duration) bool {
 		hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Timeout: timeout}}
 		hr.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReconciling, Status: metav1.ConditionTrue, Reason: reason, LastTransitionTime: metav1.NewTime(now.Add(-age))}}
-		return flux.BusyRelease(hr, time.Time{}, now)
+		return flux.IsBusy(hr, time.Time{}, now)
 	}
-	require.False(t, flux.BusyRelease(&fluxv2.HelmRelease{}, time.Time{}, now))
+	require.False(t, flux.IsBusy(&fluxv2.HelmRelease{}, time.Time{}, now))
 	require.True(t, busy("Progressing", 5*time.Minute, nil))
 	require.False(t, busy("Progressing", 7*time.Minute, nil), "left behind by a controller that died")
 	require.True(t, busy("Progressing", 7*time.Minute, &metav1.Duration{Duration: 10 * time.Minute}))
@@ -124,7 +124,7 @@ func TestC57UnsafeRelease(t *testing.T) {
 		{"rolls back, as Cozystack 1.4 to 1.6 makes them", &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}, false, ""},
 		{"as later ones make them", &fluxv2.Upgrade{Strategy: &fluxv2.ActionStrategy{Name: fluxv2.StrategyRetryOnFailure}, Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}, false, ""},
 	} {
-		got := flux.UnsafeRelease(&fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Upgrade: c.up}}, c.applied)
+		got := flux.UnsafeReason(&fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Upgrade: c.up}}, c.applied)
 		if c.unsafe == "" {
 			require.Empty(t, got, c.name)
 		} else {
@@ -135,8 +135,8 @@ func TestC57UnsafeRelease(t *testing.T) {
 
 func TestC57ForcedRollback(t *testing.T) {
 	hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Rollback: &fluxv2.Rollback{Force: true}, Upgrade: &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}}}
-	require.Contains(t, flux.UnsafeRelease(hr, false), "spec.rollback.force")
-	require.Empty(t, flux.UnsafeRelease(hr, true))
+	require.Contains(t, flux.UnsafeReason(hr, false), "spec.rollback.force")
+	require.Empty(t, flux.UnsafeReason(hr, true))
 }
 
 func TestC57UnsafeInstall(t *testing.T) {
@@ -162,6 +162,6 @@ func TestC57UnsafeInstall(t *testing.T) {
 		for _, status := range c.history {
 			hr.Status.History = append(hr.Status.History, fluxv2.Snapshot{Status: status})
 		}
-		require.Equal(t, c.unsafe, flux.UnsafeRelease(hr, false) != "", c.name)
+		require.Equal(t, c.unsafe, flux.UnsafeReason(hr, false) != "", c.name)
 	}
 }

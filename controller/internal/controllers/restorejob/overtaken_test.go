@@ -38,7 +38,7 @@ func TestACopyThatTheLiveClusterOvertakesIsMadeAgain(t *testing.T) {
 			g.artifacts = func(verb string) error {
 				if verb == "prepare" {
 					live = c.live
-					prepared = append(prepared, g.proven.Revision+g.records()[0].Prepared.Bump)
+					prepared = append(prepared, g.proven.Revision+g.records()[0].Staged.Bump)
 					require.Equal(t, before, g.cluster().GetUID(), "nothing is deleted yet")
 				}
 				return nil

@@ -62,7 +62,7 @@ func TestC57cServerSideApplyAfterARestore(t *testing.T) {
 		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf)
 	}
 	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore), "everybody else owns what they owned before")
-	deadline, _ := clusterspec.Number(after.Object, "spec", "progressDeadlineSeconds")
+	deadline, _ := clusterspec.NestedInt(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 600, deadline, "the operator's default is back")
 
 	g.apply(chartCluster(g.ns, false))
@@ -96,7 +96,7 @@ func TestC57aClientSideUpgradeAfterARestore(t *testing.T) {
 
 	after := g.cluster()
 	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore), "everybody else owns what they owned before, the deadline included")
-	deadline, _ := clusterspec.Number(after.Object, "spec", "progressDeadlineSeconds")
+	deadline, _ := clusterspec.NestedInt(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 700, deadline, "the deadline is the captured one again")
 
 	upgradeClientSide(t, g, old, chartCluster(g.ns, false))
@@ -181,7 +181,7 @@ func TestC25CaptureIsLossless(t *testing.T) {
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 
 	after := withoutBootstrap(g.cluster())
-	require.Equal(t, clusterspec.Normal(before.Object["spec"].(map[string]any)), clusterspec.Normal(after.Object["spec"].(map[string]any)))
+	require.Equal(t, clusterspec.Normalize(before.Object["spec"].(map[string]any)), clusterspec.Normalize(after.Object["spec"].(map[string]any)))
 	require.Equal(t, before.GetLabels(), after.GetLabels())
 	require.Equal(t, before.GetOwnerReferences(), after.GetOwnerReferences())
 	kept := after.GetAnnotations()
@@ -214,14 +214,14 @@ func TestANewClusterMayHaveWhatNobodyCanChange(t *testing.T) {
 	options, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(
 		`{"storageClassName":" fast ","storageSize":"2Gi","unwritten":true,"tls":{"peer":{"secretRef":{"name":"other"}}}}`)}, "")
 	require.Nil(t, problem)
-	require.True(t, options.Unwritten)
+	require.True(t, options.RequireUnmodified)
 	was := map[string]any{"storage": map[string]any{"size": "4Gi", "medium": ""}, "tls": map[string]any{"client": map[string]any{}}}
 	r := &checkpoint.Checkpoint{Options: options, Cluster: map[string]any{"spec": was}}
 	now, _ := clusterspec.Recreated(r).Object["spec"].(map[string]any)
 	require.Equal(t, map[string]any{"size": "2Gi", "medium": "", "storageClassName": "fast"}, now["storage"])
 	require.Equal(t, map[string]any{"peer": map[string]any{"secretRef": map[string]any{"name": "other"}}}, now["tls"])
 	r.Rollback = &checkpoint.Rollback{}
-	back, _ := clusterspec.Changed(r)["spec"].(map[string]any)
+	back, _ := clusterspec.WithChanges(r)["spec"].(map[string]any)
 	require.Equal(t, was, back)
 
 	for in, say := range map[string]string{

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -25,8 +25,8 @@ import (
 
 // Planner runs the checks of a restore for a RestoreJob that an EtcdOpsRequest is going to create.
 type Planner struct {
-	Tools  Tools
-	Prover *verifier.Prover
+	Tools    Tools
+	Verifier *verifier.Verifier
 	// Guard reports why this controller begins no new job; empty if it does.
 	Guard func(context.Context) string
 }
@@ -52,16 +52,16 @@ func (p *Planner) Precheck(
 	if problem != nil {
 		return fault.Terminalf(problem.Reason, "%s", problem.Message)
 	}
-	if _, err := p.Prover.Tools.Etcdutl(expected.Minor); err != nil {
+	if _, err := p.Verifier.Tools.Etcdutl(expected.Minor); err != nil {
 		return err
 	}
 	if expected.AuthEnabled {
-		if err := p.Prover.CheckCertificate(ctx, cluster.Namespace, loginOf(clusterspec.Changed(rc.Checkpoint))); err != nil {
+		if err := p.Verifier.CheckCertificate(ctx, cluster.Namespace, loginOf(clusterspec.WithChanges(rc.Checkpoint))); err != nil {
 			return err
 		}
 	}
 	// Borrowing disturbs no other work. If the folder is in use, its size is checked by Ready.
-	_, workspace, err := p.Prover.Scratch.Borrow(ctx, scratchNeed(expected.DatabaseBytes))
+	_, workspace, err := p.Verifier.Scratch.Borrow(ctx, scratchNeed(expected.DatabaseBytes))
 	if err == nil {
 		return workspace.Close()
 	}
@@ -106,7 +106,7 @@ func (rc *reconcileContext) checkPlanned(
 ) (*observed.Problem, error) {
 	rc.Checkpoint = &checkpoint.Checkpoint{
 		Job: checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID}, Application: rc.application(),
-		Options: rc.Request.Options, Source: source, Proof: &expected, OldUID: rc.liveUID(), Cluster: rc.Request.Spec,
+		Options: rc.Request.Options, Source: source, Verified: &expected, PreviousUID: rc.liveUID(), Cluster: rc.Request.Spec,
 	}
 	return rc.checkReplace(ctx)
 }
@@ -117,12 +117,12 @@ const readyTimeout = 10 * time.Second
 // Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch folder has a
 // free slot and enough space.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
-	if err := p.Prover.Credentials.Refresh(ctx, namespace, prepare.DestinationBeside(source)); err != nil {
+	if err := p.Verifier.Credentials.Refresh(ctx, namespace, safetysnapshot.DestinationBeside(source)); err != nil {
 		return err
 	}
 	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	if err := p.Prover.Takes(storeCtx, namespace, source); err != nil {
+	if err := p.Verifier.CheckWritable(storeCtx, namespace, source); err != nil {
 		return err
 	}
 	return p.awaitScratch(ctx, source.SizeBytes)
@@ -131,7 +131,7 @@ func (p *Planner) Ready(ctx context.Context, namespace string, source location.S
 func (p *Planner) awaitScratch(ctx context.Context, size int64) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	workspace, err := p.Prover.Scratch.Open(ctx, scratchNeed(size))
+	workspace, err := p.Verifier.Scratch.Open(ctx, scratchNeed(size))
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "other restores are using the controller's scratch space")
 	}

@@ -45,7 +45,7 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			require.NoError(t, err)
 			tools := artifact.Tools{Dir: t.TempDir()}
 			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
-			p := &Planner{Tools: g.reconciler().Tools, Prover: &verifier.Prover{Scratch: folder, Tools: tools}}
+			p := &Planner{Tools: g.reconciler().Tools, Verifier: &verifier.Verifier{Scratch: folder, Tools: tools}}
 			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(g.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, g.source,
 				verifier.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
 			require.Empty(t, g.writes)
@@ -65,7 +65,7 @@ func TestAMigrationIsNotReadyWhileScratchSpaceIsInUse(t *testing.T) {
 	require.NoError(t, err)
 	other, err := folder.Open(t.Context(), 1)
 	require.NoError(t, err)
-	p := &Planner{Prover: &verifier.Prover{Scratch: folder}}
+	p := &Planner{Verifier: &verifier.Verifier{Scratch: folder}}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	require.Equal(t, "WaitingForSlot", fault.ReasonOf(p.awaitScratch(ctx, 1), ""))

@@ -120,17 +120,17 @@ func finished(job *backupsv1alpha1.RestoreJob) bool {
 	return state.Terminal(s) && !s.HasFinalizer()
 }
 
-// Begun returns a job and the driver that started it. A restore that this controller started runs to its end even if Cozystack's built-in
+// Started returns a job and the driver that started it. A restore that this controller started runs to its end even if Cozystack's built-in
 // driver appears, because only this controller can recreate a cluster that it deleted.
-func (r *Reconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.By) {
+func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.RestoreJob{}
 	if r.Client.Get(ctx, key, job) != nil {
-		return nil, cozystack.Nobody
+		return nil, cozystack.Unclaimed
 	}
-	by := cozystack.RestoreJobBy(job)
-	if by == cozystack.Nobody || by == cozystack.Other {
+	by := cozystack.RestoreJobOwner(job)
+	if by == cozystack.Unclaimed || by == cozystack.OtherDriver {
 		if others, err := r.ofOtherKind(ctx, key); others || err != nil {
-			return nil, cozystack.Nobody
+			return nil, cozystack.Unclaimed
 		}
 	}
 	return job, by

@@ -25,7 +25,7 @@ func reconsiderCases() []decideCase {
 	}
 	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-deleteIntentTTL) }
 	late := now.Add(2 * time.Hour)
-	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true} }
+	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true} }
 	leftovers := func(s *state.Observed) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
 	return []decideCase{
 		at("CancelDelete", "the controller was away", statemachine.Persist, actionCancelDelete.Name, backupsv1alpha1.ReasonDeleting, deleted(), old),
@@ -135,9 +135,9 @@ func TestAControllerThatComesBackLooksAtEverythingAgain(t *testing.T) {
 	})
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
-	count, _ := clusterspec.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	count, _ := clusterspec.NestedInt(g.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
-	revision, _ := g.revisions.Load(clusterState(g.cluster(), "").StartsFrom)
+	revision, _ := g.revisions.Load(clusterState(g.cluster(), "").SourceKey)
 	require.Greater(t, revision, live)
 }
 
@@ -157,7 +157,7 @@ func TestAnEditJustBeforeTheDeletionIsNotLost(t *testing.T) {
 	job := g.finish("again")
 	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
 	require.True(t, edited)
-	count, _ := clusterspec.Number(g.cluster().Object, "spec", "options", "snapshotCount")
+	count, _ := clusterspec.NestedInt(g.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
 }
 
@@ -171,7 +171,7 @@ func TestAnOperatorThatWritesItsStatusAgainAndAgainHoldsNoDeletion(t *testing.T)
 		switch {
 		case name == "delete EtcdCluster":
 			deletions++
-		case name == "dry-run EtcdCluster" && written < 5 && g.records()[0].Intended(checkpoint.StepDelete):
+		case name == "dry-run EtcdCluster" && written < 5 && g.records()[0].HasIntent(checkpoint.StepDelete):
 			written++
 			status := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"status":{"readyMembers":%d}}`, written%2))
 			require.NoError(t, g.admin.Status().Patch(t.Context(), g.cluster(), status))

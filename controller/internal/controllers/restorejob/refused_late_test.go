@@ -24,11 +24,11 @@ func refusedLateCases() []decideCase {
 		at("CancelDelete", "parked just before the deletion", statemachine.Persist, actionCancelDelete.Name, "", deleted(), func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
 		at("AbortUnsafeRelease", "C57 forced replace, meanwhile", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) { s.Release.Unsafe = "force" }),
 		at("AbortForeignRelease", "given to a release of another namespace", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) {
-			s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
+			s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
 		}),
 		at("Delete", "a failed cluster's labels are nobody's release", statemachine.Do, actionDelete.Name, "", returning(), func(s *state.Observed) {
-			s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true}
-			s.Checkpoint.HasRelease, s.Release = false, &observed.Release{Name: "etcd", Elsewhere: "flux/etcd"}
+			s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true}
+			s.Checkpoint.HasRelease, s.Release = false, &observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
 		}),
 	}
 }
@@ -74,5 +74,5 @@ func TestWhatWouldBeRefusedIsRefusedUntilTheDeletion(t *testing.T) {
 
 func refusedLate(rng *rand.Rand, r *observed.Release) {
 	choose(rng, &r.Unsafe, "", "force")
-	choose(rng, &r.Elsewhere, "", "flux/etcd")
+	choose(rng, &r.ForeignRelease, "", "flux/etcd")
 }

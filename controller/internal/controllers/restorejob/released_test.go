@@ -49,7 +49,7 @@ func takeOverFrom(t *testing.T, release, point string) *rig {
 	}
 	require.NoError(t, platform.cluster.Plant(t.Context(), objects))
 	for _, rec := range g.records() {
-		for _, p := range rec.Copies() {
+		for _, p := range rec.StagedSnapshots() {
 			if p.Stored() {
 				g.revisions.Store(p.Key, p.Revision)
 				g.stored.Store(p.Key, true)
@@ -163,7 +163,7 @@ func TestARestoreThatTheReleasedControllerEnded(t *testing.T) {
 		class := newClass("s3")
 		require.NoError(t, g.admin.Create(t.Context(), strategy))
 		require.NoError(t, g.admin.Create(t.Context(), class))
-		g.sources = location.Strategies{Client: g.admin, Reader: g.admin}
+		g.sources = location.Resolver{Client: g.admin, Reader: g.admin}
 		back := newJob("back")
 		back.Spec.BackupRef.Name = "again"
 		g.create(back)
@@ -190,7 +190,7 @@ func TestARestoreThatTheReleasedControllerEnded(t *testing.T) {
 		g.create(newJob("then"))
 		job := g.finish("then")
 		require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
-		require.Contains(t, messageOf(job, "Captured"), "of the spec from "+checkpoint.FromRecord)
+		require.Contains(t, messageOf(job, "Captured"), "of the spec from "+checkpoint.FromCheckpoint)
 		require.Empty(t, g.records())
 		require.Empty(t, g.left())
 		require.Nil(t, g.suspended())

@@ -20,7 +20,7 @@ import (
 )
 
 func rememberedCases() []decideCase {
-	succeeded := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Cluster.Remembers = false, false })
+	succeeded := with(ended3(good), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Cluster.RestoreListed = false, false })
 	return []decideCase{
 		{"RecordHistory", "succeeded", succeeded, statemachine.Do, actionRecordHistory.Name, ""},
 		{"Resume", "a failed restore may come again", with(succeeded, func(s *state.Observed) {
@@ -65,9 +65,9 @@ func TestC64ARestoreThatGitMakesAnewRestoresNothing(t *testing.T) {
 
 	require.Equal(t, okPhase, g.order("another", fast).Status.Phase)
 	require.NotEqual(t, before.GetUID(), g.cluster().GetUID())
-	require.Len(t, clusterspec.Memories(g.cluster()), 2, "carried through the later restore")
+	require.Len(t, clusterspec.History(g.cluster()), 2, "carried through the later restore")
 	g.apply(chartCluster(g.ns, false))
-	require.Len(t, clusterspec.Memories(g.cluster()), 2, "an upgrade of the chart leaves it")
+	require.Len(t, clusterspec.History(g.cluster()), 2, "an upgrade of the chart leaves it")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonAlreadyRestored, condition(g.recreateJob("again", fast), "Stalled"))
 	require.Equal(t, okPhase, g.recreateJob("again", map[string]any{"dryRun": true}).Status.Phase, "a dry run may look again")
 
@@ -84,16 +84,16 @@ func TestC64TheListIsBounded(t *testing.T) {
 	rec := func(i int) *checkpoint.Checkpoint {
 		return &checkpoint.Checkpoint{Job: checkpoint.Job{Name: fmt.Sprint("job-", i)}, BackupUID: types.UID("b"), Outcome: &checkpoint.Outcome{At: metav1.NewTime(now.Add(time.Duration(i) * time.Second))}}
 	}
-	for i := range clusterspec.MaxRemembered + 10 {
-		require.False(t, clusterspec.Remembers(u, rec(i)))
-		require.NoError(t, clusterspec.Note(u, rec(i)))
-		require.NoError(t, clusterspec.Note(u, rec(i)), "killed in between, it is noted again")
-		require.True(t, clusterspec.Remembers(u, rec(i)))
+	for i := range clusterspec.MaxHistory + 10 {
+		require.False(t, clusterspec.InHistory(u, rec(i)))
+		require.NoError(t, clusterspec.AddToHistory(u, rec(i)))
+		require.NoError(t, clusterspec.AddToHistory(u, rec(i)), "killed in between, it is noted again")
+		require.True(t, clusterspec.InHistory(u, rec(i)))
 	}
-	require.Len(t, clusterspec.Memories(u), clusterspec.MaxRemembered)
-	require.False(t, clusterspec.Remembers(u, rec(9)))
-	require.True(t, clusterspec.Remembers(u, rec(10)))
+	require.Len(t, clusterspec.History(u), clusterspec.MaxHistory)
+	require.False(t, clusterspec.InHistory(u, rec(9)))
+	require.True(t, clusterspec.InHistory(u, rec(10)))
 	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: "broken"})
-	require.NoError(t, clusterspec.Note(u, rec(1)))
-	require.Len(t, clusterspec.Memories(u), 1)
+	require.NoError(t, clusterspec.AddToHistory(u, rec(1)))
+	require.Len(t, clusterspec.History(u), 1)
 }

@@ -77,12 +77,12 @@ func TestASafetyCopyThatWaitedForFluxIsTakenAgain(t *testing.T) {
 // However long a copy takes, another one is only taken after a wait: a busy cluster is restored, too.
 func TestASafetyCopyIsOutOfDateOnlyAfterAWait(t *testing.T) {
 	at := metav1.NewTime(now)
-	s := &checkpoint.Safety{Proof: &verifier.Verified{Revision: 900}, Prepared: &verifier.Prepared{Revision: 5000}, ReadyAt: &at}
+	s := &checkpoint.SafetySnapshot{Verified: &verifier.Verified{Revision: 900}, Staged: &verifier.StagedSnapshot{Revision: 5000}, ReadyAt: &at}
 	require.False(t, safetyOutdated(s, 901, now.Add(maxSafetyAge)))
 	require.True(t, safetyOutdated(s, 901, now.Add(maxSafetyAge+time.Second)))
 	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
 	s.ReadyAt = nil
 	require.True(t, safetyOutdated(s, 901, now), "an older controller did not say when")
 	require.False(t, safetyOutdated(nil, 901, now))
-	require.False(t, safetyOutdated(&checkpoint.Safety{Skipped: "no quorum"}, 901, now))
+	require.False(t, safetyOutdated(&checkpoint.SafetySnapshot{Skipped: "no quorum"}, 901, now))
 }

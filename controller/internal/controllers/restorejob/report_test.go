@@ -106,16 +106,16 @@ func TestDryRunReportsAndTouchesNothing(t *testing.T) {
 	require.Equal(t, int64(4), r.Live.Keys)
 	require.Empty(t, r.Live.Error)
 	require.Equal(t, int64(100), *r.RevisionDistance)
-	require.Equal(t, &checkpoint.Change{Keys: 3, Prefixes: []checkpoint.PrefixCount{{Prefix: "/registry/pods", Keys: 2}, {Prefix: "/late/configmaps", Keys: 1}}}, r.Vanish)
+	require.Equal(t, &checkpoint.KeyCounts{Keys: 3, Prefixes: []checkpoint.PrefixCount{{Prefix: "/registry/pods", Keys: 2}, {Prefix: "/late/configmaps", Keys: 1}}}, r.Deleted)
 	require.Equal(t, report.ControlPlanes{
 		DataStores: []string{g.ns}, Affected: report.Names{Count: 2, Names: []string{g.ns + "-a/kept", g.ns + "-b/late"}},
 		Lost:     report.Names{Count: 1, Names: []string{g.ns + "-b/late"}},
 		Replaced: report.Names{Count: 1, Names: []string{g.ns + "-a/kept"}}, Deleted: report.Names{Count: 1, Names: []string{"dropped"}},
 		VersionUnknown: report.Names{Count: 1, Names: []string{g.ns + "-a/kept"}},
 	}, r.ControlPlanes)
-	require.Equal(t, report.Fit{
-		Fits: true, InUseBytes: 20480, QuotaBytes: 1 << 30, VolumeBytes: 1 << 30, SnapshotVersion: "3.6", ClusterVersion: "3.6.11",
-	}, r.Fit)
+	require.Equal(t, report.Compatibility{
+		Compatible: true, InUseBytes: 20480, QuotaBytes: 1 << 30, VolumeBytes: 1 << 30, SnapshotVersion: "3.6", ClusterVersion: "3.6.11",
+	}, r.Compatibility)
 	require.Zero(t, r.Downtime.Restores)
 	require.Contains(t, cm.Data[report.KeyText], "Downtime:  unknown")
 	require.NotContains(t, cm.Data[report.KeyJSON]+cm.Data[report.KeyText], "new1", "prefixes only")
@@ -132,8 +132,8 @@ func TestDryRunOfWhatDoesNotFit(t *testing.T) {
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonQuotaTooSmall, condition(job, "Ready"))
 	g.asBefore(before)
 	r, _ := g.report("what-if")
-	require.Equal(t, backupsv1alpha1.ReasonQuotaTooSmall, r.Fit.Reason)
-	require.False(t, r.Fit.Fits)
+	require.Equal(t, backupsv1alpha1.ReasonQuotaTooSmall, r.Compatibility.Reason)
+	require.False(t, r.Compatibility.Compatible)
 }
 
 // Nothing live, or a list that breaks off: the report says so, and that is all.
@@ -146,7 +146,7 @@ func TestDryRunWithoutALiveAnswer(t *testing.T) {
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonDryRun, condition(job, "Ready"))
 	r, cm := g.report("what-if")
 	require.Contains(t, r.Live.Error, "connection refused")
-	require.Nil(t, r.Vanish)
+	require.Nil(t, r.Deleted)
 	require.Nil(t, r.RevisionDistance)
 	require.Contains(t, cm.Data[report.KeyText], "not compared")
 
@@ -155,7 +155,7 @@ func TestDryRunWithoutALiveAnswer(t *testing.T) {
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 	r, _ = g.report("again")
 	require.Contains(t, r.Live.Error, "the list of live keys ended early")
-	require.Nil(t, r.Vanish, "half a list compares nothing")
+	require.Nil(t, r.Deleted, "half a list compares nothing")
 }
 
 // The dry run of a cluster that is gone leaves the record that its spec comes from.
@@ -206,11 +206,11 @@ func TestReportOfALongName(t *testing.T) {
 	long := strings.Repeat("a", 253)
 	other := long[:252] + "b"
 	for _, name := range []string{long, other, strings.Repeat("a.", 126) + "a", "short"} {
-		require.LessOrEqual(t, len(report.ReportName(name)), 253)
-		require.Regexp(t, `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`, report.ReportName(name))
+		require.LessOrEqual(t, len(report.ConfigMapName(name)), 253)
+		require.Regexp(t, `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`, report.ConfigMapName(name))
 	}
-	require.NotEqual(t, report.ReportName(long), report.ReportName(other))
-	require.Equal(t, "short-report", report.ReportName("short"))
+	require.NotEqual(t, report.ConfigMapName(long), report.ConfigMapName(other))
+	require.Equal(t, "short-report", report.ConfigMapName("short"))
 
 	g := newRig(t)
 	g.dryTenant(long)

@@ -36,9 +36,9 @@ func TestRestoreInPlace(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string]any{"endpoint": "http://s3:9000", "bucket": "b", "key": "p/x.prepared-" + string(job.UID) + ".db", "region": "r", "forcePathStyle": true,
 		"credentialsSecretRef": map[string]any{"name": "creds"}}, s3)
-	require.Len(t, clusterspec.Memories(after), 1)
+	require.Len(t, clusterspec.History(after), 1)
 	unstructured.RemoveNestedField(after.Object, "metadata", "annotations", backupsv1alpha1.AnnotationRestored)
-	require.True(t, clusterspec.SameCapture(withoutBootstrap(after), clusterspec.Capture(before)), "everything else is as it was")
+	require.True(t, clusterspec.MatchesCapture(withoutBootstrap(after), clusterspec.Capture(before)), "everything else is as it was")
 	hr := g.helmRelease()
 	require.Equal(t, []string{"tests/helm"}, hr.GetFinalizers())
 	require.Empty(t, hr.GetAnnotations())

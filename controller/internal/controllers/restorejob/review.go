@@ -61,7 +61,7 @@ func (rc *reconcileContext) newReviewer() reviewer {
 
 // skip returns the prefixes that the comparison of a live restore leaves out.
 func (r reviewer) skip(ctx context.Context, facts artifact.Facts) ([]string, error) {
-	survey, err := report.ReadSurvey(ctx, r.finder(), &r.cp, report.Find(facts, report.Live{}))
+	survey, err := report.ReadSurvey(ctx, r.finder(), &r.cp, report.NewFindings(facts, report.Live{}))
 	return survey.Skipped(), err
 }
 
@@ -77,7 +77,7 @@ func (r reviewer) review(ctx context.Context, facts artifact.Facts, found *check
 		return nil
 	}
 	found.Review = survey.Review(facts)
-	if !r.cp.Unwritten { // otherwise the data stay the same
+	if !r.cp.RequireUnmodified { // otherwise the data stay the same
 		r.checkEncryption(ctx, survey, facts, found.LiveMember).AddTo(&found.Review, r.cp.AllowUnknownEncryptionKeys)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (r reviewer) notConfigured(ctx context.Context, controlPlane *kamajiv1alpha
 		return nil, false
 	}
 	for _, key := range keys {
-		if !config.Reads(key) {
+		if !config.CanDecrypt(key) {
 			missing = append(missing, key.Name)
 		}
 	}
@@ -136,7 +136,7 @@ func (r reviewer) notConfigured(ctx context.Context, controlPlane *kamajiv1alpha
 type liveValues struct {
 	reviewer
 	member string
-	space  etcd.Space
+	space  etcd.KeySpace
 	err    error
 }
 
@@ -166,7 +166,7 @@ func (l *liveValues) notInUse(ctx context.Context, root string, keys []database.
 	return missing, checked && l.err == nil
 }
 
-func (l *liveValues) dial(ctx context.Context) (etcd.Space, error) {
+func (l *liveValues) dial(ctx context.Context) (etcd.KeySpace, error) {
 	noMember := errors.New("no member answers")
 	if l.cluster == nil || l.member == "" {
 		return nil, noMember
@@ -187,7 +187,7 @@ func (l *liveValues) dial(ctx context.Context) (etcd.Space, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.WriteBacks.DialSpace(target)
+	return l.KeySync.DialKeySpace(target)
 }
 
 func (l *liveValues) close() {

@@ -40,7 +40,7 @@ func newReviewRig(t *testing.T) *reviewRig {
 	t.Helper()
 	g := newRig(t)
 	keys := &keysOf{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
-	g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
+	g.writeBacks = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
 	return &reviewRig{kamajiRig: g.running(), keys: keys}
 }
 
@@ -119,7 +119,7 @@ func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, re
 		}
 	})
 	cm := &corev1.ConfigMap{}
-	key.Name = report.ReportName(key.Name)
+	key.Name = report.ConfigMapName(key.Name)
 	require.NoError(r.t, client.IgnoreNotFound(r.admin.Get(r.t.Context(), key, cm)))
 	return job, cm.Data[report.KeyText]
 }

@@ -121,24 +121,24 @@ func TestSafetyCopyIsFarAheadOfTheMainCopy(t *testing.T) {
 	g.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	g.when("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	rec := g.records()[0]
-	require.EqualValues(t, 1_000+1_000_000, rec.Prepared.Revision)
-	require.Equal(t, rec.Prepared.Revision+rollbackDistance, rec.Safety.Prepared.Revision)
+	require.EqualValues(t, 1_000+1_000_000, rec.Staged.Revision)
+	require.Equal(t, rec.Staged.Revision+rollbackDistance, rec.Safety.Staged.Revision)
 	require.Len(t, g.left(), 2, "both are there before anything is deleted")
-	require.Equal(t, rec.Prepared.Revision, rec.Highest(), "no cluster was to start from the safety copy yet")
+	require.Equal(t, rec.Staged.Revision, rec.HighestRevision(), "no cluster was to start from the safety copy yet")
 	g.patchCluster(`{"metadata":{"finalizers":null}}`)
 	require.Equal(t, okPhase, g.finish("again").Status.Phase)
 }
 
 func TestPlanSafetyKeepsItsDistance(t *testing.T) {
-	rec := &checkpoint.Checkpoint{Prepared: &verifier.Prepared{Revision: 2000}, Safety: &checkpoint.Safety{
-		Source: location.Source{Key: "p/s.db"}, Proof: &verifier.Verified{Revision: 1500}, Prepared: &verifier.Prepared{Key: "x", Bump: rollbackDistance, Revision: rollbackDistance + 1500},
+	rec := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
+		Source: location.Source{Key: "p/s.db"}, Verified: &verifier.Verified{Revision: 1500}, Staged: &verifier.StagedSnapshot{Key: "x", Bump: rollbackDistance, Revision: rollbackDistance + 1500},
 	}}
 	rec.Job.UID = "u"
 	planSafetyStaging(rec)
-	require.Equal(t, "x", rec.Safety.Prepared.Key, "far enough")
-	rec.Prepared.Revision = rollbackDistance
+	require.Equal(t, "x", rec.Safety.Staged.Key, "far enough")
+	rec.Staged.Revision = rollbackDistance
 	planSafetyStaging(rec)
-	require.Equal(t, &verifier.Prepared{Key: "x", Bump: 2*rollbackDistance - 1500}, rec.Safety.Prepared, "planned anew, so it is made anew")
+	require.Equal(t, &verifier.StagedSnapshot{Key: "x", Bump: 2*rollbackDistance - 1500}, rec.Safety.Staged, "planned anew, so it is made anew")
 	planSafetyStaging(&checkpoint.Checkpoint{})
 }
 
@@ -326,7 +326,7 @@ func etcdBroken() error {
 // startsFromSafety tells that the cluster starts from the safety copy.
 func (g *rig) startsFromSafety() bool {
 	u := g.cluster()
-	return u != nil && strings.Contains(clusterState(u, "").StartsFrom, "p/again-")
+	return u != nil && strings.Contains(clusterState(u, "").SourceKey, "p/again-")
 }
 
 // seedFails lets the first member fail for good: always, or only where the cluster starts from the Backup.

@@ -27,7 +27,7 @@ import (
 // SeedCleaner removes spec.restore from the first member of a restored cluster once the member has its own data. The operator leaves
 // the field set, so every later Pod of the member would need the S3 credentials and the restore image, and could not start without
 // them after a node drain. It needs no checkpoint, so it also covers past restores.
-type Seeds struct {
+type SeedCleaner struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	// Wrap optionally wraps every reconcile.
@@ -35,7 +35,7 @@ type Seeds struct {
 }
 
 // SetupWithManager starts the watch, if the API server serves EtcdMembers.
-func (s *Seeds) SetupWithManager(mgr ctrl.Manager) error {
+func (s *SeedCleaner) SetupWithManager(mgr ctrl.Manager) error {
 	served, err := kindServed(mgr, &etcdv1alpha2.EtcdMember{})
 	if err != nil || !served {
 		return err
@@ -59,7 +59,7 @@ func bootstrappedSeed(m *etcdv1alpha2.EtcdMember) bool {
 }
 
 // Reconcile makes at most one change.
-func (s *Seeds) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (s *SeedCleaner) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	m := &etcdv1alpha2.EtcdMember{}
 	if err := s.Reader.Get(ctx, req.NamespacedName, m); err != nil || !bootstrappedSeed(m) {
 		return ctrl.Result{}, client.IgnoreNotFound(err)

@@ -39,7 +39,7 @@ func TestSeedsLetGoOfTheirSnapshot(t *testing.T) {
 	}
 	lets := func() bool {
 		t.Helper()
-		seeds := &Seeds{Client: g.watched(), Reader: g.admin}
+		seeds := &SeedCleaner{Client: g.watched(), Reader: g.admin}
 		_, err := seeds.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 		require.NoError(t, err)
 		require.NoError(t, g.admin.Get(t.Context(), name, m))

@@ -16,15 +16,15 @@ import (
 func TestASafetyCopyOfAnotherClusterIsNone(t *testing.T) {
 	f := state.Safety{Decided: true, Staged: true}
 	require.True(t, f.SafetyCopied())
-	revalidateSafety(&f, &checkpoint.Safety{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
+	revalidateSafety(&f, &checkpoint.SafetySnapshot{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
 	require.NotEmpty(t, f.Problem)
 	require.False(t, f.SafetyCopied())
 }
 
 // An API server that does not answer has not taken a Pod away.
 func TestAPodIsNotGoneBecauseNobodyAnswers(t *testing.T) {
-	list := &kamaji.Consumers{StartedAt: metav1.NewTime(now), Pods: []kamaji.ConsumerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}}}
-	s := kamaji.Advance(list, func(string, string) ([]kamaji.Pod, error) { return nil, errors.New("no answer") }, now)
+	list := &kamaji.Restart{StartedAt: metav1.NewTime(now), Pods: []kamaji.APIServerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}}}
+	s := kamaji.AdvanceRestart(list, func(string, string) ([]kamaji.Pod, error) { return nil, errors.New("no answer") }, now)
 	require.False(t, s.Changed)
 	require.Empty(t, s.Next)
 	require.Contains(t, s.Waiting, "cannot look at Pod n/p: no answer")

@@ -86,7 +86,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 				return r.unfinishedJobsIn(ctx, lease)
 			})))
 	}
-	b = b.WatchesRawSource(source.Channel(r.Background.Wake, &handler.EnqueueRequestForObject{}))
+	b = b.WatchesRawSource(source.Channel(r.Background.Events, &handler.EnqueueRequestForObject{}))
 	if err := mgr.Add(r.Background); err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func restoreJobEnded() predicate.Predicate {
 func backupJobEnded() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
-		UpdateFunc:  lock.Ends,
+		UpdateFunc:  lock.BackupFinished,
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
 }

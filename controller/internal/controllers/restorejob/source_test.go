@@ -79,7 +79,7 @@ func TestC24CoordinatesOfAnotherTenantAreRefused(t *testing.T) {
 			backup := storedBackup(g.ns, g.ns)
 			c.change(backup)
 			g.create(backup)
-			g.sources = location.Strategies{Client: g.admin, Reader: g.admin}
+			g.sources = location.Resolver{Client: g.admin, Reader: g.admin}
 			before := g.cluster()
 			job := g.finish("again")
 			if c.reason == "" {

@@ -106,7 +106,7 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 	}
 	if s.Checkpoint.Outcome == nil || s.Ours() {
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone,
-			"nothing is left of the previous cluster %s", rc.Checkpoint.OldUID)
+			"nothing is left of the previous cluster %s", rc.Checkpoint.PreviousUID)
 	}
 	rc.healthConditions(c)
 }
@@ -164,16 +164,16 @@ func (rc *reconcileContext) reportedCondition(c status.Conditions) {
 	}
 	message := "the live keys were not compared"
 	if s := f.Scope; s != nil {
-		message = fmt.Sprintf("below %s %s, %d %s and %d %s", rc.Checkpoint.Prefix, vanishing(s.Vanish, "object"),
-			s.Appear, text.Form(s.Appear, "appears", "appear"), s.Change, text.Form(s.Change, "changes", "change"))
-	} else if f.Vanish != nil && f.Appear != nil {
-		message = fmt.Sprintf("%s and %d %s", vanishing(f.Vanish.Keys, "key"), f.Appear.Keys, text.Form(f.Appear.Keys, "appears", "appear"))
+		message = fmt.Sprintf("below %s %s, %d %s and %d %s", rc.Checkpoint.Prefix, vanishing(s.Deleted, "object"),
+			s.Created, text.Form(s.Created, "appears", "appear"), s.Updated, text.Form(s.Updated, "changes", "change"))
+	} else if f.Deleted != nil && f.Created != nil {
+		message = fmt.Sprintf("%s and %d %s", vanishing(f.Deleted.Keys, "key"), f.Created.Keys, text.Form(f.Created.Keys, "appears", "appear"))
 	}
 	switch {
-	case rc.Checkpoint.Unreported != "" && rc.State.Job.Reported:
-	case rc.Checkpoint.Unreported != "":
+	case rc.Checkpoint.ReportError != "" && rc.State.Job.Reported:
+	case rc.Checkpoint.ReportError != "":
 		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused, "%s; %s%s",
-			rc.Checkpoint.Unreported, message, f.Lost)
+			rc.Checkpoint.ReportError, message, f.Lost)
 	case rc.Report != nil:
 		reason, lost := backupsv1alpha1.ReasonReported, rc.Report.Annotations[backupsv1alpha1.AnnotationLost]
 		if len(f.Warnings) > 0 {
@@ -256,36 +256,36 @@ func (rc *reconcileContext) apiServersCondition(c status.Conditions) {
 		return
 	}
 	kind := backupsv1alpha1.ConditionConsumersRestarted
-	if rc.State.Checkpoint.KeepConsumers {
+	if rc.State.Checkpoint.SkipAPIServerRestart {
 		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined,
 			"spec.options.restartConsumers is false: restart the API servers that use this etcd manually")
 		return
 	}
-	if rc.Checkpoint.Consumers == nil {
+	if rc.Checkpoint.APIServerRestart == nil {
 		return
 	}
-	count := report.Count(rc.Checkpoint.Consumers)
+	count := report.SummarizeRestart(rc.Checkpoint.APIServerRestart)
 	if count.Empty() {
 		return
 	}
 	switch {
-	case count.Clean():
-		c.Set(kind, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted, "tenant API server Pods: %s", count.Mark())
+	case count.Succeeded():
+		c.Set(kind, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted, "tenant API server Pods: %s", count.Progress())
 	case count.Done() || !restartsAPIServers(rc.State):
 		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted, "tenant API server Pods: %s%s",
-			count.Mark(), firstProblems(count))
+			count.Progress(), firstProblems(count))
 	default:
-		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonRestartingConsumers, "tenant API server Pods: %s", count.Mark())
+		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonRestartingConsumers, "tenant API server Pods: %s", count.Progress())
 	}
 }
 
-func firstProblems(c report.Consumers) string {
+func firstProblems(c report.RestartSummary) string {
 	message := ""
 	if len(c.Failed.Names) > 0 {
 		message += "; " + c.Failed.Names[0]
 	}
-	if len(c.Trouble) > 0 {
-		message += "; " + c.Trouble[0]
+	if len(c.Errors) > 0 {
+		message += "; " + c.Errors[0]
 	}
 	return message
 }

@@ -43,7 +43,7 @@ var abortRules = []rule{
 		When: func(s state.Observed) bool { return !replaces(s) && !s.Bootstrapped() },
 		Then: asAbort(refuseNotRunning)},
 	{Name: "AbortForeignRelease",
-		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.Elsewhere != "" },
+		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.ForeignRelease != "" },
 		Then: asAbort(refuseForeignRelease)},
 	{Name: "AbortUnsafeRelease",
 		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.Unsafe != "" },
@@ -65,7 +65,9 @@ var abortRules = []rule{
 			"%s%s%s: %s", s.Timeout(), waitedNote(s), detail, unchangedNote(s))
 	}},
 	{Name: "ScratchBusy",
-		When: func(s state.Observed) bool { return s.Checkpoint.Unwritten && s.Checkpoint.Waited >= maxUnwrittenWait },
+		When: func(s state.Observed) bool {
+			return s.Checkpoint.RequireUnmodified && s.Checkpoint.Waited >= maxUnwrittenWait
+		},
 		Then: func(s state.Observed) decision {
 			return abortWith(backupsv1alpha1.ReasonWaitingForSlot,
 				"other restores used the controller's scratch space for %s while clients were stopped: "+

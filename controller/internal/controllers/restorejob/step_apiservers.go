@@ -66,7 +66,7 @@ var apiServerRules = []rule{
 var (
 	actionListAPIServers   = action{Name: "ListAPIServers", Do: (*reconcileContext).listAPIServers}
 	actionRecordAPIServers = action{Name: "RecordAPIServers", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.Consumers = rc.APIServers
+		rc.Checkpoint.APIServerRestart = rc.APIServers
 	})}
 	actionReportAPIServers = action{Name: "ReportAPIServers", Do: (*reconcileContext).reportAPIServers}
 	actionEvict            = action{Name: "Evict", Do: (*reconcileContext).evict}
@@ -75,13 +75,13 @@ var (
 // restartsAPIServers reports whether a restored or rolled back cluster is up, and its API servers are to be restarted. Each step has a
 // time limit, and none affects the result of the restore.
 func restartsAPIServers(s state.Observed) bool {
-	return state.Decided(s) && s.Checkpoint.Outcome.ClusterRecreated() && !s.Checkpoint.DryRun && !s.Checkpoint.KeepConsumers &&
+	return state.Decided(s) && s.Checkpoint.Outcome.ClusterRecreated() && !s.Checkpoint.DryRun && !s.Checkpoint.SkipAPIServerRestart &&
 		s.Ours() && s.Bootstrapped() && !s.Job.Deleting && !s.Namespace.Terminating
 }
 
 func (rc *reconcileContext) observeAPIServers(ctx context.Context) error {
 	cp := rc.Checkpoint
-	if cp == nil || cp.Consumers == nil || state.Terminal(rc.State) || !restartsAPIServers(rc.State) {
+	if cp == nil || cp.APIServerRestart == nil || state.Terminal(rc.State) || !restartsAPIServers(rc.State) {
 		return nil
 	}
 	f := &rc.State.APIServers
@@ -90,29 +90,29 @@ func (rc *reconcileContext) observeAPIServers(ctx context.Context) error {
 		pods, err := rc.finder().APIServers(ctx, namespace, controlPlane, "")
 		now := make([]kamaji.Pod, 0, len(pods))
 		for i := range pods {
-			now = append(now, kamaji.Pod{UID: pods[i].UID, Ready: kamaji.PodReady(&pods[i]), Going: !pods[i].DeletionTimestamp.IsZero()})
+			now = append(now, kamaji.Pod{UID: pods[i].UID, Ready: kamaji.PodReady(&pods[i]), Terminating: !pods[i].DeletionTimestamp.IsZero()})
 		}
 		return now, err
 	}
-	step := kamaji.Advance(cp.Consumers, listPods, rc.State.Now)
-	rc.APIServers = step.Consumers
+	step := kamaji.AdvanceRestart(cp.APIServerRestart, listPods, rc.State.Now)
+	rc.APIServers = step.Restart
 	f.Changed, f.Next, f.Waiting = step.Changed, step.Next, status.Brief(step.Waiting)
-	count := report.Count(cp.Consumers)
-	f.Reported = rc.Report == nil || count.Empty() || rc.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Mark()
+	count := report.SummarizeRestart(cp.APIServerRestart)
+	f.Reported = rc.Report == nil || count.Empty() || rc.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Progress()
 	return nil
 }
 
 // listAPIServers records the Pods to restart. It skips control planes that were started after the restore, as after a migration.
 func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
-	list := &kamaji.Consumers{StartedAt: metav1.NewTime(rc.State.Now)}
+	list := &kamaji.Restart{StartedAt: metav1.NewTime(rc.State.Now)}
 	_, controlPlanes, err := rc.finder().ControlPlanes(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
-		list.Trouble = append(list.Trouble, status.Brief(err.Error()))
+		list.Errors = append(list.Errors, status.Brief(err.Error()))
 	}
 	for i := range controlPlanes {
 		pods, err := rc.finder().APIServers(ctx, controlPlanes[i].Namespace, controlPlanes[i].Name, controlPlanes[i].UID)
-		if err != nil && len(list.Trouble) < maxListErrors {
-			list.Trouble = append(list.Trouble, status.Brief(fmt.Sprintf("%s/%s: %v",
+		if err != nil && len(list.Errors) < maxListErrors {
+			list.Errors = append(list.Errors, status.Brief(fmt.Sprintf("%s/%s: %v",
 				controlPlanes[i].Namespace, controlPlanes[i].Name, err)))
 		}
 		// A Pod that has ended has no cache to lose, and evicting it starts no replacement.
@@ -125,15 +125,15 @@ func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
 		}
 		for j := range pods {
 			if len(list.Pods) == maxAPIServerPods {
-				list.LeftOut++
+				list.Omitted++
 				continue
 			}
-			list.Pods = append(list.Pods, kamaji.ConsumerPod{
+			list.Pods = append(list.Pods, kamaji.APIServerPod{
 				Namespace: pods[j].Namespace, ControlPlane: controlPlanes[i].Name, Name: pods[j].Name, UID: pods[j].UID,
 			})
 		}
 	}
-	rc.Checkpoint.Consumers = list
+	rc.Checkpoint.APIServerRestart = list
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -148,11 +148,11 @@ func (rc *reconcileContext) predatesRestore(pod corev1.Pod) bool {
 // evict evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal by a PodDisruptionBudget is retried later.
 // Success is not recorded here: the next reconcile sees the Pod terminating or gone.
 func (rc *reconcileContext) evict(ctx context.Context) error {
-	i := kamaji.NextConsumer(rc.Checkpoint.Consumers)
+	i := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
 	if i < 0 {
 		return nil
 	}
-	p := &rc.Checkpoint.Consumers.Pods[i]
+	p := &rc.Checkpoint.APIServerRestart.Pods[i]
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}}
 	uid := p.UID
 	err := rc.Client.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{
@@ -171,10 +171,10 @@ func (rc *reconcileContext) evict(ctx context.Context) error {
 }
 
 func (rc *reconcileContext) reportAPIServers(ctx context.Context) error {
-	count := report.Count(rc.Checkpoint.Consumers)
-	err := rc.updateReport(ctx, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Mark()},
-		func(r *report.Report) { r.Consumers = &count })
-	if err != nil || rc.Checkpoint.Unreported == "" {
+	count := report.SummarizeRestart(rc.Checkpoint.APIServerRestart)
+	err := rc.updateReport(ctx, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Progress()},
+		func(r *report.Report) { r.APIServerRestart = &count })
+	if err != nil || rc.Checkpoint.ReportError == "" {
 		return err
 	}
 	return rc.saveCheckpoint(ctx)

@@ -95,10 +95,10 @@ var earlyExitRules = []rule{
 
 var (
 	actionDeleteStaged = action{Name: "DeleteStaged", Do: func(rc *reconcileContext, ctx context.Context) error {
-		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Prepared)
+		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Staged)
 	}}
 	actionDeleteStagedSafety = action{Name: "DeleteStagedSafety", Do: func(rc *reconcileContext, ctx context.Context) error {
-		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Safety.Prepared)
+		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Safety.Staged)
 	}}
 	actionCancelSafety     = action{Name: "CancelSafety", Do: (*reconcileContext).cancelSafety}
 	actionDeleteSuperseded = action{Name: "DeleteSuperseded", Do: (*reconcileContext).deleteSupersededCheckpoint}
@@ -116,19 +116,19 @@ func decideRemoveFinalizer(state.Observed) decision {
 
 // bootstrapsFrom reports whether a cluster without a cluster ID refers to a staged snapshot, which its first member may still need.
 func bootstrapsFrom(s state.Observed, key string) bool {
-	return s.Cluster != nil && s.Cluster.ClusterID == "" && s.Cluster.StartsFrom == key
+	return s.Cluster != nil && s.Cluster.ClusterID == "" && s.Cluster.SourceKey == key
 }
 
 // deleteStaged deletes a staged snapshot. It tries only once, so that the job can end; the periodic sweep retries.
-func (rc *reconcileContext) deleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.Prepared) error {
-	if err := rc.Copies().Remove(ctx, cp, staged.Key); err != nil {
+func (rc *reconcileContext) deleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
+	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
 		staged.FailedAt = new(metav1.NewTime(rc.Now()))
 		log.FromContext(ctx).Error(err, "cannot delete a staged snapshot", "bucket", cp.Source.Bucket, "key", staged.Key)
-		rc.warn(backupsv1alpha1.ReasonPreparedObjectLeft, "%s", staging.LeftNote(cp, staged, err))
+		rc.warn(backupsv1alpha1.ReasonPreparedObjectLeft, "%s", staging.LeftoverMessage(cp, staged, err))
 	} else {
 		staged.Discarded = true
 	}
-	return rc.Records.Save(ctx, cp)
+	return rc.Checkpoints.Save(ctx, cp)
 }
 
 func (rc *reconcileContext) cancelSafety(ctx context.Context) error {
@@ -139,20 +139,20 @@ func (rc *reconcileContext) cancelSafety(ctx context.Context) error {
 
 // deleteCheckpoint deletes a checkpoint, or leaves it to the sweep if staged snapshots remain.
 func (rc *reconcileContext) deleteCheckpoint(ctx context.Context, cp *checkpoint.Checkpoint) error {
-	if len(cp.Copies()) == 0 {
-		return rc.Records.Delete(ctx, checkpoint.Name(cp.Job.UID))
+	if len(cp.StagedSnapshots()) == 0 {
+		return rc.Checkpoints.Delete(ctx, checkpoint.Name(cp.Job.UID))
 	}
-	cp.CopiesOnly = true
-	return rc.Records.Save(ctx, cp)
+	cp.CleanupOnly = true
+	return rc.Checkpoints.Save(ctx, cp)
 }
 
 // deleteSupersededCheckpoint deletes the checkpoint that an earlier restore kept, and its staged snapshots.
 func (rc *reconcileContext) deleteSupersededCheckpoint(ctx context.Context) error {
-	older, err := rc.Records.Get(ctx, types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name(""))))
+	older, err := rc.Checkpoints.Get(ctx, types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name(""))))
 	if older == nil || err != nil {
 		return err
 	}
-	for _, staged := range older.Copies() {
+	for _, staged := range older.StagedSnapshots() {
 		if err := rc.deleteStaged(ctx, older, staged); err != nil {
 			return err
 		}

@@ -63,7 +63,9 @@ var deleteRules = []rule{
 		When: func(s state.Observed) bool { return !s.Lock.Fenced || (!s.Lock.Mine && s.Lock.Ahead == "") },
 		Then: decideFence},
 	{Name: "SuspendAgain",
-		When: func(s state.Observed) bool { return s.Release != nil && s.Release.Elsewhere == "" && !releaseHeld(s) },
+		When: func(s state.Observed) bool {
+			return s.Release != nil && s.Release.ForeignRelease == "" && !releaseHeld(s)
+		},
 		Then: decideSuspend},
 	{Name: "ShowRollback",
 		When: func(s state.Observed) bool { return s.RollingBack() && !s.Job.RollbackShown },
@@ -152,10 +154,10 @@ func (rc *reconcileContext) beginDelete(ctx context.Context) error {
 	if err := rc.confirmStaged(ctx); err != nil {
 		return err
 	}
-	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
 	}
-	rc.Checkpoint.Intend(checkpoint.StepDelete, rc.Now())
+	rc.Checkpoint.SetIntent(checkpoint.StepDelete, rc.Now())
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -217,7 +219,7 @@ const compareTimeout = 3 * time.Minute
 
 // requireUnwritten refuses the deletion if the option unwritten is set and etcd was modified after the backup. Later writes are lost.
 func (rc *reconcileContext) requireUnwritten(ctx context.Context) error {
-	if !rc.Checkpoint.Unwritten || rc.State.RollingBack() {
+	if !rc.Checkpoint.RequireUnmodified || rc.State.RollingBack() {
 		return nil
 	}
 	hosts, err := rc.members().MemberHosts(ctx, rc.Cluster)
@@ -248,14 +250,14 @@ func (rc *reconcileContext) requireUnwritten(ctx context.Context) error {
 }
 
 func (rc *reconcileContext) writtenSince(ctx context.Context, member etcd.Target) (int64, error) {
-	changes, err := rc.Dialer.DialChanges(member)
+	changes, err := rc.Dialer.DialHistory(member)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = changes.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	return changes.WrittenSince(ctx, etcd.Baseline{Revision: rc.Checkpoint.Proof.Revision, UnleasedKeys: rc.Checkpoint.Proof.UnleasedKeys})
+	return changes.WrittenSince(ctx, etcd.Baseline{Revision: rc.Checkpoint.Verified.Revision, UnleasedKeys: rc.Checkpoint.Verified.UnleasedKeys})
 }
 
 // observeLeftovers lists the remaining objects of the previous cluster, between its deletion and the recreation.

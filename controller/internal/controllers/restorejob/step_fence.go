@@ -75,7 +75,7 @@ func fenceUnneeded(s state.Observed) bool {
 // setFence also takes the lock if it is free.
 func (rc *reconcileContext) setFence(ctx context.Context) error {
 	if rc.State.Lock.Ahead == "" {
-		rc.Lock.Take(lock.RestoreClaim(rc.Job))
+		rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
 	}
 	f := rc.desiredFence(nil)
 	rc.Lock.Fence = &f
@@ -89,7 +89,7 @@ func (rc *reconcileContext) removeFence(ctx context.Context) error {
 
 // desiredFence returns the fence that admits only the snapshot that this restore's cluster starts from.
 func (rc *reconcileContext) desiredFence(old *lock.Fence) lock.Fence {
-	start := rc.Checkpoint.Start()
+	start := rc.Checkpoint.BootstrapSource()
 	f := lock.Fence{Job: rc.Job.Name, Source: fencedSource(start, start.Key)}
 	switch {
 	case rc.Checkpoint.Release != nil:
@@ -139,7 +139,7 @@ func (rc *reconcileContext) probeFence(ctx context.Context) (bool, error) {
 }
 
 func refusedByFence(err error) bool {
-	return cozystack.RefusedBy(err, fencePolicy)
+	return cozystack.DeniedByPolicy(err, fencePolicy)
 }
 
 // requireFence probes the fence just before the deletion, since the policy may have been removed while no controller was running.

@@ -20,7 +20,7 @@ var finalizeClusterRules = []rule{
 			return do(actionResetProgressDeadline, backupsv1alpha1.ReasonResuming, "resetting spec.progressDeadlineSeconds")
 		}},
 	{Name: "ResetFieldOwnersAgain",
-		When: func(s state.Observed) bool { return s.Ours() && !s.Cluster.Deleting && !s.Cluster.Owned },
+		When: func(s state.Observed) bool { return s.Ours() && !s.Cluster.Deleting && !s.Cluster.FieldsOwned },
 		Then: decideResetFieldOwners},
 	{Name: "RecordHistory", When: needsHistory, Then: func(state.Observed) decision {
 		return do(actionRecordHistory, backupsv1alpha1.ReasonResuming, "adding the restore to the EtcdCluster's history")
@@ -55,7 +55,7 @@ var (
 	actionResetProgressDeadline = action{Name: "ResetProgressDeadline", Refresh: true, Do: (*reconcileContext).resetProgressDeadline}
 	actionRecordHistory         = action{Name: "RecordHistory", Refresh: true, Do: (*reconcileContext).recordHistory}
 	actionKeepCheckpoint        = action{Name: "KeepCheckpoint", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.Outcome.Keep = true
+		rc.Checkpoint.Outcome.KeepCheckpoint = true
 	})}
 )
 
@@ -71,7 +71,7 @@ func recordOutcome(o state.Outcome) decision {
 func (rc *reconcileContext) saveOutcome(ctx context.Context, o state.Outcome) error {
 	rc.Background.Stop(rc.Job.UID)
 	rc.Checkpoint.Outcome = &checkpoint.Outcome{
-		Succeeded: o.Succeeded, Reason: o.Reason, Message: o.Message, Resume: o.Resume, Keep: o.Keep, At: metav1.NewTime(rc.Now()),
+		Succeeded: o.Succeeded, Reason: o.Reason, Message: o.Message, Resume: o.Resume, KeepCheckpoint: o.Keep, At: metav1.NewTime(rc.Now()),
 	}
 	return rc.saveCheckpoint(ctx)
 }
@@ -91,12 +91,12 @@ func (rc *reconcileContext) resetProgressDeadline(ctx context.Context) error {
 // needsHistory reports whether a restore has succeeded and is not in its cluster's history yet.
 func needsHistory(s state.Observed) bool {
 	return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun &&
-		(s.Ours() || (s.Checkpoint.Live() && s.Cluster != nil)) && !s.Cluster.Deleting && !s.Cluster.Remembers
+		(s.Ours() || (s.Checkpoint.Live() && s.Cluster != nil)) && !s.Cluster.Deleting && !s.Cluster.RestoreListed
 }
 
 func (rc *reconcileContext) recordHistory(ctx context.Context) error {
 	after := rc.Cluster.DeepCopy()
-	if err := clusterspec.Note(after, rc.Checkpoint); err != nil {
+	if err := clusterspec.AddToHistory(after, rc.Checkpoint); err != nil {
 		return err
 	}
 	return rc.patchCluster(ctx, after, "add the restore to the EtcdCluster's history")

@@ -28,7 +28,7 @@ var recreateRules = []rule{
 			return do(actionRecreate, backupsv1alpha1.ReasonRecreating, "recreating the EtcdCluster from the snapshot")
 		}},
 	{Name: "ResetFieldOwners",
-		When: func(s state.Observed) bool { return !s.Cluster.Owned },
+		When: func(s state.Observed) bool { return !s.Cluster.FieldsOwned },
 		Then: decideResetFieldOwners},
 }
 
@@ -128,7 +128,7 @@ func classifyCreateError(err error, what string) error {
 // resetFieldOwners gives each field of the EtcdCluster back to its previous field manager.
 func (rc *reconcileContext) resetFieldOwners(ctx context.Context) error {
 	after := rc.Cluster.DeepCopy()
-	after.SetManagedFields(clusterspec.WantedFields(rc.Cluster, rc.Checkpoint))
+	after.SetManagedFields(clusterspec.DesiredManagedFields(rc.Cluster, rc.Checkpoint))
 	return rc.patchCluster(ctx, after, "restore the field managers of the EtcdCluster")
 }
 
@@ -140,7 +140,7 @@ func hasStaleNoSpaceAlarm(s state.Observed) bool {
 	}
 	for _, m := range s.Members {
 		e := m.Etcd
-		if e.Asked && e.Error == "" && (e.ClusterID != s.Cluster.ClusterID || e.Revision < s.Checkpoint.Revision ||
+		if e.Queried && e.Error == "" && (e.ClusterID != s.Cluster.ClusterID || e.Revision < s.Checkpoint.Revision ||
 			e.DBSize >= s.Cluster.QuotaBytes) {
 			return false
 		}
@@ -170,10 +170,10 @@ func nextToDefragment(s state.Observed) string {
 	next, leader := "", ""
 	for _, m := range s.Members {
 		switch e := m.Etcd; {
-		case !e.Asked || e.Error != "" || !e.Compacted || e.ClusterID != s.Cluster.ClusterID || e.Revision < s.Checkpoint.Revision:
+		case !e.Queried || e.Error != "" || !e.Compacted || e.ClusterID != s.Cluster.ClusterID || e.Revision < s.Checkpoint.Revision:
 			return ""
 		case m.Defragmented || !s.NearQuota(m):
-		case e.Leads:
+		case e.IsLeader:
 			leader = m.Name
 		case next == "":
 			next = m.Name
@@ -192,8 +192,8 @@ func (rc *reconcileContext) defragment(ctx context.Context) error {
 	member := rc.State.Members[slices.IndexFunc(rc.State.Members, func(m observed.Member) bool { return m.Name == name })]
 	config, err := rc.TLS(ctx, rc.Cluster)
 	if err == nil {
-		err = rc.members().Maintain(ctx, members.MemberTarget(member.Host, config),
-			func(ctx context.Context, u etcd.Upkeep) error { return u.Defragment(ctx) })
+		err = rc.members().WithBackend(ctx, members.MemberTarget(member.Host, config),
+			func(ctx context.Context, u etcd.Backend) error { return u.Defragment(ctx) })
 	}
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("defragment member %s: %w", name, err)

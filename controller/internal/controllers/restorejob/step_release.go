@@ -27,7 +27,7 @@ var suspendRules = []rule{
 	{Name: "WaitIdle",
 		When: func(s state.Observed) bool { return s.Release != nil && s.Release.Busy },
 		Then: func(s state.Observed) decision {
-			return decide.Wait(flux.NoticeTime, backupsv1alpha1.ReasonSuspending,
+			return decide.Wait(flux.SuspendGracePeriod, backupsv1alpha1.ReasonSuspending,
 				"HelmRelease %q is suspended, but helm-controller has not noticed yet, and may still be upgrading", s.Release.Name)
 		}},
 }
@@ -41,7 +41,7 @@ var resumeRules = []rule{
 				"HelmRelease %q is being deleted: resuming it so that Flux can uninstall it", s.Release.Name)
 		}},
 	{Name: "AwaitUninstall",
-		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Now.Before(s.Release.UninstallBy()) },
+		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Now.Before(s.Release.UninstallDeadline()) },
 		Then: func(s state.Observed) decision {
 			return decide.Wait(recheckUninstall, backupsv1alpha1.ReasonUninstalling,
 				"HelmRelease %q is being deleted: waiting until Flux has uninstalled Helm release %s", s.Release.Name, s.Release.Helm)
@@ -55,13 +55,13 @@ var resumeRules = []rule{
 			}
 			d := persist(actionUninstallLeft, backupsv1alpha1.ReasonUninstallLeft, "Flux did not uninstall Helm release %s within %s: "+
 				"its objects%s and Helm records are left; remove them with helm uninstall",
-				s.Release.Helm, s.Release.UninstallTime, left)
-			d.Action.Do = updateCheckpoint(func(rc *reconcileContext) { rc.Checkpoint.Left = d.Message })
+				s.Release.Helm, s.Release.UninstallTimeout, left)
+			d.Action.Do = updateCheckpoint(func(rc *reconcileContext) { rc.Checkpoint.UninstallLeftovers = d.Message })
 			return d
 		}},
 	{Name: "Resume",
 		When: func(s state.Observed) bool {
-			return s.Release != nil && mayResume(s) && (s.Release.Finalizer || s.Release.Marked)
+			return s.Release != nil && mayResume(s) && (s.Release.Finalizer || s.Release.SuspendedByJob)
 		},
 		Then: decideResume},
 	{Name: "LeaveSuspended",
@@ -94,7 +94,7 @@ func decideLeaveSuspended(s state.Observed) decision {
 
 // releaseHeld reports whether the release is suspended, by this job or earlier by a user, and has our finalizer.
 func releaseHeld(s state.Observed) bool {
-	return s.Release.Suspended && s.Release.Finalizer && (s.Release.Marked || s.Checkpoint.WasSuspended)
+	return s.Release.Suspended && s.Release.Finalizer && (s.Release.SuspendedByJob || s.Checkpoint.WasSuspended)
 }
 
 // mayResume reports whether the release can be resumed. Without a bootstrapped cluster it would create an empty one, unless it is being
@@ -109,7 +109,7 @@ func awaitsUninstall(s state.Observed) bool {
 	if !state.Decided(s) || s.Release == nil || !s.Release.Deleting || !s.Release.Finalizer || s.Release.Helm == "" || !mayResume(s) {
 		return false
 	}
-	return s.Release.Marked || !s.Release.Suspended
+	return s.Release.SuspendedByJob || !s.Release.Suspended
 }
 
 // beginSuspend records the previous value of spec.suspend. A suspension left by an earlier restore does not count.
@@ -118,11 +118,11 @@ func (rc *reconcileContext) beginSuspend(ctx context.Context) error {
 		return err
 	}
 	prior := priorSuspend(rc.Release.Object)
-	if flux.LeftSuspended(rc.Release.Object) {
+	if flux.SuspendedByRestore(rc.Release.Object) {
 		prior = nil
 	}
 	rc.Checkpoint.Release = &checkpoint.Release{Name: rc.Release.Typed.Name, UID: rc.Release.Typed.UID, Suspend: prior}
-	rc.Checkpoint.Intend(checkpoint.StepSuspend, rc.Now())
+	rc.Checkpoint.SetIntent(checkpoint.StepSuspend, rc.Now())
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -141,19 +141,19 @@ func (rc *reconcileContext) suspendRelease(ctx context.Context) error {
 	if rc.State.Checkpoint.WasSuspended {
 		by = ""
 	}
-	return rc.patchRelease(ctx, flux.Suspension(rc.Release.Object.GetFinalizers(), by, rc.State.Release.Suspended), "suspend")
+	return rc.patchRelease(ctx, flux.SuspendPatch(rc.Release.Object.GetFinalizers(), by, rc.State.Release.Suspended), "suspend")
 }
 
 // resumeRelease removes our finalizer and, if this job suspended the release, sets spec.suspend back to its recorded value.
 func (rc *reconcileContext) resumeRelease(ctx context.Context) error {
-	metadata := map[string]any{"finalizers": flux.OthersFinalizers(rc.Release.Object)}
+	metadata := map[string]any{"finalizers": flux.ForeignFinalizers(rc.Release.Object)}
 	patch := map[string]any{"metadata": metadata}
-	if rc.State.Release.Marked {
+	if rc.State.Release.SuspendedByJob {
 		metadata["annotations"] = map[string]any{backupsv1alpha1.AnnotationSuspendedBy: nil}
 		patch["spec"] = map[string]any{"suspend": rc.priorSuspension()}
 	}
-	if rc.Checkpoint != nil && rc.Checkpoint.Left != "" && rc.State.Release.Deleting {
-		rc.warn(backupsv1alpha1.ReasonUninstallLeft, "%s", status.Brief(rc.Checkpoint.Left))
+	if rc.Checkpoint != nil && rc.Checkpoint.UninstallLeftovers != "" && rc.State.Release.Deleting {
+		rc.warn(backupsv1alpha1.ReasonUninstallLeft, "%s", status.Brief(rc.Checkpoint.UninstallLeftovers))
 	}
 	return rc.patchRelease(ctx, patch, "resume")
 }
@@ -169,8 +169,8 @@ func (rc *reconcileContext) priorSuspension() any {
 // leaveSuspended removes our finalizer from a release that must not run. The annotation stays for the next restore, and the finalizer of
 // the ReleaseUninstaller is added.
 func (rc *reconcileContext) leaveSuspended(ctx context.Context) error {
-	finalizers := flux.OthersFinalizers(rc.Release.Object)
-	if rc.State.Release.Suspended && rc.State.Release.Marked && !rc.State.Release.Deleting { // a deleted object accepts no new finalizer
+	finalizers := flux.ForeignFinalizers(rc.Release.Object)
+	if rc.State.Release.Suspended && rc.State.Release.SuspendedByJob && !rc.State.Release.Deleting { // a deleted object accepts no new finalizer
 		finalizers = append(finalizers, backupsv1alpha1.UninstallFinalizer)
 	}
 	if err := rc.patchRelease(ctx, map[string]any{"metadata": map[string]any{"finalizers": finalizers}},
@@ -190,7 +190,7 @@ func (rc *reconcileContext) resumeForUninstall(ctx context.Context) error {
 		backupsv1alpha1.AnnotationSuspendedBy: nil, backupsv1alpha1.AnnotationUninstallSince: rc.Now().UTC().Format(time.RFC3339),
 	}
 	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
-	if rc.State.Release.Marked {
+	if rc.State.Release.SuspendedByJob {
 		patch["spec"] = map[string]any{"suspend": rc.priorSuspension()}
 	}
 	return rc.patchRelease(ctx, patch, "resume")

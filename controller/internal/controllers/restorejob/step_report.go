@@ -54,13 +54,13 @@ func (rc *reconcileContext) observeReport(ctx context.Context) error {
 	if cp == nil || cp.Findings == nil || state.Terminal(rc.State) {
 		return nil
 	}
-	rc.State.Reported = cp.Unreported != ""
+	rc.State.Reported = cp.ReportError != ""
 	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && !restartsAPIServers(rc.State)) {
 		return nil
 	}
 	cm := &metav1.PartialObjectMetadata{}
 	cm.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	err := rc.Reader.Get(ctx, rc.key(report.ReportName(rc.Job.Name)), cm)
+	err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (rc *reconcileContext) writeReport(ctx context.Context) error {
 	}
 	cm := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: rc.Job.Namespace, Name: report.ReportName(rc.Job.Name),
+			Namespace: rc.Job.Namespace, Name: report.ConfigMapName(rc.Job.Name),
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rc.Job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))},
 		},
 		Data: data,
@@ -120,7 +120,7 @@ func (rc *reconcileContext) handleRefusedReport(ctx context.Context, out report.
 		return fault.Terminalf(backupsv1alpha1.ReasonReportRefused, "%w", err)
 	}
 	rc.warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
-	rc.Checkpoint.Unreported, rc.Checkpoint.Findings.Lost = status.Brief(err.Error()), lostText(out.ControlPlanes)
+	rc.Checkpoint.ReportError, rc.Checkpoint.Findings.Lost = status.Brief(err.Error()), lostText(out.ControlPlanes)
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -140,40 +140,40 @@ func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, err
 		FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name, Application: cp.Application,
 		Backup: rc.Job.Spec.BackupRef.Name, DryRun: cp.DryRun, WrittenAt: metav1.NewTime(rc.State.Now),
 		Snapshot: report.Snapshot{
-			TakenAt: cp.TakenAt, EtcdVersion: cp.EtcdVersion, Revision: cp.Proof.Revision, Keys: cp.Proof.Keys, Bytes: f.DatabaseBytes,
-			ObjectBytes: cp.Proof.SizeBytes,
+			TakenAt: cp.TakenAt, EtcdVersion: cp.EtcdVersion, Revision: cp.Verified.Revision, Keys: cp.Verified.Keys, Bytes: f.DatabaseBytes,
+			ObjectBytes: cp.Verified.SizeBytes,
 		},
 		Live: report.Live{
 			Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError, OtherCluster: cp.Origin.OtherCluster,
 		},
-		Vanish: f.Vanish, Appear: f.Appear, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: f.Warnings,
+		Deleted: f.Deleted, Created: f.Created, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: f.Warnings,
 		Nodes: report.Nodes{Removed: report.Names(f.RemovedNodes), Returning: report.Names(f.ReturningNodes)},
 	}
 	if out.Snapshot.EtcdVersion == "" {
-		out.Snapshot.EtcdVersion = cp.Proof.Minor
+		out.Snapshot.EtcdVersion = cp.Verified.Minor
 	}
 	if f.LiveRevision > 0 && !cp.Origin.OtherCluster {
-		distance := f.LiveRevision - cp.Proof.Revision
+		distance := f.LiveRevision - cp.Verified.Revision
 		out.RevisionDistance = &distance
 	}
 	t, err := fitTarget(cp, nil)
 	if err != nil {
 		return out, err
 	}
-	out.Fit = report.Fit{
-		Fits: rc.State.Refusal == nil, InUseBytes: cp.Proof.InUseBytes, QuotaBytes: t.QuotaBytes, VolumeBytes: t.VolumeBytes,
-		SnapshotVersion: out.Snapshot.EtcdVersion, ClusterVersion: t.Version, SnapshotAuth: cp.Proof.AuthEnabled,
+	out.Compatibility = report.Compatibility{
+		Compatible: rc.State.Refusal == nil, InUseBytes: cp.Verified.InUseBytes, QuotaBytes: t.QuotaBytes, VolumeBytes: t.VolumeBytes,
+		SnapshotVersion: out.Snapshot.EtcdVersion, ClusterVersion: t.Version, SnapshotAuth: cp.Verified.AuthEnabled,
 		ClusterAuth: t.AuthEnabled,
 	}
 	if p := rc.State.Refusal; p != nil {
-		out.Fit.Reason, out.Fit.Message = p.Reason, p.Message
+		out.Compatibility.Reason, out.Compatibility.Message = p.Reason, p.Message
 	}
 	if cp.Live() {
 		out.Scope = report.ScopeOf(cp)
 		return out, nil
 	}
 	past, err := rc.pastRestores(ctx)
-	out.Downtime = report.Measure(past)
+	out.Downtime = report.SummarizeDowntime(past)
 	return out, err
 }
 
@@ -187,12 +187,12 @@ func (rc *reconcileContext) reportControlPlanes(ctx context.Context) report.Cont
 }
 
 // pastRestores returns the downtimes of the application's successful restores, from the times of their conditions.
-func (rc *reconcileContext) pastRestores(ctx context.Context) ([]report.Past, error) {
+func (rc *reconcileContext) pastRestores(ctx context.Context) ([]report.PastRestore, error) {
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	var past []report.Past
+	var past []report.PastRestore
 	for i := range jobs.Items {
 		job := &jobs.Items[i]
 		gone := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted)
@@ -206,7 +206,7 @@ func (rc *reconcileContext) pastRestores(ctx context.Context) ([]report.Past, er
 			return nil, err
 		}
 		if same {
-			past = append(past, report.Past{
+			past = append(past, report.PastRestore{
 				EndedAt: serving.LastTransitionTime.Time, Downtime: serving.LastTransitionTime.Sub(gone.LastTransitionTime.Time),
 			})
 		}
@@ -228,7 +228,7 @@ func (rc *reconcileContext) restoredApplication(ctx context.Context, job *backup
 // which the caller saves.
 func (rc *reconcileContext) updateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
 	cm := &corev1.ConfigMap{}
-	err := rc.Reader.Get(ctx, rc.key(report.ReportName(rc.Job.Name)), cm)
+	err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm)
 	if owner := metav1.GetControllerOf(cm); err != nil || owner == nil || owner.UID != rc.Job.UID {
 		return client.IgnoreNotFound(err)
 	}
@@ -261,6 +261,6 @@ func (rc *reconcileContext) updateReport(ctx context.Context, annotations map[st
 	if !isPermanent(err) && !rc.State.Expired() {
 		return err
 	}
-	rc.Checkpoint.Unreported = status.Brief(err.Error())
+	rc.Checkpoint.ReportError = status.Brief(err.Error())
 	return nil
 }

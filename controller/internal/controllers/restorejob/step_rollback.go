@@ -61,7 +61,7 @@ func (rc *reconcileContext) beginRollback(ctx context.Context) error {
 		At: at, FailedUID: rc.Cluster.GetUID(), FailedClusterID: rc.State.Cluster.ClusterID, Cause: status.Brief(clusterFailure(rc.State)),
 	}
 	rc.Checkpoint.GraceUntil = nil
-	rc.Checkpoint.Intend(checkpoint.StepRollback, at.Time)
+	rc.Checkpoint.SetIntent(checkpoint.StepRollback, at.Time)
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -95,7 +95,7 @@ func dataDefinitelyWrong(s state.Observed) bool {
 	behind, miscounted := 0, false
 	for _, m := range s.Members {
 		e := m.Etcd
-		if !e.Asked || e.Error != "" || e.Learner || e.ClusterID != s.Cluster.ClusterID || e.ClusterID == s.Checkpoint.OldClusterID {
+		if !e.Queried || e.Error != "" || e.Learner || e.ClusterID != s.Cluster.ClusterID || e.ClusterID == s.Checkpoint.OldClusterID {
 			return false
 		}
 		if e.Revision < s.Checkpoint.Revision {

@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/prepare"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -93,7 +93,7 @@ var safetyRules = []rule{
 var finalSafetyRules = []rule{
 	{Name: "PlanFinalSafety",
 		When: func(s state.Observed) bool {
-			return s.Checkpoint.Pauses() && !s.Safety.Off && !s.Live.FinalSafety && !s.Checkpoint.WriteIntended
+			return s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety && !s.Checkpoint.WriteIntended
 		},
 		Then: func(s state.Observed) decision {
 			return persist(actionPlanFinalSafety, backupsv1alpha1.ReasonSnapshotRunning,
@@ -151,18 +151,18 @@ func (rc *reconcileContext) skipSafety(ctx context.Context) error {
 	if err := rc.awaitIntactMembers(ctx); err != nil {
 		return err
 	}
-	rc.Checkpoint.Safety = &checkpoint.Safety{ClusterUID: rc.liveUID(), Skipped: safetySkipReason(rc.State)}
+	rc.Checkpoint.Safety = &checkpoint.SafetySnapshot{ClusterUID: rc.liveUID(), Skipped: safetySkipReason(rc.State)}
 	return rc.saveCheckpoint(ctx)
 }
 
 // databaseFull reports whether a quorum answers, each member with only the alarm NOSPACE. Such members are not ready, but have all data.
 func (rc *reconcileContext) databaseFull(ctx context.Context) (bool, error) {
 	answers, quorum, err := rc.liveAnswers(ctx)
-	onlyNoSpace := func(a observed.Answer) bool {
+	onlyNoSpace := func(a observed.MemberStatus) bool {
 		return len(a.Alarms) > 0 && !slices.ContainsFunc(a.Alarms,
 			func(alarm string) bool { return !strings.Contains(alarm, state.NoSpace) })
 	}
-	return quorum && !slices.ContainsFunc(answers, func(a observed.Answer) bool { return !onlyNoSpace(a) }), err
+	return quorum && !slices.ContainsFunc(answers, func(a observed.MemberStatus) bool { return !onlyNoSpace(a) }), err
 }
 
 // restartGrace is how long a restore waits for members whose Pods have ended, or were just recreated.
@@ -226,21 +226,21 @@ func (rc *reconcileContext) planSafety(ctx context.Context) error {
 			return err
 		}
 	}
-	return rc.planSafetySnapshot(ctx, &checkpoint.Safety{Snapshot: backupstrategy.SnapshotName(rc.Job)})
+	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(rc.Job)})
 }
 
 func (rc *reconcileContext) planFinalSafety(ctx context.Context) error {
 	rc.setStoppedAt()
-	renewed := rc.Checkpoint.Safety.Renewed + 1
-	return rc.planSafetySnapshot(ctx, &checkpoint.Safety{Final: true, Renewed: renewed, Snapshot: renewedName(rc.Job, renewed)})
+	renewed := rc.Checkpoint.Safety.Retakes + 1
+	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Final: true, Retakes: renewed, Snapshot: renewedName(rc.Job, renewed)})
 }
 
 // renewSafety plans another safety snapshot. The previous Backup stays; its staged copy is replaced.
 func (rc *reconcileContext) renewSafety(ctx context.Context) error {
 	before := rc.Checkpoint.Safety
-	return rc.planSafetySnapshot(ctx, &checkpoint.Safety{
-		Renewed: before.Renewed + 1, Snapshot: renewedName(rc.Job, before.Renewed+1),
-		Prepared: &verifier.Prepared{Key: before.Prepared.Key},
+	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
+		Retakes: before.Retakes + 1, Snapshot: renewedName(rc.Job, before.Retakes+1),
+		Staged: &verifier.StagedSnapshot{Key: before.Staged.Key},
 	})
 }
 
@@ -252,12 +252,12 @@ func renewedName(job metav1.Object, renewed int) string {
 
 // planSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The Backup gets the job's name, or the
 // snapshot's if that is taken.
-func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoint.Safety) error {
+func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoint.SafetySnapshot) error {
 	s.ClusterUID, s.Backup = rc.liveUID(), rc.Job.Name
 	taken := &metav1.PartialObjectMetadata{}
 	taken.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	switch err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), taken); {
-	case err == nil, rc.Checkpoint.Pauses() && !s.Final: // the job's name is for the snapshot that has every write
+	case err == nil, rc.Checkpoint.ScalesDown() && !s.Final: // the job's name is for the snapshot that has every write
 		s.Backup = s.Snapshot
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read Backup %q: %w", rc.Job.Name, err)
@@ -267,7 +267,7 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 	}
 	s.Source = rc.Checkpoint.Source
 	s.Source.SizeBytes, s.Source.Checksum = 0, ""
-	s.Source.Key = prepare.DestinationBeside(rc.Checkpoint.Source).ObjectKey(s.Snapshot)
+	s.Source.Key = safetysnapshot.DestinationBeside(rc.Checkpoint.Source).ObjectKey(s.Snapshot)
 	if err := rc.checkCanStore(ctx, rc.Job.Namespace, s.Source); err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (rc *reconcileContext) checkSnapshotNameFree(ctx context.Context, name stri
 func (rc *reconcileContext) checkCanStore(ctx context.Context, namespace string, target location.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
-	err := rc.Artifacts.Confirm(ctx, namespace, target, verifier.Prepared{Key: target.Key})
+	err := rc.Artifacts.CheckExists(ctx, namespace, target, verifier.StagedSnapshot{Key: target.Key})
 	if !errors.Is(err, store.ErrForbidden) {
 		return nil
 	}
@@ -310,7 +310,7 @@ func (rc *reconcileContext) requestSafety(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := prepare.SafetySnapshot(rc.Job, rc.Checkpoint, facts)
+	snapshot, err := safetysnapshot.NewSnapshot(rc.Job, rc.Checkpoint, facts)
 	if err != nil {
 		return err
 	}
@@ -318,11 +318,11 @@ func (rc *reconcileContext) requestSafety(ctx context.Context) error {
 }
 
 func (rc *reconcileContext) storeSafety(ctx context.Context) error {
-	request, err := prepare.SafetyBackup(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
+	request, err := safetysnapshot.NewBackupRequest(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
 	if err != nil {
 		return err
 	}
-	return rc.snapshots().Keep(ctx, request)
+	return rc.snapshots().CreateBackup(ctx, request)
 }
 
 const safetyAdvice = "remove the cause, or set spec.options.safetySnapshot to false, and create a new RestoreJob"

@@ -54,7 +54,7 @@ func (rc *reconcileContext) verifySafety(ctx context.Context) error {
 	}
 	replace := replaces(rc.State)
 	return rc.runUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		p, err := rc.Artifacts.Prove(ctx, namespace, source, verifier.Login{})
+		p, err := rc.Artifacts.Verify(ctx, namespace, source, verifier.Login{})
 		if err == nil && replace {
 			err = artifact.FitVolume(artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), target)
 		}
@@ -62,7 +62,7 @@ func (rc *reconcileContext) verifySafety(ctx context.Context) error {
 			p.Minor = database.MinorOf(version)
 		}
 		return func(cp *checkpoint.Checkpoint) {
-			cp.Safety.Source, cp.Safety.Proof = source, &p
+			cp.Safety.Source, cp.Safety.Verified = source, &p
 			planSafetyStaging(cp)
 		}, err
 	})
@@ -82,32 +82,32 @@ const rollbackDistance = 1_000_000_000
 // planSafetyStaging plans the staged safety snapshot once both revisions are known, and again if they have come too close.
 func planSafetyStaging(cp *checkpoint.Checkpoint) {
 	s := cp.Safety
-	if !s.Taken() || s.Proof == nil || !cp.Prepared.Stored() {
+	if !s.Wanted() || s.Verified == nil || !cp.Staged.Stored() {
 		return
 	}
-	if s.Prepared != nil && s.Proof.Revision+s.Prepared.Bump >= cp.Prepared.Revision+rollbackDistance/2 {
+	if s.Staged != nil && s.Verified.Revision+s.Staged.Bump >= cp.Staged.Revision+rollbackDistance/2 {
 		return
 	}
 	key := artifact.PreparedKey(s.Source.Key, string(cp.Job.UID))
-	if s.Prepared != nil {
-		key = s.Prepared.Key // overwrite the outdated object
+	if s.Staged != nil {
+		key = s.Staged.Key // overwrite the outdated object
 	}
-	s.Prepared = &verifier.Prepared{
+	s.Staged = &verifier.StagedSnapshot{
 		Key:  key,
-		Bump: max(cp.Prepared.Revision, s.Proof.Revision) + rollbackDistance - s.Proof.Revision,
+		Bump: max(cp.Staged.Revision, s.Verified.Revision) + rollbackDistance - s.Verified.Revision,
 	}
 }
 
 func (rc *reconcileContext) stageSafety(ctx context.Context) error {
-	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
 	}
 	s := rc.Checkpoint.Safety
-	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), s.Source, *s.Proof, *s.Prepared
+	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), s.Source, *s.Verified, *s.Staged
 	return rc.runUntilDeadline(ctx, stepStageSafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Prepare(ctx, namespace, owner, source, verified, plan)
+		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
 		return func(cp *checkpoint.Checkpoint) {
-			cp.Safety.Prepared = &staged
+			cp.Safety.Staged = &staged
 			if cp.Safety.ReadyAt == nil { // staging it again does not make it newer
 				cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
 			}

@@ -30,11 +30,11 @@ const (
 // scaleDownRules stop the control planes of a live restore. They run after all slow steps.
 var scaleDownRules = []rule{
 	{Name: "BeginScaleDown",
-		When: func(s state.Observed) bool { return !s.Checkpoint.ScaleDownIntended && s.Checkpoint.Pauses() },
+		When: func(s state.Observed) bool { return !s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown() },
 		Then: func(s state.Observed) decision {
 			return persist(actionBeginScaleDown, backupsv1alpha1.ReasonSleeping, "scaling %s to zero", s.Checkpoint.Subject())
 		}},
-	{Name: "PauseOwner", When: anyControlPlane(observed.ControlPlane.Driven), Then: func(s state.Observed) decision {
+	{Name: "PauseOwner", When: anyControlPlane(observed.ControlPlane.OwnerActive), Then: func(s state.Observed) decision {
 		return do(actionPauseOwner, backupsv1alpha1.ReasonSleeping, "pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
 	}},
 	{Name: "ScaleDown", When: anyControlPlane(observed.ControlPlane.NeedsScaleDown), Then: func(s state.Observed) decision {
@@ -109,23 +109,23 @@ var scaleUpRules = []rule{
 
 var (
 	actionBeginScaleDown = action{Name: "BeginScaleDown", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.Intend(checkpoint.StepSleep, rc.Now())
+		rc.Checkpoint.SetIntent(checkpoint.StepScaleDown, rc.Now())
 	})}
 	actionPauseOwner = action{
-		Name: "PauseOwner", Do: forEachControlPlane(where(observed.ControlPlane.Driven), kamaji.Keeper.HoldOwner),
+		Name: "PauseOwner", Do: forEachControlPlane(where(observed.ControlPlane.OwnerActive), kamaji.Scaler.PauseOwner),
 	}
 	actionScaleDown = action{
-		Name: "ScaleDown", Do: forEachControlPlane(where(observed.ControlPlane.NeedsScaleDown), kamaji.Keeper.PutToSleep),
+		Name: "ScaleDown", Do: forEachControlPlane(where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero),
 	}
-	actionPause            = action{Name: "Pause", Do: forEachControlPlane(where(observed.ControlPlane.NeedsPause), kamaji.Keeper.Pause)}
-	actionStopHalfRestored = action{Name: "StopHalfRestored", Do: forEachControlPlane(where(needsStop), kamaji.Keeper.Stop)}
+	actionPause            = action{Name: "Pause", Do: forEachControlPlane(where(observed.ControlPlane.NeedsPause), kamaji.Scaler.Pause)}
+	actionStopHalfRestored = action{Name: "StopHalfRestored", Do: forEachControlPlane(where(needsStop), kamaji.Scaler.Stop)}
 	actionMarkHalfRestored = action{
-		Name: "MarkHalfRestored", Do: forEachControlPlane(needsHalfRestoredAnnotation, kamaji.Keeper.MarkHalfRestored),
+		Name: "MarkHalfRestored", Do: forEachControlPlane(needsHalfRestoredAnnotation, kamaji.Scaler.MarkHalfRestored),
 	}
-	actionResumeOwner       = action{Name: "ResumeOwner", Do: forEachControlPlane(needsOwnerResume, kamaji.Keeper.ReleaseOwner)}
-	actionScaleUp           = action{Name: "ScaleUp", Do: forEachControlPlane(needsScaleUp, kamaji.Keeper.Wake)}
+	actionResumeOwner       = action{Name: "ResumeOwner", Do: forEachControlPlane(needsOwnerResume, kamaji.Scaler.ResumeOwner)}
+	actionScaleUp           = action{Name: "ScaleUp", Do: forEachControlPlane(needsScaleUp, kamaji.Scaler.ScaleUp)}
 	actionRecordStoppedTime = action{Name: "RecordStoppedTime", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.KeptMilliseconds = max(1, rc.Now().Sub(rc.Checkpoint.AsleepAt.Time).Milliseconds())
+		rc.Checkpoint.StoppedMilliseconds = max(1, rc.Now().Sub(rc.Checkpoint.StoppedAt.Time).Milliseconds())
 	})}
 	actionRecordDowntime = action{Name: "RecordDowntime", Do: (*reconcileContext).recordDowntime}
 )
@@ -155,7 +155,7 @@ func anyControlPlane(is func(observed.ControlPlane) bool) func(state.Observed) b
 func hasAPIServers(p observed.ControlPlane) bool { return p.Deployed > 0 || p.Servers > 0 }
 
 func needsStop(p observed.ControlPlane) bool {
-	return p.Driven() || p.NeedsScaleDown() || p.NeedsPause()
+	return p.OwnerActive() || p.NeedsScaleDown() || p.NeedsPause()
 }
 
 func needsHalfRestoredAnnotation(s state.Observed, p observed.ControlPlane) bool {
@@ -163,11 +163,11 @@ func needsHalfRestoredAnnotation(s state.Observed, p observed.ControlPlane) bool
 }
 
 func needsOwnerResume(s state.Observed, p observed.ControlPlane) bool {
-	return p.OwnerMarked && !leavesHalfRestored(s, p)
+	return p.OwnerSuspendedByJob && !leavesHalfRestored(s, p)
 }
 
 func needsScaleUp(s state.Observed, p observed.ControlPlane) bool {
-	return p.Marked && !leavesHalfRestored(s, p)
+	return p.ScaledDownByJob && !leavesHalfRestored(s, p)
 }
 
 // allStopped reports whether no control plane has an API server left, and none can start one.
@@ -179,7 +179,7 @@ func allStopped(s state.Observed) bool {
 func stopBlocker(s state.Observed) string {
 	for _, p := range s.Live.ControlPlanes {
 		if !p.Stopped() {
-			return p.Obstacle()
+			return p.WhyNotStopped()
 		}
 	}
 	return ""
@@ -228,32 +228,32 @@ func stoppedTimeUnrecorded(s state.Observed) bool {
 // awaitsScaleUp reports whether a control plane was scaled up and has no ready API server yet. An aborted job does not wait for that.
 func awaitsScaleUp(s state.Observed) bool {
 	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
-	return wasScaledDown(s) && !aborted && anyControlPlane(observed.ControlPlane.Dozes)(s) &&
+	return wasScaledDown(s) && !aborted && anyControlPlane(observed.ControlPlane.Starting)(s) &&
 		s.Now.Before(s.Checkpoint.DecidedAt.Add(scaleTimeout))
 }
 
 // downtimeUnrecorded reports whether all control planes serve again, and their downtime is not recorded yet.
 func downtimeUnrecorded(s state.Observed) bool {
 	return wasScaledDown(s) && anyControlPlane(func(p observed.ControlPlane) bool { return p.Ready > 0 })(s) &&
-		!anyControlPlane(observed.ControlPlane.Dozes)(s)
+		!anyControlPlane(observed.ControlPlane.Starting)(s)
 }
 
 // scaler scales control planes for this restore. After a complete restore it also scales up those that another restore left stopped.
-func (rc *reconcileContext) scaler() kamaji.Keeper {
-	return kamaji.Keeper{
-		Client: rc.Client, Reader: rc.Reader, Job: rc.Job.UID, All: rc.Checkpoint.Written != nil || replaced(rc.Checkpoint),
+func (rc *reconcileContext) scaler() kamaji.Scaler {
+	return kamaji.Scaler{
+		Client: rc.Client, Reader: rc.Reader, Job: rc.Job.UID, RestoredAll: rc.Checkpoint.Written != nil || replaced(rc.Checkpoint),
 	}
 }
 
 // forEachControlPlane returns an action that changes all selected control planes. The next reconcile finds those for which it failed.
-func forEachControlPlane(is selector, change func(kamaji.Keeper, context.Context, *kamaji.Plane) error) actionFunc {
+func forEachControlPlane(is selector, change func(kamaji.Scaler, context.Context, *kamaji.ControlPlane) error) actionFunc {
 	return func(rc *reconcileContext, ctx context.Context) error {
 		if err := rc.recordConflict(ctx); err != nil {
 			return err
 		}
 		var all error
 		for _, p := range rc.ControlPlanes {
-			if is(rc.State, p.Seen) {
+			if is(rc.State, p.Observed) {
 				all = errors.Join(all, change(rc.scaler(), ctx, p))
 			}
 		}
@@ -277,17 +277,17 @@ func (rc *reconcileContext) recordConflict(ctx context.Context) error {
 
 // setStoppedAt sets the time at which all API servers had stopped. The caller saves it.
 func (rc *reconcileContext) setStoppedAt() {
-	if rc.Checkpoint.AsleepAt.IsZero() {
-		rc.Checkpoint.AsleepAt = metav1.NewMicroTime(rc.Now())
+	if rc.Checkpoint.StoppedAt.IsZero() {
+		rc.Checkpoint.StoppedAt = metav1.NewMicroTime(rc.Now())
 	}
 }
 
 // recordDowntime also adds the downtime to the report, next to the estimate.
 func (rc *reconcileContext) recordDowntime(ctx context.Context) error {
-	rc.Checkpoint.SleptSeconds = max(1, int64(rc.State.Now.Sub(rc.Checkpoint.Steps[checkpoint.StepSleep].Time).Seconds()))
+	rc.Checkpoint.DowntimeSeconds = max(1, int64(rc.State.Now.Sub(rc.Checkpoint.Steps[checkpoint.StepScaleDown].Time).Seconds()))
 	err := rc.updateReport(ctx, nil, func(r *report.Report) {
 		if r.Scope != nil {
-			r.Scope.SleptSeconds, r.Scope.KeptMilliseconds = rc.Checkpoint.SleptSeconds, rc.Checkpoint.KeptMilliseconds
+			r.Scope.DowntimeSeconds, r.Scope.StoppedMilliseconds = rc.Checkpoint.DowntimeSeconds, rc.Checkpoint.StoppedMilliseconds
 		}
 	})
 	if err != nil {
@@ -322,7 +322,7 @@ func downtimeNote(s state.Observed) string {
 			r.Subject(), r.DowntimeSeconds, r.StoppedFor.Seconds())
 	case r.DowntimeSeconds > 0:
 		return fmt.Sprintf("; the API servers of %s were back after %ds", r.Subject(), r.DowntimeSeconds)
-	case r.ScaleDownIntended && (endsHalfRestored(s) || anyControlPlane(observed.ControlPlane.Dozes)(s)):
+	case r.ScaleDownIntended && (endsHalfRestored(s) || anyControlPlane(observed.ControlPlane.Starting)(s)):
 		return fmt.Sprintf("; downtime of %s: %ds when the job ended, and no API server was ready yet",
 			r.Subject(), int64(s.Now.Sub(r.ScaleDownAt).Seconds()))
 	}

@@ -49,32 +49,32 @@ func (rc *reconcileContext) planStaging(ctx context.Context) error {
 		return err
 	}
 	cp := rc.Checkpoint
-	cp.Prepared = &verifier.Prepared{
+	cp.Staged = &verifier.StagedSnapshot{
 		Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
 		Bump: artifact.Bump(artifact.Revisions{
-			Snapshot: cp.Proof.Revision, Live: live, HighWater: cp.HighWater, Quorum: quorum,
+			Snapshot: cp.Verified.Revision, Live: live, HighWater: cp.HighWater, Quorum: quorum,
 		}),
 	}
 	for _, revision := range live {
-		cp.Prepared.Live = max(cp.Prepared.Live, revision)
+		cp.Staged.Live = max(cp.Staged.Live, revision)
 	}
-	return rc.Records.Save(ctx, cp)
+	return rc.Checkpoints.Save(ctx, cp)
 }
 
 func (rc *reconcileContext) stageSnapshot(ctx context.Context) error {
-	if err := rc.Copies().Keep(ctx, rc.Checkpoint); err != nil {
+	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
 	}
-	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Proof,
-		*rc.Checkpoint.Prepared
+	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Verified,
+		*rc.Checkpoint.Staged
 	if verified.Minor == "" {
 		version, _, _ := unstructured.NestedString(rc.Checkpoint.Cluster, "spec", "version")
 		verified.Minor = database.MinorOf(version)
 	}
 	return rc.runUntilDeadline(ctx, stepStage, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Prepare(ctx, namespace, owner, source, verified, plan)
+		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
 		return func(cp *checkpoint.Checkpoint) {
-			cp.Prepared = &staged
+			cp.Staged = &staged
 			planSafetyStaging(cp)
 		}, err
 	})
@@ -89,7 +89,7 @@ func (rc *reconcileContext) liveRevisions(ctx context.Context) (revisions []int6
 	return revisions, quorum, err
 }
 
-func (rc *reconcileContext) liveAnswers(ctx context.Context) (live []observed.Answer, quorum bool, err error) {
+func (rc *reconcileContext) liveAnswers(ctx context.Context) (live []observed.MemberStatus, quorum bool, err error) {
 	if rc.Cluster == nil {
 		return nil, false, nil
 	}
@@ -98,7 +98,7 @@ func (rc *reconcileContext) liveAnswers(ctx context.Context) (live []observed.An
 		return nil, false, err
 	}
 	voters := 0
-	for _, a := range rc.members().AskRevisions(ctx, rc.Cluster, hosts) {
+	for _, a := range rc.members().Statuses(ctx, rc.Cluster, hosts) {
 		if a.Error != "" || a.ClusterID != rc.State.Cluster.ClusterID {
 			continue
 		}
@@ -127,9 +127,9 @@ func (rc *reconcileContext) replanIfOutdated(ctx context.Context) (bool, error) 
 	}
 	cp, highest := rc.Checkpoint, slices.Max(live)
 	switch {
-	case highest > cp.Prepared.Revision-safeRevisionDistance: // the cluster may pass the staged revision before it is deleted
-		cp.Prepared = nil
-		return true, rc.Records.Save(ctx, cp)
+	case highest > cp.Staged.Revision-safeRevisionDistance: // the cluster may pass the staged revision before it is deleted
+		cp.Staged = nil
+		return true, rc.Checkpoints.Save(ctx, cp)
 	case quorum && safetyOutdated(cp.Safety, highest, rc.Now()):
 		return true, rc.renewSafety(ctx)
 	}
@@ -137,19 +137,19 @@ func (rc *reconcileContext) replanIfOutdated(ctx context.Context) (bool, error) 
 }
 
 // safetyOutdated reports whether a safety snapshot is older than maxSafetyAge and lacks writes.
-func safetyOutdated(s *checkpoint.Safety, live int64, now time.Time) bool {
-	return s.Ready() && live > s.Proof.Revision && (s.ReadyAt == nil || now.After(s.ReadyAt.Add(maxSafetyAge)))
+func safetyOutdated(s *checkpoint.SafetySnapshot, live int64, now time.Time) bool {
+	return s.Ready() && live > s.Verified.Revision && (s.ReadyAt == nil || now.After(s.ReadyAt.Add(maxSafetyAge)))
 }
 
 // confirmStaged checks that the staged snapshots are still readable. A lifecycle rule or a user may have deleted them or the credentials.
 func (rc *reconcileContext) confirmStaged(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
-	if err := rc.Artifacts.Confirm(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Prepared); err != nil {
+	if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Staged); err != nil {
 		return fmt.Errorf("check the staged snapshot: %w", err)
 	}
 	if s := rc.Checkpoint.Safety; s.Ready() {
-		if err := rc.Artifacts.Confirm(ctx, rc.Job.Namespace, s.Source, *s.Prepared); err != nil {
+		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, s.Source, *s.Staged); err != nil {
 			return fmt.Errorf("check the staged safety snapshot: %w", err)
 		}
 	}

@@ -132,23 +132,23 @@ func (rc *reconcileContext) observeLock(ctx context.Context) error {
 		rc.State.Lock = f
 		return nil
 	}
-	verdict, err := rc.Locks.Judge(ctx, l, lock.RestoreClaim(rc.Job), func() ([]lock.Claim, error) {
+	verdict, err := rc.Locks.Evaluate(ctx, l, lock.RestoreClaim(rc.Job), func() ([]lock.Claim, error) {
 		return lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
 	})
-	f.Mine, f.Ahead = verdict.Mine, verdict.Ahead
+	f.Mine, f.Ahead = verdict.Held, verdict.BlockedBy
 	rc.State.Lock = f
 	return err
 }
 
 func (rc *reconcileContext) takeLock(ctx context.Context) error {
-	rc.Lock.Take(lock.RestoreClaim(rc.Job))
+	rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
 // unlock releases the lock, and stores on it the highest revision that clients may have seen.
 func (rc *reconcileContext) unlock(ctx context.Context) error {
 	rc.Lock.Release()
-	rc.Lock.Raise(rc.highestRevisionServed())
+	rc.Lock.RaiseHighWater(rc.highestRevisionServed())
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
@@ -157,10 +157,10 @@ func (rc *reconcileContext) highestRevisionServed() int64 {
 	switch cp := rc.Checkpoint; {
 	case cp == nil:
 		return 0
-	case !cp.Intended(checkpoint.StepDelete) && cp.Prepared != nil:
-		return max(cp.HighWater, cp.Prepared.Live)
+	case !cp.HasIntent(checkpoint.StepDelete) && cp.Staged != nil:
+		return max(cp.HighWater, cp.Staged.Live)
 	default:
-		return cp.Highest()
+		return cp.HighestRevision()
 	}
 }
 
@@ -214,23 +214,23 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 			return err
 		}
 	}
-	if rc.liveUID() != cp.OldUID {
-		delete(cp.Steps, checkpoint.StepKeep) // another cluster has other volumes
+	if rc.liveUID() != cp.PreviousUID {
+		delete(cp.Steps, checkpoint.StepRetainVolumes) // another cluster has other volumes
 	}
-	cp.OldUID, cp.OldClusterID, cp.Ran = "", "", nil
+	cp.PreviousUID, cp.PreviousClusterID, cp.MemberConfig = "", "", nil
 	cp.PreviousLineage = lineage.OfCluster(rc.Cluster)
 	if rc.Cluster != nil {
-		cp.OldUID, cp.OldClusterID = rc.Cluster.GetUID(), rc.State.Cluster.ClusterID
+		cp.PreviousUID, cp.PreviousClusterID = rc.Cluster.GetUID(), rc.State.Cluster.ClusterID
 		var err error
-		if cp.Ran, err = rc.runningSettings(ctx, rc.Cluster); err != nil {
+		if cp.MemberConfig, err = rc.runningSettings(ctx, rc.Cluster); err != nil {
 			return err
 		}
 	}
-	return rc.Records.Save(ctx, cp)
+	return rc.Checkpoints.Save(ctx, cp)
 }
 
 // runningSettings returns the version and resources of the first ready member, or nil if none is ready.
-func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.Ran, error) {
+func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.MemberConfig, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
 	if err := rc.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), ofCluster); err != nil {
@@ -241,7 +241,7 @@ func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstru
 		if !metav1.IsControlledBy(m, cluster) || !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
 			continue
 		}
-		ran := &checkpoint.Ran{Version: m.Spec.Version, Resources: m.Spec.Resources}
+		ran := &checkpoint.MemberConfig{Version: m.Spec.Version, Resources: m.Spec.Resources}
 		asRunning, err := etcdv1alpha2.ClusterOf(cluster)
 		if err != nil {
 			return nil, err
@@ -264,7 +264,7 @@ func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstru
 func (rc *reconcileContext) highWater(older *checkpoint.Checkpoint) int64 {
 	highest := rc.Lock.HighWater
 	if older != nil {
-		highest = max(highest, older.Highest())
+		highest = max(highest, older.HighestRevision())
 	}
 	return highest
 }

@@ -119,7 +119,9 @@ var validateRules = []rule{
 			return decide.Fail(backupsv1alpha1.ReasonClusterDeleting, "HelmRelease %q is being deleted", s.Release.Name)
 		}},
 	{Name: "RefuseForeignRelease",
-		When: func(s state.Observed) bool { return !s.Request.Live && s.Release != nil && s.Release.Elsewhere != "" },
+		When: func(s state.Observed) bool {
+			return !s.Request.Live && s.Release != nil && s.Release.ForeignRelease != ""
+		},
 		Then: refuseForeignRelease},
 	{Name: "RefuseUnsafeRelease",
 		When: func(s state.Observed) bool { return !s.Request.Live && s.Release != nil && s.Release.Unsafe != "" },
@@ -151,7 +153,7 @@ func refuseForeignRelease(s state.Observed) decision {
 		"the EtcdCluster belongs to HelmRelease %s of another namespace, which a restore does not suspend, "+
 			"and which would create an empty cluster. "+
 			"Have its administrator set spec.suspend to true there, create a new RestoreJob, and set it back after that",
-		s.Release.Elsewhere)
+		s.Release.ForeignRelease)
 }
 
 func refuseUnsafeRelease(s state.Observed) decision {

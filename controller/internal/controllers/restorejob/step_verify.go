@@ -70,8 +70,8 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 		return rc.verifySnapshotLive(ctx)
 	}
 	namespace, source, version := rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.EtcdVersion
-	login := loginOf(clusterspec.Changed(rc.Checkpoint))
-	cluster, unwritten, reviewer := rc.Cluster, rc.Checkpoint.Unwritten, rc.newReviewer()
+	login := loginOf(clusterspec.WithChanges(rc.Checkpoint))
+	cluster, unwritten, reviewer := rc.Cluster, rc.Checkpoint.RequireUnmodified, rc.newReviewer()
 	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		live := rc.openListing(ctx, cluster)
 		defer live.close()
@@ -82,11 +82,11 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 		if unwritten {
 			p.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
 		}
-		found := report.Find(facts, live.Live)
+		found := report.NewFindings(facts, live.Live)
 		if err == nil {
 			err = reviewer.review(ctx, facts, found)
 		}
-		return func(cp *checkpoint.Checkpoint) { cp.Proof, cp.Findings = &p, found }, err
+		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &p, found }, err
 	})
 }
 
@@ -95,16 +95,16 @@ func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
 	order, version, reviewer := rc.syncOrder(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
 	order.Skip = reviewer.skip
 	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		e, err := rc.WriteBacks.Examine(ctx, order)
+		e, err := rc.KeySync.Preview(ctx, order)
 		if err != nil {
 			return nil, err
 		}
-		if e.Proof.Minor == "" {
-			e.Proof.Minor = database.MinorOf(version)
+		if e.Verified.Minor == "" {
+			e.Verified.Minor = database.MinorOf(version)
 		}
-		found := report.Find(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
+		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
 		found.Scope = &e.Scope
-		return func(cp *checkpoint.Checkpoint) { cp.Proof, cp.Findings = &e.Proof, found }, reviewer.review(ctx, e.Facts, found)
+		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, reviewer.review(ctx, e.Facts, found)
 	})
 }
 
@@ -133,7 +133,7 @@ func (rc *reconcileContext) openListing(ctx context.Context, cluster *unstructur
 		l.Live.Error = status.Brief(err.Error())
 		return l
 	}
-	answers := rc.members().AskRevisions(ctx, cluster, hosts)
+	answers := rc.members().Statuses(ctx, cluster, hosts)
 	id := members.ClusterID(cluster)
 	best := -1
 	l.Live.Error = "the cluster has no members"

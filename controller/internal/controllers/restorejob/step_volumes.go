@@ -55,8 +55,8 @@ func volumesKeptNeedlessly(s state.Observed) bool {
 // observeVolumes reads the recorded volumes, unless the cluster is being deleted or was.
 func (rc *reconcileContext) observeVolumes(ctx context.Context) error {
 	f, cp := &rc.State.Volumes, rc.Checkpoint
-	f.Wanted, f.Intended = cp.KeepVolumesSeconds > 0 && cp.OldUID != "", cp.Intended(checkpoint.StepKeep)
-	if !f.Intended || cp.Intended(checkpoint.StepDelete) {
+	f.Wanted, f.Intended = cp.KeepVolumesSeconds > 0 && cp.PreviousUID != "", cp.HasIntent(checkpoint.StepRetainVolumes)
+	if !f.Intended || cp.HasIntent(checkpoint.StepDelete) {
 		return nil
 	}
 	for _, v := range cp.Volumes {
@@ -107,11 +107,11 @@ func (rc *reconcileContext) listVolumes(ctx context.Context) error {
 			continue
 		}
 		rc.Checkpoint.Volumes = append(rc.Checkpoint.Volumes,
-			checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.PriorPolicy(pv)})
+			checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.OriginalReclaimPolicy(pv)})
 	}
 	until := metav1.NewTime(rc.Now().Add(seconds(rc.Checkpoint.KeepVolumesSeconds)))
-	rc.Checkpoint.KeptUntil = &until
-	rc.Checkpoint.Intend(checkpoint.StepKeep, rc.Now())
+	rc.Checkpoint.RetainedUntil = &until
+	rc.Checkpoint.SetIntent(checkpoint.StepRetainVolumes, rc.Now())
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -133,17 +133,17 @@ func (rc *reconcileContext) keepVolume(ctx context.Context) error {
 func (rc *reconcileContext) retainVolume(ctx context.Context, pv *corev1.PersistentVolume, v checkpoint.Volume) error {
 	before := pv.DeepCopy()
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(rc.Job.UID))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, rc.Checkpoint.KeptUntil.UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, rc.Checkpoint.RetainedUntil.UTC().Format(time.RFC3339))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, v.Policy)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(v.ClaimUID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
-	return volumes.PatchVolume(ctx, rc.Client, pv, before)
+	return volumes.Patch(ctx, rc.Client, pv, before)
 }
 
 func (rc *reconcileContext) releaseVolume(ctx context.Context) error {
 	for i := range rc.Volumes {
 		if pv := &rc.Volumes[i]; pv.Labels[backupsv1alpha1.LabelKeptBy] == string(rc.Job.UID) {
-			return volumes.GiveBack(ctx, rc.Client, pv)
+			return volumes.Release(ctx, rc.Client, pv)
 		}
 	}
 	return nil

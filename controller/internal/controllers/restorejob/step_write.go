@@ -85,11 +85,11 @@ var writeRules = []rule{
 var (
 	actionLoadKeys   = action{Name: "LoadKeys", Do: (*reconcileContext).syncKeys}
 	actionBeginWrite = action{Name: "BeginWrite", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.Intend(checkpoint.StepWrite, rc.Now())
+		rc.Checkpoint.SetIntent(checkpoint.StepWrite, rc.Now())
 		rc.setStoppedAt()
 	})}
 	actionWrite = action{Name: "Write", Do: func(rc *reconcileContext, _ context.Context) error {
-		rc.WriteBacks.Begin(rc.Job.UID)
+		rc.KeySync.StartWriting(rc.Job.UID)
 		return nil
 	}}
 )
@@ -101,7 +101,7 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 	// The first write may extend the deadline, and the work must not end before the job does.
 	limit := rc.State.Deadline().Sub(rc.State.Now) + state.GraceAfterRecreate
 	err := rc.runInBackground(ctx, stepSyncKeys, limit, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		written, err := rc.WriteBacks.Work(ctx, order, func() { rc.Background.Enqueue(job) })
+		written, err := rc.KeySync.Run(ctx, order, func() { rc.Background.Enqueue(job) })
 		return func(cp *checkpoint.Checkpoint) { cp.Written = written }, err
 	})
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonNotRunning)
@@ -116,24 +116,24 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 }
 
 // syncOrder describes what this restore writes into the running etcd.
-func (rc *reconcileContext) syncOrder() keysync.Order {
-	o := keysync.Order{
-		Job: rc.Job.UID, Members: rc.members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source, Prefix: rc.Checkpoint.Prefix,
-		QuotaBytes: rc.State.Cluster.QuotaBytes,
-		Watched:    rc.Checkpoint.Awake, Resumed: rc.Checkpoint.Intended(checkpoint.StepWrite),
+func (rc *reconcileContext) syncOrder() keysync.Request {
+	o := keysync.Request{
+		JobUID: rc.Job.UID, Members: rc.members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source, Prefix: rc.Checkpoint.Prefix,
+		QuotaBytes:  rc.State.Cluster.QuotaBytes,
+		KeepRunning: rc.Checkpoint.KeepRunning, Resumed: rc.Checkpoint.HasIntent(checkpoint.StepWrite),
 	}
 	if f := rc.Checkpoint.Findings; f != nil {
 		o.Skip = func(context.Context, artifact.Facts) ([]string, error) { return f.Skipped, nil }
 	}
 	for _, p := range rc.ControlPlanes {
-		o.Paused = append(o.Paused, p.Seen.Prefix)
+		o.ScaledDown = append(o.ScaledDown, p.Observed.Prefix)
 	}
 	return o
 }
 
 func unfinishedOutcome(s state.Observed, why string) state.Outcome {
 	stopped, starts, undo := "", "", ""
-	if s.Checkpoint.Pauses() {
+	if s.Checkpoint.ScalesDown() {
 		stopped, starts = " and stays scaled to zero, because its controllers could delete disks", " and scales it back up"
 	}
 	if s.Safety.Verified {

@@ -24,11 +24,11 @@ func strandedCases() []decideCase {
 		return decideCase{row, name, with(stranded(), change), verb, action, ""}
 	}
 	going := func(s *state.Observed) {
-		s.Release.Deleting, s.Release.Helm, s.Release.UninstallTime = true, "t/etcd", 5*time.Minute
+		s.Release.Deleting, s.Release.Helm, s.Release.UninstallTimeout = true, "t/etcd", 5*time.Minute
 	}
 	resumed := func(s *state.Observed) {
 		going(s)
-		s.Release.Suspended, s.Release.Marked, s.Release.UninstallSince = false, false, now
+		s.Release.Suspended, s.Release.SuspendedByJob, s.Release.UninstallSince = false, false, now
 	}
 	kept := func(s *state.Observed) {
 		s.Checkpoint.Outcome = &state.Outcome{Resume: true, Keep: true, Reason: "x", Message: "y"}
@@ -40,7 +40,7 @@ func strandedCases() []decideCase {
 		at("LeaveSuspended", "where the spec came from it is still", statemachine.Do, actionLeaveSuspended.Name, func(s *state.Observed) { s.Checkpoint.FromLive = false }),
 		at("Resume", "the application goes", statemachine.Do, actionResume.Name, func(s *state.Observed) { s.Release.Deleting = true }),
 		at("Uninstall", "and Flux has not uninstalled it", statemachine.Do, actionUninstall.Name, going),
-		at("Uninstall", "somebody has resumed it", statemachine.Do, actionUninstall.Name, func(s *state.Observed) { going(s); s.Release.Suspended, s.Release.Marked = false, false }),
+		at("Uninstall", "somebody has resumed it", statemachine.Do, actionUninstall.Name, func(s *state.Observed) { going(s); s.Release.Suspended, s.Release.SuspendedByJob = false, false }),
 		at("Uninstall", "the outcome left it suspended", statemachine.Do, actionUninstall.Name, func(s *state.Observed) { going(s); s.Checkpoint.Outcome = &broken }),
 		at("Resume", "the outcome left it suspended, and the namespace goes", statemachine.Do, actionResume.Name, func(s *state.Observed) { s.Checkpoint.Outcome, s.Namespace.Terminating = &broken, true }),
 		at("AwaitUninstall", "it does", statemachine.Wait, "", func(s *state.Observed) { resumed(s); s.Release.UninstallSince = now.Add(-4 * time.Minute) }),
@@ -50,7 +50,7 @@ func strandedCases() []decideCase {
 			s.Release.UninstallSince, s.Checkpoint.UninstallNote = now.Add(-time.Hour), "x"
 		}),
 		at("Resume", "it is uninstalled", statemachine.Do, actionResume.Name, func(s *state.Observed) { resumed(s); s.Release.Helm = "" }),
-		at("Resume", "an administrator keeps it suspended", statemachine.Do, actionResume.Name, func(s *state.Observed) { going(s); s.Release.Marked = false }),
+		at("Resume", "an administrator keeps it suspended", statemachine.Do, actionResume.Name, func(s *state.Observed) { going(s); s.Release.SuspendedByJob = false }),
 		at("Resume", "the cluster stays", statemachine.Do, actionResume.Name, func(s *state.Observed) { s.Cluster.Deleting = false }),
 		at("Failed", "let go of", statemachine.Fail, "", func(s *state.Observed) { kept(s); s.Release.Finalizer = false }),
 	}

@@ -28,7 +28,7 @@ import (
 
 // ReleaseUninstaller uninstalls HelmReleases that a restore left suspended and that are deleted later, when the RestoreJob may be gone.
 // Flux skips the uninstall of a suspended release, but runs it if the release is resumed while a finalizer keeps the object.
-type Departures struct {
+type ReleaseUninstaller struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Events events.EventRecorder
@@ -38,7 +38,7 @@ type Departures struct {
 }
 
 // SetupWithManager starts the watch, if the API server serves HelmReleases.
-func (d *Departures) SetupWithManager(mgr ctrl.Manager) error {
+func (d *ReleaseUninstaller) SetupWithManager(mgr ctrl.Manager) error {
 	served, err := kindServed(mgr, fluxv2.WholeRelease())
 	if err != nil || !served {
 		return err
@@ -60,7 +60,7 @@ func deletedWhileHeld(o client.Object) bool {
 }
 
 // heldByRunningJob reports whether a RestoreJob may still handle the release itself. A job whose finalizer was removed manually does not.
-func (d *Departures) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
+func (d *ReleaseUninstaller) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
 	if !controllerutil.ContainsFinalizer(release, backupsv1alpha1.RestoreFinalizer) {
 		return false, nil
 	}
@@ -72,7 +72,7 @@ func (d *Departures) heldByRunningJob(ctx context.Context, release client.Object
 }
 
 // Reconcile makes at most one change.
-func (d *Departures) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (d *ReleaseUninstaller) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	u := fluxv2.WholeRelease()
 	if err := d.Reader.Get(ctx, req.NamespacedName, u); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -88,17 +88,17 @@ func (d *Departures) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 	again := recheckUninstall
-	err = d.uninstall(ctx, u, flux.ReleaseFacts(&flux.Release{Object: u, Typed: hr}, nil, hr.UID))
+	err = d.uninstall(ctx, u, flux.Observe(&flux.Release{Object: u, Typed: hr}, nil, hr.UID))
 	if fault.ClassOf(err) == fault.Conflict {
 		again, err = statemachine.Immediately, nil
 	}
 	return ctrl.Result{RequeueAfter: again}, err
 }
 
-func (d *Departures) uninstall(ctx context.Context, u *unstructured.Unstructured, f *observed.Release) error {
-	release := map[string]any{"metadata": map[string]any{"finalizers": flux.OthersFinalizers(u)}}
+func (d *ReleaseUninstaller) uninstall(ctx context.Context, u *unstructured.Unstructured, f *observed.Release) error {
+	release := map[string]any{"metadata": map[string]any{"finalizers": flux.ForeignFinalizers(u)}}
 	switch {
-	case f.Helm == "" || (f.Suspended && !flux.LeftSuspended(u)): // uninstalled, or suspended by a user
+	case f.Helm == "" || (f.Suspended && !flux.SuspendedByRestore(u)): // uninstalled, or suspended by a user
 		return flux.PatchRelease(ctx, d.Client, u, release, "remove the finalizer of")
 	case f.UninstallSince.IsZero() || f.Suspended:
 		annotations := map[string]any{
@@ -106,11 +106,11 @@ func (d *Departures) uninstall(ctx context.Context, u *unstructured.Unstructured
 		}
 		patch := map[string]any{"metadata": map[string]any{"annotations": annotations}, "spec": map[string]any{"suspend": nil}}
 		return flux.PatchRelease(ctx, d.Client, u, patch, "resume")
-	case d.Now().Before(f.UninstallBy()):
+	case d.Now().Before(f.UninstallDeadline()):
 		return nil
 	}
 	d.Events.Eventf(u, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Uninstall",
 		"Flux did not uninstall Helm release %s within %s: its objects and Helm records are left; remove them with helm uninstall",
-		f.Helm, f.UninstallTime)
+		f.Helm, f.UninstallTimeout)
 	return flux.PatchRelease(ctx, d.Client, u, release, "remove the finalizer of")
 }

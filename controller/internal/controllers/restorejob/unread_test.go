@@ -21,7 +21,9 @@ func (unreadable) Source(context.Context, *backupsv1alpha1.Backup) (location.Sou
 	return location.Source{}, errors.New("the API server has no answer")
 }
 
-func (unreadable) Method(context.Context, *backupsv1alpha1.Backup) (string, error) { return "", nil }
+func (unreadable) RestoreMethod(context.Context, *backupsv1alpha1.Backup) (string, error) {
+	return "", nil
+}
 
 // A job whose request can never be read says so, and ends with the queue, but not for a single error.
 func TestC17AJobThatCannotBeReadEndsUnlessItHasBegun(t *testing.T) {

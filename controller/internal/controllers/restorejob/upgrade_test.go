@@ -50,7 +50,7 @@ func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 			if point != "live-written" {
 				keys.fill(t, "bad")
 			}
-			g.writeBacks = &keysync.Desk{Openings: keys, DialSpace: keys.DialSpace}
+			g.writeBacks = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
 
 			g.when("again", backupsv1alpha1.ReasonWaking)
 			g.late = 10 * time.Minute // no API server starts here

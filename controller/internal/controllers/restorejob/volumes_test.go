@@ -133,11 +133,11 @@ func TestVolumesOfAClusterThatStaysAreGivenBack(t *testing.T) {
 func TestOptionsOfTheWayBack(t *testing.T) {
 	o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,"keepOldVolumes":"1h30m"}`)}, "")
 	require.Nil(t, problem)
-	require.True(t, o.NoSafety)
+	require.True(t, o.SkipSafetySnapshot)
 	require.Equal(t, int64(5400), o.KeepVolumesSeconds)
 	o, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":true}`)}, "")
 	require.Nil(t, problem)
-	require.Equal(t, [2]any{false, int64(0)}, [2]any{o.NoSafety, o.KeepVolumesSeconds}, "as without options")
+	require.Equal(t, [2]any{false, int64(0)}, [2]any{o.SkipSafetySnapshot, o.KeepVolumesSeconds}, "as without options")
 	for _, bad := range []string{
 		`{"safetySnapshot":"never"}`, `{"safetySnapshot":null}`, `{"keepOldVolumes":72}`, `{"keepOldVolumes":"91d"}`, `{"keepOldVolumes":"59m"}`, `{"keepOldVolumes":"2161h"}`,
 	} {

@@ -98,7 +98,7 @@ func TestTheTimeOfWaitingOutlastsTheController(t *testing.T) {
 		require.NoError(t, rec.SetCluster(map[string]any{}))
 		require.NoError(t, records.Save(t.Context(), rec))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
-			r := &Reconciler{Tools: Tools{Records: records, Background: NewBackground()}}
+			r := &Reconciler{Tools: Tools{Checkpoints: records, Background: NewBackground()}}
 			r.Background.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 				w, err := scratch.Open(ctx, 0)
 				if err == nil {

@@ -82,7 +82,7 @@ func safetyCases() []decideCase {
 		at("DeleteStagedSafety", "it was not needed", statemachine.Do, actionDeleteStagedSafety.Name, "", finished3(okPhase, good), kept),
 		at("DeleteCheckpoint", "a seed may still read it", statemachine.Do, actionDeleteCheckpoint.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) {
 			kept(s)
-			s.Cluster.StartsFrom, s.Cluster.ClusterID = s.Safety.Key, ""
+			s.Cluster.SourceKey, s.Cluster.ClusterID = s.Safety.Key, ""
 		}),
 		at("CancelSafety", "aborted while it ran", statemachine.Do, actionCancelSafety.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) { s.Safety = state.Safety{Name: "again-1", Exists: true} }),
 		at("DeleteCheckpoint", "complete: it stays with the job", statemachine.Do, actionDeleteCheckpoint.Name, "", finished3(badPhase, state.Outcome{}), func(s *state.Observed) { s.Safety = state.Safety{Exists: true, Complete: true} }),
@@ -137,9 +137,9 @@ func rollbackCases() []decideCase {
 	noQuorum := func(s *state.Observed) { s.Now, s.Cluster.ClusterID, s.Members = late, "", nil }
 	wrong := func(s *state.Observed) { s.Now = late; s.Members[2].Etcd.Hash = 8 }
 	failed := func(s *state.Observed) {
-		s.Cluster = &observed.Cluster{UID: "failed", Failed: true, Owned: true}
+		s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true}
 	}
-	all := func(s *state.Observed, change func(*observed.Answer)) {
+	all := func(s *state.Observed, change func(*observed.MemberStatus)) {
 		for i := range s.Members {
 			change(&s.Members[i].Etcd)
 		}
@@ -148,20 +148,20 @@ func rollbackCases() []decideCase {
 		at("RollBack", "given up", statemachine.Persist, actionRollBack.Name, backupsv1alpha1.ReasonRollingBack, covered(), givenUp),
 		at("RollBack", "no quorum", statemachine.Persist, actionRollBack.Name, "", covered(), noQuorum),
 		at("RollBack", "wrong data", statemachine.Persist, actionRollBack.Name, "", covered(), wrong),
-		at("RollBack", "another snapshot's data, at once", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("RollBack", "another snapshot's data, at once", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision = 9 }) }),
 		at("RollBack", "other keys, at once", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true }),
 		at("CheckMembers", "one member is behind", statemachine.Wait, "", "", covered(), func(s *state.Observed) { s.Members[0].Etcd.Revision = 9 }),
 		at("CheckMembers", "one member does not answer", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
-			all(s, func(e *observed.Answer) { e.Revision = 9 })
+			all(s, func(e *observed.MemberStatus) { e.Revision = 9 })
 			s.Members[1].Etcd.Error = "refused"
 		}),
-		at("CheckMembers", "another cluster answers", statemachine.Wait, "", "", covered(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision, e.ClusterID = 9, "a1" }) }),
+		at("CheckMembers", "another cluster answers", statemachine.Wait, "", "", covered(), func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision, e.ClusterID = 9, "a1" }) }),
 		at("WaitServing", "not every member is there", statemachine.Wait, "", "", covered(), func(s *state.Observed) {
-			all(s, func(e *observed.Answer) { e.Revision = 9 })
+			all(s, func(e *observed.MemberStatus) { e.Revision = 9 })
 			s.Cluster.Reconciled = false
 		}),
-		at("CheckMembers", "without a way back", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
-		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, actionRecordOutcome.Name, "", returning(), func(s *state.Observed) { all(s, func(e *observed.Answer) { e.Revision = 9 }) }),
+		at("CheckMembers", "without a way back", statemachine.Wait, "", "", whole3(), func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision = 9 }) }),
+		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, actionRecordOutcome.Name, "", returning(), func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision = 9 }) }),
 		at("RollBack", "corrupt data", statemachine.Persist, actionRollBack.Name, "", covered(), func(s *state.Observed) { s.Now = late; s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"} }),
 		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDataMismatch, covered(), func(s *state.Observed) {
 			s.Now = late
@@ -183,7 +183,7 @@ func rollbackCases() []decideCase {
 		at("WaitGone", "it goes", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting = true }),
 		at("RollbackStuck", "it never goes", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), func(s *state.Observed) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
 		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, "", returning(), func(s *state.Observed) { s.Cluster, s.Members = nil, nil }),
-		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", returning(), func(s *state.Observed) { s.Cluster.Owned = false }),
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", returning(), func(s *state.Observed) { s.Cluster.FieldsOwned = false }),
 		at("RolledBack", "whole", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRolledBack, returning(), func(*state.Observed) {}),
 		at("RollbackFailed", "given up again", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRollbackFailed, returning(), givenUp),
 		at("RollbackFailed", "no quorum again", statemachine.Persist, actionRecordOutcome.Name, "", returning(), noQuorum),
@@ -265,7 +265,7 @@ func TestARollbackGoesBackToWhatRan(t *testing.T) {
 	require.Equal(t, []string{"3.6.11", "1Gi", "1"}, []string{spec("version"), spec("resources", "limits", "memory"), spec("resources", "requests", "cpu")})
 
 	other := map[string]any{"version": "3.5.21"}
-	clusterspec.AsItRan(other, &checkpoint.Ran{Version: "3.6.11"})
+	clusterspec.ApplyMemberConfig(other, &checkpoint.MemberConfig{Version: "3.6.11"})
 	require.Equal(t, "3.5.21", other["version"])
 }
 
@@ -287,14 +287,14 @@ func TestWhatRanIsNoContradiction(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := map[string]any{"resources": map[string]any{"requests": memory(c.requests), "limits": memory(c.limits)}}
-			ran := &checkpoint.Ran{}
+			ran := &checkpoint.MemberConfig{}
 			if c.ranRequests != "" {
 				ran.Resources.Requests = amounts("memory", c.ranRequests)
 			}
 			if c.ranLimits != "" {
 				ran.Resources.Limits = amounts("memory", c.ranLimits)
 			}
-			clusterspec.AsItRan(spec, ran)
+			clusterspec.ApplyMemberConfig(spec, ran)
 			require.Equal(t, map[string]any{"requests": memory(c.wantRequests), "limits": memory(c.wantLimits)}, spec["resources"])
 		})
 	}

@@ -67,6 +67,6 @@ func (r *Reconciler) recordLineage(ctx context.Context, b *backupsv1alpha1.Backu
 	if joined == lineage.OfBackup(b, nil) || backupsv1alpha1.IsImported(b) || !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) {
 		return nil
 	}
-	return deletionmark.Write(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion,
+	return deletionmark.Patch(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion,
 		map[string]any{backupsv1alpha1.AnnotationLineage: joined})
 }

@@ -182,11 +182,11 @@ func newBackupInfo(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (backu
 		}
 		delete(b.Annotations, backupsv1alpha1.AnnotationRemove)
 	}
-	if deletionmark.Good(b) {
+	if deletionmark.IsUsable(b) {
 		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	}
 	f.Candidate = Candidate{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.Displaces(b), Verified: deletionmark.Proven(b), Protected: pinned(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.CanReplaceOlder(b), Verified: deletionmark.IsVerified(b), Protected: pinned(b),
 	}
 	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
 		f.FailedAt = c.LastTransitionTime.Time
@@ -209,7 +209,7 @@ func pinned(b *backupsv1alpha1.Backup) bool {
 
 // mayNeed reports whether a restore may need a Backup. A failed restore may be retried.
 func mayNeed(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
-	return deletionmark.Of(j, b) && (deletionmark.AtWork(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
+	return deletionmark.RestoreUses(j, b) && (deletionmark.RestoreInProgress(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
 }
 
 // observeSnapshots finds the EtcdSnapshots of finished jobs that have a Backup.

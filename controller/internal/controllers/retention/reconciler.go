@@ -82,9 +82,9 @@ func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext
 	switch {
 	case !changed || d.Err != nil:
 	case d.Reason == backupsv1alpha1.ReasonRetentionInvalid:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", statemachine.Note(d.Message))
+		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", statemachine.EventNote(d.Message))
 	case d.Reason == backupsv1alpha1.ReasonRemoving, d.Reason == backupsv1alpha1.ReasonAnnounced:
-		r.Events.Eventf(before, nil, corev1.EventTypeNormal, d.Reason, "Retention", "%s", statemachine.Note(d.Message))
+		r.Events.Eventf(before, nil, corev1.EventTypeNormal, d.Reason, "Retention", "%s", statemachine.EventNote(d.Message))
 	}
 }
 

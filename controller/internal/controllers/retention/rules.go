@@ -119,17 +119,17 @@ func (s Observed) next() time.Duration {
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=delete
 
 func (p *reconcileContext) mark(ctx context.Context) error {
-	return p.annotate(ctx, p.unmarked, deletionmark.By(p.plan.Name, p.successor))
+	return p.annotate(ctx, p.unmarked, deletionmark.Marked(p.plan.Name, p.successor))
 }
 
 func (p *reconcileContext) unmark(ctx context.Context) error {
-	return p.annotate(ctx, p.staleMarks, deletionmark.None())
+	return p.annotate(ctx, p.staleMarks, deletionmark.Unmarked())
 }
 
 // annotate writes to Backups that are unchanged since they were read. A conflict repeats the whole evaluation.
 func (p *reconcileContext) annotate(ctx context.Context, backups []target, annotations map[string]any) error {
 	for _, t := range backups {
-		if err := deletionmark.Write(ctx, p.Client, types.NamespacedName{Namespace: p.plan.Namespace, Name: t.name}, t.version,
+		if err := deletionmark.Patch(ctx, p.Client, types.NamespacedName{Namespace: p.plan.Namespace, Name: t.name}, t.version,
 			annotations); err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	// written tracks the resource versions that this process wrote.
-	written status.Written
+	written status.WriteTracker
 }
 
 // +kubebuilder:rbac:groups=strategy.backups.cozystack.io,resources=etcds,verbs=get;list;watch
@@ -46,7 +46,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err := r.Get(ctx, req.NamespacedName, strategy); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if r.written.Behind(strategy) { // the watch ignores status updates, so a stale read needs a requeue
+	if r.written.IsStale(strategy) { // the watch ignores status updates, so a stale read needs a requeue
 		return ctrl.Result{RequeueAfter: statemachine.AfterConflict}, nil
 	}
 	var classes backupsv1alpha1.BackupClassList
@@ -68,7 +68,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{RequeueAfter: statemachine.AfterConflict}, nil
 	}
 	if wrote {
-		r.written.Note(after)
+		r.written.Record(after)
 	}
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }

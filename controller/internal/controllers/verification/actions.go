@@ -82,8 +82,8 @@ func (p *reconcileContext) checkStored(ctx context.Context) error {
 
 // checkObject sets the Stored and KeysSealed conditions. Nothing is written for an imported Backup: the bucket may be another cluster's.
 func (p *reconcileContext) checkObject(ctx context.Context) error {
-	wanted := verifier.Prepared{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
-	err := p.Objects.Confirm(ctx, p.backup.Namespace, p.source, wanted)
+	wanted := verifier.StagedSnapshot{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
+	err := p.Objects.CheckExists(ctx, p.backup.Namespace, p.source, wanted)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ type Sources interface {
 // Objects checks objects in the object store, and writes their accompanying files.
 type Objects interface {
 	// CheckExists checks that an object exists and has the expected size.
-	Confirm(ctx context.Context, namespace string, source location.Source, wanted verifier.Prepared) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
 	// PutIfAbsent writes an object whose key is that of the source plus the suffix, unless it exists.
 	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
 	// Exists reports whether the store has an object whose key is that of the source plus the suffix.
@@ -89,7 +89,7 @@ func (r *Reconciler) initOperations() {
 
 func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)) operation {
 	return operation{
-		Client: status.Together(r.Client), Now: r.Now, Table: Table, Observe: observe,
+		Client: status.WithoutSubresource(r.Client), Now: r.Now, Table: Table, Observe: observe,
 		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
 		Status: func(b *backupsv1alpha1.Backup) statemachine.Status {
 			return statemachine.Status{Conditions: &b.Status.Conditions}

@@ -45,7 +45,7 @@ func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Sou
 	return location.Source{Key: "a/s.db", SizeBytes: 1}, nil
 }
 
-func (w *fixture) Confirm(context.Context, string, location.Source, verifier.Prepared) error {
+func (w *fixture) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {
 	return w.existsErr
 }
 

@@ -36,7 +36,7 @@ func (p *reconcileContext) decideAfterError(s Observed, err error) Decision {
 		p.worker.scratchBusy.Store(true)
 		return retryAfter(scratchRetry)
 	}
-	metrics.BackupProofs.WithLabelValues(metrics.Hindered).Inc()
+	metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
 	if s.Level == backupsv1alpha1.ProofFailed { // keep the reason of the failure
 		return retryAfter(s.retryInterval())
 	}
@@ -105,8 +105,8 @@ func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d 
 // recordFailure emits the event and counts the metric when a Backup first fails.
 func (r *Reconciler) recordFailure(_, after *backupsv1alpha1.Backup, p *reconcileContext, d Decision, changed bool) {
 	if changed && d.Verb == statemachine.Fail && !p.failed() {
-		metrics.BackupProofs.WithLabelValues(metrics.Failed).Inc()
+		metrics.BackupVerifications.WithLabelValues(metrics.Failed).Inc()
 		r.Events.Eventf(after, nil, corev1.EventTypeWarning, d.Reason, "Verify", "%s",
-			statemachine.Note("Verification failed and will be repeated: "+d.Message))
+			statemachine.EventNote("Verification failed and will be repeated: "+d.Message))
 	}
 }

@@ -47,7 +47,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
-	objects := &verifier.Prover{Reader: w.r.Reader, Scratch: folder, Tools: tools}
+	objects := &verifier.Verifier{Reader: w.r.Reader, Scratch: folder, Tools: tools}
 	r := &Reconciler{
 		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: objects, Verifier: objects,
 		TestRestore: verifier.TestRestore{Tools: tools, Dialer: etcd.NetDialer{}},

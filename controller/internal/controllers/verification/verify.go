@@ -44,7 +44,7 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 	p.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
 		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key")))
-	metrics.BackupProofs.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
+	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
 	p.level = backupsv1alpha1.ProofVerified
 	p.condition = backupsv1alpha1.ConditionRestorable
 	switch {
@@ -53,12 +53,12 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 		return testErr
 	case testErr != nil:
 		p.setCondition(p.condition, metav1.ConditionUnknown, fault.ReasonOf(testErr, backupsv1alpha1.ReasonRetrying), testErr.Error())
-		metrics.BackupProofs.WithLabelValues(metrics.Hindered).Inc()
+		metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
 	default:
 		p.setCondition(p.condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
 			"etcd %s started from the snapshot at %s and has %s at revision %d, hash %d",
 			result.Version, formatTime(began), text.Count(result.Keys, "key"), result.Revision, result.Hash))
-		metrics.BackupProofs.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
+		metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
 		p.level = backupsv1alpha1.ProofRestorable
 	}
 	p.schedule(p.nextVerification(began, withTestRestore))

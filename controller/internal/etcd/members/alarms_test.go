@@ -49,7 +49,7 @@ func TestDisarmNoSpace(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fakeCluster{failing: c.failing}
-			err := (&Asker{Dialer: f}).DisarmNoSpace(t.Context(), c.probe, etcd.Target{Host: "a"}, etcd.Target{Host: "b"})
+			err := (&Connector{Dialer: f}).DisarmNoSpace(t.Context(), c.probe, etcd.Target{Host: "a"}, etcd.Target{Host: "b"})
 			require.Equal(t, c.calls, f.calls)
 			if c.err == "" {
 				require.NoError(t, err)

@@ -12,19 +12,19 @@ import (
 )
 
 // ReadOne reads a key as any client would.
-func (a *Asker) ReadOne(ctx context.Context, target etcd.Target) error {
+func (a *Connector) ReadOne(ctx context.Context, target etcd.Target) error {
 	login, err := a.Dialer.DialLogin(target)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = login.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	return login.ReadOne(ctx)
 }
 
 // AsRoot returns the target with root's password from spec.auth. It returns the target unchanged if auth is disabled.
-func (a *Asker) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target) (etcd.Target, error) {
+func (a *Connector) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target) (etcd.Target, error) {
 	name := RootSecret(cluster.Object)
 	if name == "" {
 		return target, nil
@@ -42,7 +42,7 @@ const rootUser = "root"
 
 // AdminTarget returns a member with credentials for administrative calls: the operator's client certificate, and root's password if
 // auth is enabled and that certificate is not root's.
-func (a *Asker) AdminTarget(ctx context.Context, cluster *unstructured.Unstructured, host string) (etcd.Target, error) {
+func (a *Connector) AdminTarget(ctx context.Context, cluster *unstructured.Unstructured, host string) (etcd.Target, error) {
 	config, err := a.TLS(ctx, cluster)
 	target := MemberTarget(host, config)
 	if err != nil {
@@ -66,13 +66,13 @@ func RootSecret(cluster map[string]any) string {
 }
 
 // WithBackend connects to a member's backend and calls do, within RequestTimeout.
-func (a *Asker) Maintain(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Upkeep) error) error {
-	u, err := a.Dialer.DialUpkeep(member)
+func (a *Connector) WithBackend(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Backend) error) error {
+	u, err := a.Dialer.DialBackend(member)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = u.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	return do(ctx, u)
 }

@@ -24,11 +24,11 @@ import (
 const (
 	clientPort = 2379
 	// RequestTimeout limits each call to a member. A slower member is queried again in the next reconcile.
-	AskTimeout = 3 * time.Second
+	RequestTimeout = 3 * time.Second
 )
 
 // Connector connects to the members of clusters.
-type Asker struct {
+type Connector struct {
 	Reader client.Reader // uncached
 	Dialer etcd.Dialer
 	TLS    TLSConfig
@@ -44,7 +44,7 @@ func FromSecrets(reader client.Reader) TLSConfig {
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, cluster); err != nil {
 			return nil, fmt.Errorf("read EtcdCluster %q: %w", u.GetName(), err)
 		}
-		access, err := etcd.AccessTo(ctx, reader, cluster)
+		access, err := etcd.LoadClientTLS(ctx, reader, cluster)
 		return access.TLS, err
 	}
 }
@@ -61,30 +61,30 @@ func MemberTarget(host string, config *tls.Config) etcd.Target {
 }
 
 // Status queries one member. Errors are reported in the result. The caller must close the reader, which is nil if dialing failed.
-func (a *Asker) AskState(ctx context.Context, target etcd.Target) (etcd.Reader, observed.Answer) {
+func (a *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader, observed.MemberStatus) {
 	reader, err := a.Dialer.Dial(target)
 	if err != nil {
 		return nil, failure(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	s, err := reader.Status(ctx)
 	if err != nil {
 		return reader, failure(err)
 	}
-	return reader, observed.Answer{
-		Asked: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors,
-		Learner: s.Learner, Leads: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID,
+	return reader, observed.MemberStatus{
+		Queried: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors,
+		Learner: s.Learner, IsLeader: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID,
 		Version: s.Version, DBSize: s.DBSize, DBInUse: s.DBInUse,
 	}
 }
 
-func failure(err error) observed.Answer {
-	return observed.Answer{Asked: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
+func failure(err error) observed.MemberStatus {
+	return observed.MemberStatus{Queried: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
 // MemberHosts returns the DNS names of the members that the cluster owns.
-func (a *Asker) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) ([]string, error) {
+func (a *Connector) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) ([]string, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
 	if err := a.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
@@ -100,10 +100,10 @@ func (a *Asker) MemberHosts(ctx context.Context, cluster *unstructured.Unstructu
 }
 
 // Statuses queries the given members in parallel.
-func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []observed.Answer {
-	results := make([]observed.Answer, len(hosts))
+func (a *Connector) Statuses(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []observed.MemberStatus {
+	results := make([]observed.MemberStatus, len(hosts))
 	config, err := a.TLS(ctx, cluster)
-	Each(len(hosts), func(i int) {
+	InParallel(len(hosts), func(i int) {
 		if err != nil {
 			results[i].Error = status.Brief(err.Error())
 			return
@@ -122,8 +122,8 @@ func (a *Asker) AskRevisions(ctx context.Context, cluster *unstructured.Unstruct
 	return results
 }
 
-func (a *Asker) statusOnce(ctx context.Context, target etcd.Target) observed.Answer {
-	reader, result := a.AskState(ctx, target)
+func (a *Connector) statusOnce(ctx context.Context, target etcd.Target) observed.MemberStatus {
+	reader, result := a.Status(ctx, target)
 	if reader != nil {
 		_ = reader.Close()
 	}
@@ -132,11 +132,11 @@ func (a *Asker) statusOnce(ctx context.Context, target etcd.Target) observed.Ans
 
 // FetchHashes sets each member's hash at the highest revision that all of them have. Compacted revisions are not hashed, so hashes are
 // comparable only between members with the same compaction revision.
-func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
+func FetchHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
 	var revision int64
 	for i := range members {
 		e := members[i].Etcd
-		if !e.Asked || e.Error != "" {
+		if !e.Queried || e.Error != "" {
 			return
 		}
 		if revision == 0 || e.Revision < revision {
@@ -144,8 +144,8 @@ func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Re
 		}
 	}
 	hashes := make([]etcd.Hash, len(members))
-	Each(len(members), func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	InParallel(len(members), func(i int) {
+		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 		defer cancel()
 		h, err := readers[i].HashKV(ctx, revision)
 		if err != nil {
@@ -160,7 +160,7 @@ func AskHashes(ctx context.Context, members []observed.Member, readers []etcd.Re
 }
 
 // InParallel calls f for 0 to n-1 concurrently, and waits for all calls.
-func Each(n int, f func(i int)) {
+func InParallel(n int, f func(i int)) {
 	var group sync.WaitGroup
 	for i := range n {
 		group.Go(func() { f(i) })

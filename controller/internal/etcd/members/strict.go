@@ -12,10 +12,10 @@ import (
 
 // StrictReader fails a list of EtcdMembers if any of them could be decoded only in part. A member without its conditions would count as
 // not ready, and a cluster with data would then seem to need no safety snapshot.
-type Whole struct{ client.Reader }
+type StrictReader struct{ client.Reader }
 
 // List implements client.Reader.
-func (r Whole) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+func (r StrictReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	if err := r.Reader.List(ctx, list, opts...); err != nil {
 		return err
 	}

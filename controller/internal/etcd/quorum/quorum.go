@@ -58,7 +58,7 @@ func Of(n int) int { return n/2 + 1 }
 
 // NextSize returns the next cluster size when scaling from one size to another. It is odd, so that the cluster has the full fault
 // tolerance of its size if the scaling stops there.
-func Step(from, to int) int {
+func NextSize(from, to int) int {
 	switch {
 	case from < to:
 		return min(to, from+1+from%2)
@@ -69,7 +69,7 @@ func Step(from, to int) int {
 }
 
 // CanShrink reports whether a cluster keeps its quorum while voters are removed one by one from the end of healthy, until to remain.
-func Shrinks(healthy []bool, to int) bool {
+func CanShrink(healthy []bool, to int) bool {
 	up := 0
 	for i, one := range healthy {
 		if one {

@@ -39,7 +39,7 @@ func TestCount(t *testing.T) {
 func TestStepsKeepTheQuorum(t *testing.T) {
 	for from := 1; from <= 9; from++ {
 		for to := 1; to <= 9; to += 2 {
-			next := Step(from, to)
+			next := NextSize(from, to)
 			require.Equal(t, 1, next%2)
 			require.True(t, from <= next && next <= to || to <= next && next <= from, "%d to %d: %d", from, to, next)
 			require.Equal(t, from == to, from == next)
@@ -60,7 +60,7 @@ func TestStepsKeepTheQuorum(t *testing.T) {
 					kept = kept && up > left/2
 				}
 				if next < from {
-					require.Equal(t, kept, Shrinks(healthy, next), "%v to %d", healthy, next)
+					require.Equal(t, kept, CanShrink(healthy, next), "%v to %d", healthy, next)
 				}
 			}
 		}

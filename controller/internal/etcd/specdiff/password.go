@@ -28,7 +28,7 @@ func rootSecret(spec etcdv1alpha2.EtcdClusterSpec) string {
 }
 
 // ComparePassword reads the other Secret, and reports whether the cluster's Secret has the same password. A missing Secret is empty.
-func Password(
+func ComparePassword(
 	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, other string,
 ) (wanted *corev1.Secret, same bool, err error) {
 	wanted, own := &corev1.Secret{}, &corev1.Secret{}

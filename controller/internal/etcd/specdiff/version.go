@@ -9,7 +9,7 @@ import (
 )
 
 // CheckVersionChange explains why etcd cannot, or should not, change from one version to another. It is empty if the change is safe.
-func VersionPath(from, to string) string {
+func CheckVersionChange(from, to string) string {
 	f, t := parseVersion(from), parseVersion(to)
 	switch {
 	case f.Major() != t.Major():
@@ -39,14 +39,14 @@ func MixedMinors(members []Member) bool {
 }
 
 // VersionConflict explains why the members cannot move from the versions that they run to another. It is empty if they can.
-func Misfit(members []Member, to string) string {
+func VersionConflict(members []Member, to string) string {
 	mixed, target := MixedMinors(members), parseVersion(to)
 	for _, m := range members {
 		runs := m.RunningVersion()
 		if runs == "" || mixed && parseVersion(runs).Major() == target.Major() && parseVersion(runs).Minor() == target.Minor()+1 {
 			continue
 		}
-		if why := VersionPath(runs, to); why != "" {
+		if why := CheckVersionChange(runs, to); why != "" {
 			return fmt.Sprintf("etcd %s, which does not fit %s of member %s: %s", to, runs, m.Name, why)
 		}
 	}

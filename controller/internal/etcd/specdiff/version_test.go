@@ -14,9 +14,9 @@ func TestVersionPaths(t *testing.T) {
 		{"3.6.0", "3.5.26", "earlier minor"}, {"3.6.0", "4.0.0", "major"},
 	} {
 		if c.why == "" {
-			require.Empty(t, VersionPath(c.from, c.to), "%s to %s", c.from, c.to)
+			require.Empty(t, CheckVersionChange(c.from, c.to), "%s to %s", c.from, c.to)
 		} else {
-			require.Contains(t, VersionPath(c.from, c.to), c.why, "%s to %s", c.from, c.to)
+			require.Contains(t, CheckVersionChange(c.from, c.to), c.why, "%s to %s", c.from, c.to)
 		}
 	}
 }

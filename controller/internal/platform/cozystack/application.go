@@ -20,9 +20,9 @@ type State string
 
 // States of an application. Only one that is InUse needs backups.
 const (
-	Gone   State = "Gone"   // neither an EtcdCluster nor a HelmRelease has its name
-	Parked State = "Parked" // its EtcdCluster has zero replicas
-	InUse  State = "InUse"
+	Gone         State = "Gone"   // neither an EtcdCluster nor a HelmRelease has its name
+	ScaledToZero State = "Parked" // its EtcdCluster has zero replicas
+	InUse        State = "InUse"
 )
 
 // StateOf looks up the EtcdCluster with the application's name. If there is none and flux is true, it looks up the HelmRelease.
@@ -38,7 +38,7 @@ func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bo
 	case err != nil:
 		return "", fmt.Errorf("look for application %s: %w", key, err)
 	case etcdv1alpha2.Parked(cluster):
-		return Parked, nil
+		return ScaledToZero, nil
 	}
 	return InUse, nil
 }

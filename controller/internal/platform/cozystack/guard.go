@@ -52,9 +52,9 @@ type Guard struct {
 	Events events.EventRecorder
 	Now    func() time.Time
 	// DriverNamespace is where the built-in driver runs. A Lease elsewhere is ignored, because any tenant can create one.
-	Namespace string
+	DriverNamespace string
 	// ControllerNamespace is where this controller runs.
-	Own string
+	ControllerNamespace string
 
 	heldLease atomic.Pointer[coordinationv1.Lease]
 	synced    atomic.Bool
@@ -82,7 +82,7 @@ type renewal struct {
 // SetupWithManager starts the watch. The manager's cache must select the Lease by name (see the manager's options).
 func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 	named := predicate.NewPredicateFuncs(func(o client.Object) bool {
-		return o.GetName() == LeaseName && o.GetNamespace() == g.Namespace
+		return o.GetName() == LeaseName && o.GetNamespace() == g.DriverNamespace
 	})
 	if err := mgr.Add(&initialSync{g}); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 	}
 	for i := range leases.Items {
 		lease := &leases.Items[i]
-		if lease.Namespace != g.Namespace {
+		if lease.Namespace != g.DriverNamespace {
 			if !g.synced.Load() {
 				log.FromContext(ctx).Info("ignoring a Lease with the name of Cozystack's built-in driver in another namespace; "+
 					"if the driver runs there, set --stock-driver-namespace", "namespace", lease.Namespace)

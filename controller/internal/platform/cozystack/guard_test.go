@@ -42,7 +42,7 @@ func TestDriverClockSkewIsIgnored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 			cache := &fakeCache{}
-			g := &Guard{Client: cache, Events: events.NewFakeRecorder(10), Now: func() time.Time { return now }, Namespace: "cozy"}
+			g := &Guard{Client: cache, Events: events.NewFakeRecorder(10), Now: func() time.Time { return now }, DriverNamespace: "cozy"}
 			blocked := func() string {
 				t.Helper()
 				_, err := g.refresh(t.Context())
@@ -75,7 +75,7 @@ func TestAbandonedLeaseBlocksOnlyBriefly(t *testing.T) {
 	recorder := events.NewFakeRecorder(1)
 	g := &Guard{
 		Client: &fakeCache{items: []coordinationv1.Lease{heldLease(now.Add(-time.Hour))}}, Events: recorder,
-		Now: func() time.Time { return now }, Namespace: "cozy",
+		Now: func() time.Time { return now }, DriverNamespace: "cozy",
 	}
 	after, err := g.refresh(t.Context())
 	require.NoError(t, err)
@@ -92,7 +92,7 @@ func TestAbandonedLeaseBlocksOnlyBriefly(t *testing.T) {
 func TestLeaseInTenantNamespaceIsIgnored(t *testing.T) {
 	cache := &fakeCache{items: []coordinationv1.Lease{heldLease(time.Now())}}
 	cache.items[0].Namespace = "tenant"
-	g := &Guard{Client: cache, Events: events.NewFakeRecorder(1), Now: time.Now, Namespace: "cozy"}
+	g := &Guard{Client: cache, Events: events.NewFakeRecorder(1), Now: time.Now, DriverNamespace: "cozy"}
 	_, err := g.refresh(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, g.Blocked(t.Context()))

@@ -24,7 +24,7 @@ const LabelHandBack = "cozy-etcd.io/hand-back"
 // +kubebuilder:rbac:groups=batch,resources=jobs,namespace=system,verbs=list;watch
 
 // HandBackMessage describes the hand-back in progress, or returns "" if there is none. The manager caches no other Jobs.
-func (g *Guard) HandingBack(ctx context.Context) string {
+func (g *Guard) HandBackMessage(ctx context.Context) string {
 	var list batchv1.JobList
 	if err := g.Client.List(ctx, &list); err != nil || len(list.Items) == 0 {
 		return ""
@@ -37,10 +37,10 @@ func (g *Guard) HandingBack(ctx context.Context) string {
 // HandBack is the command that the hook Job runs.
 type HandBack struct {
 	Reader client.Reader // uncached
-	Say    func(string)
+	Print  func(string)
 	// Interval is the time between two polls. One poll is not enough, because the controller may have started a job just before it
 	// saw the hook Job.
-	Every time.Duration
+	Interval time.Duration
 }
 
 // Wait blocks until this controller has no job in progress and no etcd member is down on its account. It prints what it waits for.
@@ -52,17 +52,17 @@ func (h HandBack) Wait(ctx context.Context) error {
 			idle = 0
 		}
 		if idle == 2 {
-			h.Say("no job of this controller is in progress")
+			h.Print("no job of this controller is in progress")
 			return nil
 		}
 		if pending != "" && pending != printed {
-			h.Say(pending)
+			h.Print(pending)
 			printed = pending
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("gave up: %s", printed)
-		case <-time.After(h.Every):
+		case <-time.After(h.Interval):
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 	for i := range restores.Items {
 		job := &restores.Items[i]
 		switch name := "RestoreJob " + job.Namespace + "/" + job.Name; {
-		case RestoreJobBy(job) != Us:
+		case RestoreJobOwner(job) != ThisController:
 		case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil && !job.Status.Phase.Terminal():
 			deleted = append(deleted, name+" (it has deleted its EtcdCluster and must recreate it)")
 		default:
@@ -154,7 +154,7 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 			return nil, fmt.Errorf("list BackupJobs: %w", err)
 		}
 		for i := range page.Items {
-			if job := &page.Items[i]; BackupJobBy(job) == Us {
+			if job := &page.Items[i]; BackupJobOwner(job) == ThisController {
 				others = append(others, "BackupJob "+job.Namespace+"/"+job.Name)
 			}
 		}

@@ -8,39 +8,39 @@ import (
 )
 
 // JobOwner identifies the driver that started a job.
-type By int
+type JobOwner int
 
 // Owners of a job. Finished means that the job has ended or will never start.
 const (
-	Nobody By = iota
-	Us
-	Other
+	Unclaimed JobOwner = iota
+	ThisController
+	OtherDriver
 	Finished
 )
 
 // BackupJobOwner returns the owner of a BackupJob. One that started without our condition belongs to another driver.
-func BackupJobBy(job *backupsv1alpha1.BackupJob) By {
+func BackupJobOwner(job *backupsv1alpha1.BackupJob) JobOwner {
 	switch {
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero():
 		return Finished
 	case job.Status.StartedAt == nil:
-		return Nobody
+		return Unclaimed
 	case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil:
-		return Us
+		return ThisController
 	}
-	return Other
+	return OtherDriver
 }
 
 // RestoreJobOwner returns the owner of a RestoreJob. One that started without our finalizer belongs to another driver. One with the
 // finalizer is ours until cleanup is complete, whatever its phase.
-func RestoreJobBy(job *backupsv1alpha1.RestoreJob) By {
+func RestoreJobOwner(job *backupsv1alpha1.RestoreJob) JobOwner {
 	switch {
 	case controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer):
-		return Us
+		return ThisController
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero(), job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID):
 		return Finished
 	case job.Status.StartedAt == nil:
-		return Nobody
+		return Unclaimed
 	}
-	return Other
+	return OtherDriver
 }

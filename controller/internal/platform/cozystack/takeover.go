@@ -32,7 +32,7 @@ const (
 const probeTTL = time.Second
 
 // DeniedByPolicy reports whether err is a denial by the named ValidatingAdmissionPolicy.
-func RefusedBy(err error, policy string) bool {
+func DeniedByPolicy(err error, policy string) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+policy+"'")
 }
 
@@ -42,7 +42,7 @@ func (g *Guard) probePolicy(ctx context.Context) string {
 	g.probe.Lock()
 	defer g.probe.Unlock()
 	if now := g.Now(); g.probe.at.IsZero() || now.Sub(g.probe.at) >= probeTTL {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: g.Own, Name: "takeover-proof"}}
+		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: g.ControllerNamespace, Name: "takeover-proof"}}
 		job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
 		job.Spec.BackupClassName = "none"
 		g.probe.at, g.probe.problem = now, probeResult(g.Client.Create(ctx, job, client.DryRunAll), policyJobs)
@@ -77,7 +77,7 @@ func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
 func probeResult(err error, policies ...string) string {
 	policy := policies[0]
 	switch {
-	case slices.ContainsFunc(policies, func(p string) bool { return RefusedBy(err, p) }):
+	case slices.ContainsFunc(policies, func(p string) bool { return DeniedByPolicy(err, p) }):
 		return ""
 	case err == nil, apierrors.IsAlreadyExists(err):
 		return fmt.Sprintf("ValidatingAdmissionPolicy %q does not block its etcd jobs", policy)

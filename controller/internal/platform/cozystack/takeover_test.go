@@ -203,13 +203,13 @@ func TestGuardProbesTheTakeoverPolicies(t *testing.T) {
 	n := newTenant(t)
 	lease := heldLease(time.Now())
 	recorder := events.NewFakeRecorder(10)
-	g := &Guard{Client: clientFor(t, ours), Events: recorder, Now: time.Now, Namespace: "cozy", Own: "default"}
+	g := &Guard{Client: clientFor(t, ours), Events: recorder, Now: time.Now, DriverNamespace: "cozy", ControllerNamespace: "default"}
 	g.synced.Store(true)
 	g.heldLease.Store(&lease)
 	n.create(n.backup("etcd", "Etcd"), "")
-	work := &fakeReconciler{n: n, jobs: map[string]By{}}
-	for name, owner := range map[string]By{"unclaimed": Nobody, "ours": Us, "foreign": Other} {
-		n.backupJob(name, "Etcd", map[By]string{Nobody: "", Us: startedByUs, Other: started}[owner])
+	work := &fakeReconciler{n: n, jobs: map[string]JobOwner{}}
+	for name, owner := range map[string]JobOwner{"unclaimed": Unclaimed, "ours": ThisController, "foreign": OtherDriver} {
+		n.backupJob(name, "Etcd", map[JobOwner]string{Unclaimed: "", ThisController: startedByUs, OtherDriver: started}[owner])
 		n.restoreJob("restore-"+name, "etcd", "")
 		work.jobs[name], work.jobs["restore-"+name] = owner, owner
 	}
@@ -250,7 +250,7 @@ func TestGuardProbesTheTakeoverPolicies(t *testing.T) {
 // fakeReconciler reconciles jobs that either driver may have started.
 type fakeReconciler struct {
 	n    *tenant
-	jobs map[string]By
+	jobs map[string]JobOwner
 	done string
 }
 
@@ -259,7 +259,7 @@ func (w *fakeReconciler) Reconcile(_ context.Context, req reconcile.Request) (re
 	return reconcile.Result{}, nil
 }
 
-func (w *fakeReconciler) Begun(ctx context.Context, key types.NamespacedName) (client.Object, By) {
+func (w *fakeReconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, JobOwner) {
 	var job client.Object = &backupsv1alpha1.BackupJob{}
 	if strings.HasPrefix(key.Name, "restore-") {
 		job = &backupsv1alpha1.RestoreJob{}

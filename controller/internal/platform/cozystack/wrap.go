@@ -20,10 +20,10 @@ const (
 	admissionLag = 10 * time.Second
 )
 
-// jobReconciler reconciles jobs that either driver may start. Begun returns the cached job and its owner, or nil if the guard does
+// jobReconciler reconciles jobs that either driver may start. Started returns the cached job and its owner, or nil if the guard does
 // not apply, as for jobs of other application kinds.
 type jobReconciler interface {
-	Begun(ctx context.Context, key types.NamespacedName) (client.Object, By)
+	Started(ctx context.Context, key types.NamespacedName) (client.Object, JobOwner)
 }
 
 // Wrap lets a reconciler run alongside the built-in driver. Each driver finishes the jobs it started, and a new job starts only if
@@ -40,7 +40,7 @@ func (g *Guard) Wrap(inner reconcile.Reconciler) reconcile.Reconciler {
 
 // WrapExclusive suspends a reconciler while the built-in driver is running, regardless of the policies. It is for reconcilers that do
 // that driver's work.
-func (g *Guard) WrapAlone(inner reconcile.Reconciler) reconcile.Reconciler {
+func (g *Guard) WrapExclusive(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 		if g.DriverRunning() {
 			return reconcile.Result{RequeueAfter: requeueInterval}, nil
@@ -51,7 +51,7 @@ func (g *Guard) WrapAlone(inner reconcile.Reconciler) reconcile.Reconciler {
 
 // delay returns how long to postpone the reconcile, or 0 to run it now.
 func (g *Guard) delay(ctx context.Context, jobs jobReconciler, key types.NamespacedName) time.Duration {
-	why := g.HandingBack(ctx)
+	why := g.HandBackMessage(ctx)
 	switch {
 	case why == "" && !g.DriverRunning():
 		return 0
@@ -60,11 +60,11 @@ func (g *Guard) delay(ctx context.Context, jobs jobReconciler, key types.Namespa
 	case jobs == nil:
 		return 0
 	}
-	job, owner := jobs.Begun(ctx, key)
+	job, owner := jobs.Started(ctx, key)
 	switch {
-	case job == nil, owner == Us, owner == Finished:
+	case job == nil, owner == ThisController, owner == Finished:
 		return 0
-	case owner == Other, g.Blocked(ctx) != "":
+	case owner == OtherDriver, g.Blocked(ctx) != "":
 		return requeueInterval
 	}
 	if why == "" {

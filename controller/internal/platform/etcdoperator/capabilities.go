@@ -36,36 +36,36 @@ var (
 )
 
 // Capabilities inspects the running operator.
-type Abilities struct {
+type Capabilities struct {
 	Reader client.Reader // uncached, because the operator may just have been upgraded or rolled back
 	// Deployment is the operator's Deployment. An empty name disables detection.
 	Deployment types.NamespacedName
 	// Mapper looks up the kinds that the API server serves.
-	Kinds meta.RESTMapper
+	Mapper meta.RESTMapper
 	// DefaultMinors is used if neither the image tag nor the served kinds are conclusive.
-	Otherwise []string
+	DefaultMinors []string
 }
 
 // RestorableMinors returns the etcd minor versions that the operator can restore, such as 3.6.
-func (c Abilities) Minors(ctx context.Context) ([]string, error) {
+func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 	d, err := c.deployment(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if d == nil {
-		return c.Otherwise, nil
+		return c.DefaultMinors, nil
 	}
 	v, err := version.ParseSemantic(operatorTag(d.Spec.Template.Spec.Containers))
 	switch {
 	case err != nil:
-		return c.Otherwise, nil //nolint:nilerr // the image has no version tag
+		return c.DefaultMinors, nil //nolint:nilerr // the image has no version tag
 	case !v.GreaterThan(lastCompiledIn): // even if a later release left its CRDs behind
 		return minorsCompiledIn, nil
 	}
-	_, err = c.Kinds.RESTMapping(markerKind.GroupKind(), markerKind.Version)
+	_, err = c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
 	switch {
 	case meta.IsNoMatchError(err):
-		return c.Otherwise, nil
+		return c.DefaultMinors, nil
 	case err != nil:
 		return nil, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
 	}
@@ -73,7 +73,7 @@ func (c Abilities) Minors(ctx context.Context) ([]string, error) {
 }
 
 // deployment returns nil if no Deployment is configured or found.
-func (c Abilities) deployment(ctx context.Context) (*appsv1.Deployment, error) {
+func (c Capabilities) deployment(ctx context.Context) (*appsv1.Deployment, error) {
 	if c.Deployment.Name == "" {
 		return nil, nil
 	}
@@ -89,7 +89,7 @@ func (c Abilities) deployment(ctx context.Context) (*appsv1.Deployment, error) {
 }
 
 // CheckAvailable returns a transient error if the operator has no available replica. A Deployment without a status passes.
-func (c Abilities) Runs(ctx context.Context) error {
+func (c Capabilities) CheckAvailable(ctx context.Context) error {
 	d, err := c.deployment(ctx)
 	if d == nil || err != nil || d.Status.ObservedGeneration == 0 || d.Status.AvailableReplicas > 0 {
 		return err

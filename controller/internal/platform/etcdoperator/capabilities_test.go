@@ -48,20 +48,20 @@ func TestRestorableMinorsFollowImageTagAndServedKinds(t *testing.T) {
 		"ghcr.io/cozystack/etcd-operator@sha256:abc":        defaults,
 		"": defaults,
 	} {
-		a := Abilities{
+		a := Capabilities{
 			Reader: fakeReader{containers: []corev1.Container{{Image: image}}}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"},
-			Otherwise: defaults, Kinds: mapper,
+			DefaultMinors: defaults, Mapper: mapper,
 		}
-		got, err := a.Minors(t.Context())
+		got, err := a.RestorableMinors(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, want, got, image)
 	}
-	a := Abilities{
+	a := Capabilities{
 		Reader:     fakeReader{containers: []corev1.Container{{Image: "r/etcd-operator:v0.6.0"}}},
-		Deployment: types.NamespacedName{Namespace: "n", Name: "o"}, Otherwise: defaults,
+		Deployment: types.NamespacedName{Namespace: "n", Name: "o"}, DefaultMinors: defaults,
 	}
-	a.Kinds = meta.NewDefaultRESTMapper(nil)
-	got, err := a.Minors(t.Context())
+	a.Mapper = meta.NewDefaultRESTMapper(nil)
+	got, err := a.RestorableMinors(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, defaults, got, "a high version alone is not conclusive")
 }
@@ -72,19 +72,19 @@ func TestSidecarImagesAreIgnored(t *testing.T) {
 }
 
 func TestDefaultMinorsApplyWithoutADeployment(t *testing.T) {
-	a := Abilities{Otherwise: []string{"3.6"}}
-	got, err := a.Minors(t.Context())
+	a := Capabilities{DefaultMinors: []string{"3.6"}}
+	got, err := a.RestorableMinors(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"3.6"}, got)
 
 	a.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
 	a.Reader = fakeReader{err: apierrors.NewNotFound(schema.GroupResource{Resource: "deployments"}, "o")}
-	got, err = a.Minors(t.Context())
+	got, err = a.RestorableMinors(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"3.6"}, got)
 
 	a.Reader = fakeReader{err: errors.New("no answer")}
-	_, err = a.Minors(t.Context())
+	_, err = a.RestorableMinors(t.Context())
 	require.ErrorContains(t, err, "n/o: no answer", "a read error does not fall back to the default")
 }
 
@@ -97,14 +97,14 @@ func TestOperatorWithoutReplicasIsUnavailable(t *testing.T) {
 		{appsv1.DeploymentStatus{ObservedGeneration: 1, AvailableReplicas: 1}, true},
 		{appsv1.DeploymentStatus{}, true}, // no status yet
 	} {
-		a := Abilities{Reader: fakeReader{status: c.status}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"}}
+		a := Capabilities{Reader: fakeReader{status: c.status}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"}}
 		if c.available {
-			require.NoError(t, a.Runs(t.Context()))
+			require.NoError(t, a.CheckAvailable(t.Context()))
 			continue
 		}
-		err := a.Runs(t.Context())
+		err := a.CheckAvailable(t.Context())
 		require.ErrorContains(t, err, "Deployment n/o has no available replica")
 		require.Equal(t, fault.Transient, fault.ClassOf(err))
 	}
-	require.NoError(t, Abilities{}.Runs(t.Context()), "no Deployment is configured")
+	require.NoError(t, Capabilities{}.CheckAvailable(t.Context()), "no Deployment is configured")
 }

@@ -34,13 +34,13 @@ func TypedRelease(u *unstructured.Unstructured) (*fluxv2.HelmRelease, error) {
 }
 
 // Observe returns the state of a release that a restore needs. cluster is the live EtcdCluster, or nil.
-func ReleaseFacts(r *Release, cluster *unstructured.Unstructured, job types.UID) *observed.Release {
+func Observe(r *Release, cluster *unstructured.Unstructured, job types.UID) *observed.Release {
 	f := &observed.Release{
 		Name: r.Typed.Name, Deleting: !r.Typed.DeletionTimestamp.IsZero(), Suspended: r.Typed.Spec.Suspend,
-		Finalizer:     controllerutil.ContainsFinalizer(r.Typed, backupsv1alpha1.RestoreFinalizer),
-		Marked:        r.Typed.Annotations[backupsv1alpha1.AnnotationSuspendedBy] == string(job),
-		Unsafe:        UnsafeRelease(r.Typed, appliedByFlux(cluster)),
-		UninstallTime: max(defaultReleaseTimeout, releaseTimeout(r.Typed)),
+		Finalizer:        controllerutil.ContainsFinalizer(r.Typed, backupsv1alpha1.RestoreFinalizer),
+		SuspendedByJob:   r.Typed.Annotations[backupsv1alpha1.AnnotationSuspendedBy] == string(job),
+		Unsafe:           UnsafeReason(r.Typed, appliedByFlux(cluster)),
+		UninstallTimeout: max(defaultReleaseTimeout, releaseTimeout(r.Typed)),
 	}
 	if history := r.Typed.Status.History; len(history) > 0 {
 		f.Helm = history[0].Namespace + "/" + history[0].Name
@@ -62,18 +62,18 @@ func releaseTimeout(hr *fluxv2.HelmRelease) time.Duration {
 const defaultReleaseTimeout = 5 * time.Minute
 
 // SuspendGracePeriod is how long helm-controller gets to observe a suspension. It bounds the wait if that is not running.
-const NoticeTime = 10 * time.Second
+const SuspendGracePeriod = 10 * time.Second
 
 // IsBusy reports whether helm-controller may be in the middle of a Helm action, which a suspension does not interrupt.
 //
 // It reconciles one generation at a time, so once it has observed the suspended one it is idle, whatever the conditions say. Until
 // then the Reconciling condition counts, unless it is older than any action can be. The fence blocks what an undetected action would
 // create.
-func BusyRelease(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
+func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && hr.Status.ObservedGeneration >= hr.Generation {
 		return false
 	}
-	if hr.Spec.Suspend && now.Before(suspendedAt.Add(NoticeTime)) {
+	if hr.Spec.Suspend && now.Before(suspendedAt.Add(SuspendGracePeriod)) {
 		return true
 	}
 	c := meta.FindStatusCondition(hr.Status.Conditions, fluxv2.ConditionReconciling)
@@ -97,7 +97,7 @@ const fluxFieldManager = "helm-controller"
 
 // UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "". With server-side apply,
 // force only resolves conflicts between field managers. Without it, force replaces objects.
-func UnsafeRelease(hr *fluxv2.HelmRelease, applied bool) string {
+func UnsafeReason(hr *fluxv2.HelmRelease, applied bool) string {
 	if why := unsafeInstall(hr); why != "" {
 		return why
 	}

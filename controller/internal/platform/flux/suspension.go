@@ -20,7 +20,7 @@ import (
 // SuspendedByRestore reports whether a restore suspended the release and it has not been resumed since. The annotation is not enough,
 // because "flux resume" leaves it behind and a later suspension would look like ours. The managed fields show who last set
 // spec.suspend.
-func LeftSuspended(release *unstructured.Unstructured) bool {
+func SuspendedByRestore(release *unstructured.Unstructured) bool {
 	if release.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] == "" {
 		return false
 	}
@@ -35,7 +35,7 @@ func LeftSuspended(release *unstructured.Unstructured) bool {
 
 // SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with the restore's UID. An empty UID
 // means that a user or another controller had already suspended it.
-func Suspension(finalizers []string, by types.UID, suspended bool) map[string]any {
+func SuspendPatch(finalizers []string, by types.UID, suspended bool) map[string]any {
 	if !slices.Contains(finalizers, backupsv1alpha1.RestoreFinalizer) {
 		finalizers = append(slices.Clone(finalizers), backupsv1alpha1.RestoreFinalizer)
 	}
@@ -51,7 +51,7 @@ func Suspension(finalizers []string, by types.UID, suspended bool) map[string]an
 }
 
 // ForeignFinalizers returns the finalizers that no restore has added.
-func OthersFinalizers(release *unstructured.Unstructured) []string {
+func ForeignFinalizers(release *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(slices.Clone(release.GetFinalizers()), func(f string) bool {
 		return f == backupsv1alpha1.RestoreFinalizer || f == backupsv1alpha1.UninstallFinalizer
 	})

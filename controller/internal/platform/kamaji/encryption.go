@@ -45,7 +45,7 @@ type provider struct {
 
 // CanDecrypt reports whether an API server with this configuration can read values that were written with a key. For Secrets it
 // follows the API server's order of rules. For other resources any rule counts.
-func (c EncryptionConfiguration) Reads(key database.EncryptionKey) bool {
+func (c EncryptionConfiguration) CanDecrypt(key database.EncryptionKey) bool {
 	if !key.Secrets {
 		return slices.Contains(c.names(""), key.Name)
 	}

@@ -28,11 +28,11 @@ resources:
 		"kms:v2:cloud": true, "aescbc:v1:new": true, "aescbc:v1:a": true, "aescbc:v1:2026": true,
 		"secretbox:v1:box": false, "kms:v1:legacy": false, database.Identity: false,
 	} {
-		require.Equal(t, forSecrets, c.Reads(database.EncryptionKey{Name: name, Secrets: true}), name)
-		require.True(t, c.Reads(database.EncryptionKey{Name: name}), name)
+		require.Equal(t, forSecrets, c.CanDecrypt(database.EncryptionKey{Name: name, Secrets: true}), name)
+		require.True(t, c.CanDecrypt(database.EncryptionKey{Name: name}), name)
 	}
-	require.False(t, c.Reads(database.EncryptionKey{Name: "aesgcm:v1:new"}))
-	require.True(t, EncryptionConfiguration{}.Reads(database.EncryptionKey{Name: database.Identity, Secrets: true}))
+	require.False(t, c.CanDecrypt(database.EncryptionKey{Name: "aesgcm:v1:new"}))
+	require.True(t, EncryptionConfiguration{}.CanDecrypt(database.EncryptionKey{Name: database.Identity, Secrets: true}))
 }
 
 func TestTheConfigurationIsFoundInItsVolume(t *testing.T) {

@@ -22,11 +22,11 @@ type Finder struct {
 	Reader client.Reader // uncached
 	// AllowStale lists DataStores and control planes from the API server's watch cache without waiting for it to catch up, which
 	// takes up to 0.1s after any write.
-	MayLag bool
+	AllowStale bool
 }
 
 func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
-	if f.MayLag {
+	if f.AllowStale {
 		return f.Reader.List(ctx, list, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
 	}
 	return f.Reader.List(ctx, list)

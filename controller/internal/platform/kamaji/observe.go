@@ -17,15 +17,15 @@ import (
 )
 
 // observePods reads the control plane's Deployment and Pods, and what would keep them from stopping.
-func (s Keeper) observePods(ctx context.Context, p *Plane) error {
+func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	deployment := &appsv1.Deployment{}
 	if err := s.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read Deployment %s: %w", p.Seen.Name, err)
+		return fmt.Errorf("read Deployment %s: %w", p.Observed.Name, err)
 	}
 	if metav1.IsControlledBy(deployment, p.object) {
-		p.Seen.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
+		p.Observed.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
 	}
-	p.Seen.Blocked = ignoredByKamaji(p)
+	p.Observed.Blocked = ignoredByKamaji(p)
 	finder := Finder{Reader: s.Reader}
 	servers, err := finder.APIServers(ctx, p.object.GetNamespace(), p.object.GetName(), p.object.GetUID())
 	if err != nil {
@@ -36,16 +36,16 @@ func (s Keeper) observePods(ctx context.Context, p *Plane) error {
 		if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
 			continue // it has terminated, and scaling down does not delete it
 		}
-		p.Seen.Servers++
+		p.Observed.Servers++
 		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
-			p.Seen.Ready++
+			p.Observed.Ready++
 		}
 		why, err := pods.StuckTerminating(ctx, s.Reader, pod, time.Now())
 		if err != nil {
 			return err
 		}
 		if why != "" {
-			p.Seen.Blocked = fmt.Sprintf("API server Pod %s/%s cannot be stopped, because %s. Bring the node back, or make sure that it is off "+
+			p.Observed.Blocked = fmt.Sprintf("API server Pod %s/%s cannot be stopped, because %s. Bring the node back, or make sure that it is off "+
 				"and force-delete the Pod (kubectl -n %[1]s delete pod %[2]s --force)", pod.Namespace, pod.Name, why)
 		}
 	}
@@ -53,14 +53,14 @@ func (s Keeper) observePods(ctx context.Context, p *Plane) error {
 }
 
 // ignoredByKamaji returns why Kamaji would not scale a running Deployment down, or "".
-func ignoredByKamaji(p *Plane) string {
+func ignoredByKamaji(p *ControlPlane) string {
 	switch {
-	case p.Seen.Deployed == 0:
+	case p.Observed.Deployed == 0:
 	case p.object.GetDeletionTimestamp() != nil:
-		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait until it is gone", p.Seen.Name)
-	case p.Seen.Paused && !p.Seen.OwnPause:
+		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait until it is gone", p.Observed.Name)
+	case p.Observed.Paused && !p.Observed.OwnPause:
 		return fmt.Sprintf("TenantControlPlane %s has the annotation %s, so Kamaji does not scale it down. Remove the annotation",
-			p.Seen.Name, kamajiPaused)
+			p.Observed.Name, kamajiPaused)
 	}
 	return ""
 }

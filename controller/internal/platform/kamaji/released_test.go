@@ -24,23 +24,23 @@ func released(t *testing.T, name string) client.Client {
 	return fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects[0], objects[1]).Build()
 }
 
-func get(t *testing.T, s Keeper) *Plane {
+func get(t *testing.T, s Scaler) *ControlPlane {
 	t.Helper()
-	p, err := s.Look(t.Context(), "a/kube")
+	p, err := s.Get(t.Context(), "a/kube")
 	require.NoError(t, err)
 	return p
 }
 
 func TestAControlPlaneThatAnEarlierReleaseStoppedIsScaledBackUp(t *testing.T) {
 	for file, want := range map[string]any{"replicas-3": int64(3), "replicas-absent": nil} {
-		for name, s := range map[string]Keeper{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", All: true}} {
+		for name, s := range map[string]Scaler{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", RestoredAll: true}} {
 			t.Run(file+" by "+name, func(t *testing.T) {
 				s.Client = released(t, file)
 				s.Reader = s.Client
 				p := get(t, s)
-				require.True(t, p.Seen.Asleep() && p.Seen.Marked && p.Seen.OwnerMarked)
-				require.NoError(t, s.ReleaseOwner(t.Context(), p))
-				require.NoError(t, s.Wake(t.Context(), p))
+				require.True(t, p.Observed.ScaledToZero() && p.Observed.ScaledDownByJob && p.Observed.OwnerSuspendedByJob)
+				require.NoError(t, s.ResumeOwner(t.Context(), p))
+				require.NoError(t, s.ScaleUp(t.Context(), p))
 				p = get(t, s)
 				replicas, _, _ := unstructured.NestedFieldNoCopy(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
 				require.Equal(t, want, replicas)

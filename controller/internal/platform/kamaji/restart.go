@@ -11,34 +11,34 @@ import (
 
 // Pod is the current state of an API server's Pod.
 type Pod struct {
-	UID   types.UID
-	Ready bool
-	Going bool
+	UID         types.UID
+	Ready       bool
+	Terminating bool
 }
 
 // RestartStep is the result of AdvanceRestart: the state to save, and the Pod to evict or the reason to wait.
 type RestartStep struct {
-	Consumers *Consumers
-	Changed   bool
-	Next      string
-	Waiting   string
+	Restart *Restart
+	Changed bool
+	Next    string
+	Waiting string
 }
 
 // AdvanceRestart compares the saved state with the current Pods. Pods restart one at a time, so it lists the Pods of at most one
 // control plane. It does not modify its argument.
-func Advance(saved *Consumers, listPods func(namespace, controlPlane string) ([]Pod, error), now time.Time) RestartStep {
+func AdvanceRestart(saved *Restart, listPods func(namespace, controlPlane string) ([]Pod, error), now time.Time) RestartStep {
 	c := *saved
 	c.Pods = slices.Clone(saved.Pods)
-	s := RestartStep{Consumers: &c}
-	if now.Sub(c.StartedAt.Time) > ConsumersLimit {
+	s := RestartStep{Restart: &c}
+	if now.Sub(c.StartedAt.Time) > RestartTimeout {
 		for i := range c.Pods {
 			if unfinished(c.Pods[i]) {
-				s.setState(i, RestartFailed, now, fmt.Sprintf("not restarted within %s", ConsumersLimit))
+				s.setState(i, RestartFailed, now, fmt.Sprintf("not restarted within %s", RestartTimeout))
 			}
 		}
 		return s
 	}
-	i := NextConsumer(&c)
+	i := NextPod(&c)
 	if i < 0 {
 		return s
 	}
@@ -49,55 +49,55 @@ func Advance(saved *Consumers, listPods func(namespace, controlPlane string) ([]
 		s.Waiting = fmt.Sprintf("cannot read Pod %s: %v", name, err)
 		return s
 	}
-	switch timedOut := p.Since != nil && now.Sub(p.Since.Time) > ConsumerPatience; {
-	case p.State == ConsumerPending && podGone(pods, p.UID):
+	switch timedOut := p.Since != nil && now.Sub(p.Since.Time) > PodRestartTimeout; {
+	case p.State == RestartPending && podGone(pods, p.UID):
 		s.setState(i, RestartEvicted, now, "")
-	case p.State == ConsumerPending && timedOut:
-		s.giveUp(i, now, "its eviction was refused for "+ConsumerPatience.String()+": "+p.Message)
-	case p.State == ConsumerPending && p.TriedAt != nil && now.Sub(p.TriedAt.Time) < EvictionRetry:
+	case p.State == RestartPending && timedOut:
+		s.giveUp(i, now, "its eviction was refused for "+PodRestartTimeout.String()+": "+p.Message)
+	case p.State == RestartPending && p.TriedAt != nil && now.Sub(p.TriedAt.Time) < EvictionRetry:
 		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: %s", name, p.Message)
-	case p.State == ConsumerPending:
+	case p.State == RestartPending:
 		s.Next = name
 	case newReady(pods, &c, p) >= evicted(&c, p):
 		s.setState(i, RestartDone, now, "")
 	case timedOut:
-		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", ConsumerPatience))
+		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", PodRestartTimeout))
 	default:
 		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", name)
 	}
 	return s
 }
 
-func unfinished(p ConsumerPod) bool {
-	return p.State == ConsumerPending || p.State == RestartEvicted
+func unfinished(p APIServerPod) bool {
+	return p.State == RestartPending || p.State == RestartEvicted
 }
 
 // NextPod returns the index of the Pod that is being restarted, or else of the first pending one, or -1.
-func NextConsumer(c *Consumers) int {
+func NextPod(c *Restart) int {
 	first := -1
 	for i, p := range c.Pods {
 		switch {
 		case p.State == RestartEvicted:
 			return i
-		case p.State == ConsumerPending && first < 0:
+		case p.State == RestartPending && first < 0:
 			first = i
 		}
 	}
 	return first
 }
 
-func (s *RestartStep) setState(i int, state ConsumerState, now time.Time, message string) {
+func (s *RestartStep) setState(i int, state RestartState, now time.Time, message string) {
 	at := metav1.NewTime(now)
-	p := &s.Consumers.Pods[i]
+	p := &s.Restart.Pods[i]
 	p.State, p.Since, p.TriedAt, p.Message = state, &at, nil, message
 	s.Changed = true
 }
 
 // giveUp fails a Pod and skips the rest of its control plane. If one replacement does not start, the other Pods must keep serving.
 func (s *RestartStep) giveUp(i int, now time.Time, message string) {
-	p := s.Consumers.Pods[i]
+	p := s.Restart.Pods[i]
 	s.setState(i, RestartFailed, now, message)
-	for j, other := range s.Consumers.Pods {
+	for j, other := range s.Restart.Pods {
 		if other.Namespace == p.Namespace && other.ControlPlane == p.ControlPlane && unfinished(other) {
 			s.setState(j, RestartFailed, now, "not restarted after the failure of Pod "+p.Name)
 		}
@@ -107,17 +107,17 @@ func (s *RestartStep) giveUp(i int, now time.Time, message string) {
 // podGone reports whether a Pod is deleted or terminating.
 func podGone(pods []Pod, uid types.UID) bool {
 	i := slices.IndexFunc(pods, func(p Pod) bool { return p.UID == uid })
-	return i < 0 || pods[i].Going
+	return i < 0 || pods[i].Terminating
 }
 
 // newReady counts the ready Pods of a control plane that were created after the restart began.
-func newReady(pods []Pod, c *Consumers, of ConsumerPod) int {
+func newReady(pods []Pod, c *Restart, of APIServerPod) int {
 	n := 0
 	for _, p := range pods {
-		old := slices.ContainsFunc(c.Pods, func(o ConsumerPod) bool {
+		old := slices.ContainsFunc(c.Pods, func(o APIServerPod) bool {
 			return o.UID == p.UID && o.Namespace == of.Namespace && o.ControlPlane == of.ControlPlane
 		})
-		if p.Ready && !p.Going && !old {
+		if p.Ready && !p.Terminating && !old {
 			n++
 		}
 	}
@@ -125,7 +125,7 @@ func newReady(pods []Pod, c *Consumers, of ConsumerPod) int {
 }
 
 // evicted counts the Pods of a control plane that have been evicted so far.
-func evicted(c *Consumers, of ConsumerPod) int {
+func evicted(c *Restart, of APIServerPod) int {
 	n := 0
 	for _, p := range c.Pods {
 		if p.Namespace == of.Namespace && p.ControlPlane == of.ControlPlane && (p.State == RestartEvicted || p.State == RestartDone) {
@@ -139,41 +139,41 @@ const (
 	// EvictionRetry is the interval between evictions that a PodDisruptionBudget refuses.
 	EvictionRetry = 5 * time.Second
 	// PodRestartTimeout applies separately to a Pod's eviction and to the readiness of its replacement.
-	ConsumerPatience = 3 * time.Minute
+	PodRestartTimeout = 3 * time.Minute
 	// RestartTimeout bounds the restart of all Pods.
-	ConsumersLimit = time.Hour
+	RestartTimeout = time.Hour
 )
 
 // Restart is the progress of restarting the tenant API server Pods that existed when the restored cluster became healthy. It is
 // stored in the checkpoint.
-type Consumers struct {
-	StartedAt metav1.Time   `json:"startedAt"`
-	Pods      []ConsumerPod `json:"pods,omitempty"`
+type Restart struct {
+	StartedAt metav1.Time    `json:"startedAt"`
+	Pods      []APIServerPod `json:"pods,omitempty"`
 	// Omitted counts the Pods beyond the limit, which are not restarted.
-	LeftOut int `json:"leftOut,omitempty"`
+	Omitted int `json:"leftOut,omitempty"`
 	// Errors names the control planes whose Pods could not be listed.
-	Trouble []string `json:"trouble,omitempty"`
+	Errors []string `json:"trouble,omitempty"`
 }
 
 // RestartState is the progress of one Pod's restart.
-type ConsumerState string
+type RestartState string
 
 // States of a Pod's restart.
 const (
-	ConsumerPending ConsumerState = ""
-	RestartEvicted  ConsumerState = "Evicted"   // its replacement is not ready yet
-	RestartDone     ConsumerState = "Restarted" // a replacement is ready
-	RestartFailed   ConsumerState = "Failed"
+	RestartPending RestartState = ""
+	RestartEvicted RestartState = "Evicted"   // its replacement is not ready yet
+	RestartDone    RestartState = "Restarted" // a replacement is ready
+	RestartFailed  RestartState = "Failed"
 )
 
 // APIServerPod is one Pod of a tenant API server.
-type ConsumerPod struct {
+type APIServerPod struct {
 	Namespace    string    `json:"namespace"`
 	ControlPlane string    `json:"controlPlane"` // name of the TenantControlPlane and of its Deployment
 	Name         string    `json:"name"`
 	UID          types.UID `json:"uid"`
 
-	State ConsumerState `json:"state,omitempty"`
+	State RestartState `json:"state,omitempty"`
 	// Since is when the state was reached, or when the eviction was first refused.
 	Since *metav1.Time `json:"since,omitempty"`
 	// TriedAt is when the eviction was last refused.

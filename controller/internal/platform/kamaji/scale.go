@@ -38,52 +38,52 @@ const (
 
 // Scaler scales control planes to zero and back up on behalf of one job. Annotations on the objects name the job and the previous
 // replicas, so scaling up needs no checkpoint.
-type Keeper struct {
+type Scaler struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Job    types.UID
 	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or half restored.
-	All bool
+	RestoredAll bool
 }
 
-func (s Keeper) owns(o *unstructured.Unstructured) bool {
+func (s Scaler) owns(o *unstructured.Unstructured) bool {
 	job := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
-	return job == string(s.Job) || (s.All && job != "")
+	return job == string(s.Job) || (s.RestoredAll && job != "")
 }
 
 // ControlPlane is a TenantControlPlane and the KamajiControlPlane that owns it, if any.
-type Plane struct {
-	Seen   observed.ControlPlane
-	object *unstructured.Unstructured
-	owner  *unstructured.Unstructured
+type ControlPlane struct {
+	Observed observed.ControlPlane
+	object   *unstructured.Unstructured
+	owner    *unstructured.Unstructured
 }
 
 // ScaledDownFor returns the UID of the job that scaled the control plane to zero, or "".
-func (p *Plane) For() types.UID {
+func (p *ControlPlane) ScaledDownFor() types.UID {
 	return types.UID(p.object.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor])
 }
 
 // Get reads a control plane by namespace/name. It returns nil if there is none.
-func (s Keeper) Look(ctx context.Context, name string) (*Plane, error) {
+func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	namespace, objectName, _ := strings.Cut(name, "/")
-	p := &Plane{Seen: observed.ControlPlane{Name: name}}
+	p := &ControlPlane{Observed: observed.ControlPlane{Name: name}}
 	var err error
 	p.object, err = s.read(ctx, kamajiv1alpha1.GroupVersion.String(), "TenantControlPlane", namespace, objectName)
 	if p.object == nil || err != nil {
 		return nil, err
 	}
 	replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
-	p.Seen.Wanted = !set || replicas > 0
+	p.Observed.WantsServers = !set || replicas > 0
 	if schema, _, _ := unstructured.NestedString(p.object.Object, "status", "storage", "setup", "schema"); schema != "" {
-		p.Seen.Prefix = "/" + schema + "/"
+		p.Observed.Prefix = "/" + schema + "/"
 	}
 	annotations := p.object.GetAnnotations()
-	_, p.Seen.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
-	_, p.Seen.Paused = annotations[kamajiPaused]
-	p.Seen.OwnPause = annotations[kamajiPaused] == ownPause
-	p.Seen.Marked = s.owns(p.object) || (s.All && p.Seen.HalfRestored)
-	if p.Seen.Wanted && (p.For() == s.Job || p.Seen.OwnPause) {
-		p.Seen.ScaledBy = replicasManager(p.object)
+	_, p.Observed.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
+	_, p.Observed.Paused = annotations[kamajiPaused]
+	p.Observed.OwnPause = annotations[kamajiPaused] == ownPause
+	p.Observed.ScaledDownByJob = s.owns(p.object) || (s.RestoredAll && p.Observed.HalfRestored)
+	if p.Observed.WantsServers && (p.ScaledDownFor() == s.Job || p.Observed.OwnPause) {
+		p.Observed.ScaledBy = replicasManager(p.object)
 	}
 	if o := metav1.GetControllerOf(p.object); o != nil && o.Kind == ownerKind && strings.HasPrefix(o.APIVersion, ownerGroup+"/") {
 		if p.owner, err = s.read(ctx, o.APIVersion, ownerKind, namespace, o.Name); err != nil {
@@ -91,13 +91,13 @@ func (s Keeper) Look(ctx context.Context, name string) (*Plane, error) {
 		}
 	}
 	if p.owner != nil {
-		_, p.Seen.OwnerHeld = p.owner.GetAnnotations()[capiPaused]
-		p.Seen.Owner, p.Seen.OwnerMarked = ownerKind+" "+namespace+"/"+p.owner.GetName(), s.owns(p.owner)
+		_, p.Observed.OwnerSuspended = p.owner.GetAnnotations()[capiPaused]
+		p.Observed.Owner, p.Observed.OwnerSuspendedByJob = ownerKind+" "+namespace+"/"+p.owner.GetName(), s.owns(p.owner)
 	}
 	return p, s.observePods(ctx, p)
 }
 
-func (s Keeper) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
+func (s Scaler) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
 	u := &unstructured.Unstructured{}
 	u.SetAPIVersion(version)
 	u.SetKind(kind)
@@ -112,34 +112,34 @@ func (s Keeper) read(ctx context.Context, version, kind, namespace, name string)
 }
 
 // PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays paused afterwards.
-func (s Keeper) HoldOwner(ctx context.Context, p *Plane) error {
+func (s Scaler) PauseOwner(ctx context.Context, p *ControlPlane) error {
 	return s.patch(ctx, p.owner, map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}, nil)
 }
 
 // Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that is true.
-func (s Keeper) Stop(ctx context.Context, p *Plane) error {
+func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 	switch {
-	case p.Seen.Driven():
-		return s.HoldOwner(ctx, p)
-	case p.Seen.NeedsScaleDown():
-		return s.PutToSleep(ctx, p)
-	case p.Seen.NeedsPause():
+	case p.Observed.OwnerActive():
+		return s.PauseOwner(ctx, p)
+	case p.Observed.NeedsScaleDown():
+		return s.ScaleToZero(ctx, p)
+	case p.Observed.NeedsPause():
 		return s.Pause(ctx, p)
 	}
 	return nil
 }
 
 // ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not scale down.
-func (s Keeper) PutToSleep(ctx context.Context, p *Plane) error {
+func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
-	if p.Seen.OwnPause {
+	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
 	return s.patch(ctx, p.object, annotations, replicasPatch(int64(0)))
 }
 
 // Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate regardless.
-func (s Keeper) Pause(ctx context.Context, p *Plane) error {
+func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
 	return s.patch(ctx, p.object, annotations, nil)
@@ -147,8 +147,8 @@ func (s Keeper) Pause(ctx context.Context, p *Plane) error {
 
 // claim returns the annotations that make this job responsible for scaling a control plane back up. One that another job left stopped
 // stays with that job: it may be half restored, and must not start if this job fails.
-func (s Keeper) claim(p *Plane) map[string]any {
-	if p.For() == s.Job || (p.For() != "" && (!p.Seen.Wanted || p.Seen.OwnPause)) {
+func (s Scaler) claim(p *ControlPlane) map[string]any {
+	if p.ScaledDownFor() == s.Job || (p.ScaledDownFor() != "" && (!p.Observed.WantsServers || p.Observed.OwnPause)) {
 		return map[string]any{}
 	}
 	before := replicasUnset
@@ -159,31 +159,31 @@ func (s Keeper) claim(p *Plane) map[string]any {
 }
 
 // MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that.
-func (s Keeper) MarkHalfRestored(ctx context.Context, p *Plane) error {
+func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: string(s.Job)}, nil)
 }
 
 // ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are kept.
-func (s Keeper) Wake(ctx context.Context, p *Plane) error {
+func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	var spec map[string]any
-	if !p.Seen.Wanted && p.For() != "" {
+	if !p.Observed.WantsServers && p.ScaledDownFor() != "" {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
 		if spec = replicasPatch(before); err != nil {
 			spec = replicasPatch(nil)
 		}
 	}
 	annotations := map[string]any{backupsv1alpha1.AnnotationAsleepFor: nil, backupsv1alpha1.AnnotationReplicasBefore: nil}
-	if p.Seen.OwnPause {
+	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	if s.All {
+	if s.RestoredAll {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
 	}
 	return s.patch(ctx, p.object, annotations, spec)
 }
 
 // ResumeOwner undoes PauseOwner.
-func (s Keeper) ReleaseOwner(ctx context.Context, p *Plane) error {
+func (s Scaler) ResumeOwner(ctx context.Context, p *ControlPlane) error {
 	return s.patch(ctx, p.owner, map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
 }
 
@@ -192,7 +192,7 @@ func replicasPatch(replicas any) map[string]any {
 }
 
 // patch applies a merge patch with an optimistic lock.
-func (s Keeper) patch(ctx context.Context, u *unstructured.Unstructured, annotations, spec map[string]any) error {
+func (s Scaler) patch(ctx context.Context, u *unstructured.Unstructured, annotations, spec map[string]any) error {
 	change := map[string]any{"metadata": map[string]any{"resourceVersion": u.GetResourceVersion(), "annotations": annotations}}
 	if spec != nil {
 		change["spec"] = spec

@@ -43,30 +43,30 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			owner, tcp := object("controlplane.cluster.x-k8s.io/v1alpha2", "KamajiControlPlane", "kube", nil), tenantControlPlane(replicas)
 			tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
-			s := Keeper{Client: c, Reader: c, Job: "job"}
-			current := func() *Plane { p, err := s.Look(ctx, "a/kube"); require.NoError(t, err); return p }
-			running := observed.ControlPlane{Name: "a/kube", Owner: "KamajiControlPlane a/kube", Wanted: true}
-			require.Equal(t, running, current().Seen)
+			s := Scaler{Client: c, Reader: c, Job: "job"}
+			current := func() *ControlPlane { p, err := s.Get(ctx, "a/kube"); require.NoError(t, err); return p }
+			running := observed.ControlPlane{Name: "a/kube", Owner: "KamajiControlPlane a/kube", WantsServers: true}
+			require.Equal(t, running, current().Observed)
 
 			stale := current()
-			require.NoError(t, s.HoldOwner(ctx, current()))
-			require.NoError(t, s.PutToSleep(ctx, current()))
-			scaledDown := current().Seen
-			require.Equal(t, observed.ControlPlane{Name: "a/kube", Owner: running.Owner, OwnerHeld: true, OwnerMarked: true, Marked: true},
+			require.NoError(t, s.PauseOwner(ctx, current()))
+			require.NoError(t, s.ScaleToZero(ctx, current()))
+			scaledDown := current().Observed
+			require.Equal(t, observed.ControlPlane{Name: "a/kube", Owner: running.Owner, OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true},
 				scaledDown)
-			require.Error(t, s.PutToSleep(ctx, stale), "a stale object is not patched")
-			other, err := Keeper{Client: c, Reader: c, Job: "another"}.Look(ctx, "a/kube")
+			require.Error(t, s.ScaleToZero(ctx, stale), "a stale object is not patched")
+			other, err := Scaler{Client: c, Reader: c, Job: "another"}.Get(ctx, "a/kube")
 			require.NoError(t, err)
-			require.False(t, other.Seen.Marked || other.Seen.OwnerMarked)
+			require.False(t, other.Observed.ScaledDownByJob || other.Observed.OwnerSuspendedByJob)
 
 			// A user scales it up, and it is scaled to zero again. The original replicas are still the ones restored.
 			u := current().object
 			require.NoError(t, unstructured.SetNestedField(u.Object, int64(7), "spec", "controlPlane", "deployment", "replicas"))
 			require.NoError(t, c.Update(ctx, u))
-			require.NoError(t, s.PutToSleep(ctx, current()))
-			require.NoError(t, s.Wake(ctx, current()))
-			require.NoError(t, s.ReleaseOwner(ctx, current()))
-			require.Equal(t, running, current().Seen)
+			require.NoError(t, s.ScaleToZero(ctx, current()))
+			require.NoError(t, s.ScaleUp(ctx, current()))
+			require.NoError(t, s.ResumeOwner(ctx, current()))
+			require.Equal(t, running, current().Observed)
 			now, set, _ := unstructured.NestedFieldNoCopy(current().object.Object, "spec", "controlPlane", "deployment", "replicas")
 			require.Equal(t, []any{replicas, replicas != nil}, []any{now, set})
 			require.Empty(t, current().object.GetAnnotations())
@@ -85,12 +85,12 @@ func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d, pod).Build()
-	s := Keeper{Client: c, Reader: c, Job: "job"}
-	p, err := s.Look(ctx, "a/kube")
+	s := Scaler{Client: c, Reader: c, Job: "job"}
+	p, err := s.Get(ctx, "a/kube")
 	require.NoError(t, err)
-	require.Equal(t, observed.ControlPlane{Name: "a/kube", Wanted: true, Servers: 1, Ready: 1, Deployed: 1}, p.Seen)
+	require.Equal(t, observed.ControlPlane{Name: "a/kube", WantsServers: true, Servers: 1, Ready: 1, Deployed: 1}, p.Observed)
 	require.NoError(t, client.IgnoreNotFound(c.Delete(ctx, tcp)))
-	p, err = s.Look(ctx, "a/kube")
+	p, err = s.Get(ctx, "a/kube")
 	require.NoError(t, err)
 	require.Nil(t, p)
 }

@@ -26,18 +26,18 @@ type Step string
 
 // Steps of a restore, in order.
 const (
-	StepSuspend  Step = "Suspend"     // the HelmRelease is about to be suspended
-	StepKeep     Step = "KeepVolumes" // the cluster's volumes are about to be retained
-	StepDelete   Step = "Delete"      // the cluster is about to be deleted; deleting the RestoreJob no longer cancels it
-	StepRollback Step = "Rollback"    // the restored cluster failed and is about to be replaced from the safety snapshot
+	StepSuspend       Step = "Suspend"     // the HelmRelease is about to be suspended
+	StepRetainVolumes Step = "KeepVolumes" // the cluster's volumes are about to be retained
+	StepDelete        Step = "Delete"      // the cluster is about to be deleted; deleting the RestoreJob no longer cancels it
+	StepRollback      Step = "Rollback"    // the restored cluster failed and is about to be replaced from the safety snapshot
 )
 
 // Sources of a captured spec.
 const (
-	FromLive    = "LiveCluster"
-	FromRecord  = "OlderRecord"
-	FromBackup  = "Backup"
-	FromRelease = "HelmRelease"
+	FromLive       = "LiveCluster"
+	FromCheckpoint = "OlderRecord"
+	FromBackup     = "Backup"
+	FromRelease    = "HelmRelease"
 )
 
 // Checkpoint is the persisted state of a restore.
@@ -69,48 +69,48 @@ type Checkpoint struct {
 	// HighWater is the highest revision that the previous restore knew of, or 0.
 	HighWater int64 `json:"highWater,omitempty"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
-	Proof *verifier.Verified `json:"proof,omitempty"`
+	Verified *verifier.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot that the cluster starts from. It is nil until it is planned.
-	Prepared *verifier.Prepared `json:"prepared,omitempty"`
+	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
 	// Findings are the inputs of the report. They are nil until verification has passed.
 	Findings *Findings `json:"findings,omitempty"`
 	// ReportError explains why there is no report.
-	Unreported string `json:"unreported,omitempty"`
+	ReportError string `json:"unreported,omitempty"`
 	// APIServerRestart is the progress of restarting the tenant API servers. It is nil until their Pods are listed.
-	Consumers *kamaji.Consumers `json:"consumers,omitempty"`
+	APIServerRestart *kamaji.Restart `json:"consumers,omitempty"`
 	// Strategy and Parameters are copied from the source Backup to the Backup of the safety snapshot.
 	Strategy   string            `json:"strategy,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
 	// Safety is the safety snapshot of the live cluster. It is nil until the restore has decided whether to take one.
-	Safety *Safety `json:"safety,omitempty"`
+	Safety *SafetySnapshot `json:"safety,omitempty"`
 	// MemberConfig is what the previous members ran with, for a rollback. It is nil if there were none.
-	Ran *Ran `json:"ran,omitempty"`
+	MemberConfig *MemberConfig `json:"ran,omitempty"`
 	// Rollback is set once the restore rolls back to the safety snapshot.
 	Rollback *Rollback `json:"rollback,omitempty"`
 	// Volumes are retained until RetainedUntil. Both are set together with StepRetainVolumes.
-	Volumes   []Volume     `json:"volumes,omitempty"`
-	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
+	Volumes       []Volume     `json:"volumes,omitempty"`
+	RetainedUntil *metav1.Time `json:"keptUntil,omitempty"`
 	// WaitedSeconds is the time spent waiting for other jobs to unpack their snapshots. It does not count against the timeout.
 	WaitedSeconds int64 `json:"waitedSeconds,omitempty"`
 	// GraceUntil extends the deadline if a controller took over after it had passed. It is set once, and once more for a rollback.
 	GraceUntil *metav1.Time `json:"graceUntil,omitempty"`
 
 	// Written is set after the last write of a live restore.
-	Written *Written `json:"written,omitempty"`
+	Written *WriteResult `json:"written,omitempty"`
 	// DowntimeSeconds is how long the control plane had no API server. It is 0 until one is ready again.
-	SleptSeconds int64 `json:"sleptSeconds,omitempty"`
+	DowntimeSeconds int64 `json:"sleptSeconds,omitempty"`
 	// StoppedAt is when all API servers had stopped. StoppedMilliseconds is how long the restore then kept them stopped, or 0 until
 	// it scales them up. The rest of the downtime is their own shutdown and startup.
-	AsleepAt         metav1.MicroTime `json:"asleepAt,omitzero"`
-	KeptMilliseconds int64            `json:"keptMilliseconds,omitempty"`
+	StoppedAt           metav1.MicroTime `json:"asleepAt,omitzero"`
+	StoppedMilliseconds int64            `json:"keptMilliseconds,omitempty"`
 
 	// SpecFrom is the source of Cluster.
 	SpecFrom string `json:"specFrom"`
 	// SHA256 of Cluster as stored, in hex.
 	SHA256 string `json:"sha256"`
 	// PreviousUID and PreviousClusterID identify the replaced cluster, if there was one.
-	OldUID       types.UID `json:"oldUID,omitempty"`
-	OldClusterID string    `json:"oldClusterID,omitempty"`
+	PreviousUID       types.UID `json:"oldUID,omitempty"`
+	PreviousClusterID string    `json:"oldClusterID,omitempty"`
 	// Supersedes is the name of the older checkpoint that Cluster came from.
 	Supersedes string `json:"supersedes,omitempty"`
 
@@ -124,9 +124,9 @@ type Checkpoint struct {
 	Outcome *Outcome `json:"outcome,omitempty"`
 
 	// UninstallLeftovers describes the objects that remained when the wait for an uninstall timed out.
-	Left string `json:"left,omitempty"`
+	UninstallLeftovers string `json:"left,omitempty"`
 	// CleanupOnly means that the checkpoint is only needed to delete its staged snapshots, and is deleted after them.
-	CopiesOnly bool `json:"copiesOnly,omitempty"`
+	CleanupOnly bool `json:"copiesOnly,omitempty"`
 
 	// Cluster is the captured EtcdCluster without the fields that the API server sets.
 	Cluster map[string]any `json:"-"`
@@ -161,30 +161,30 @@ type Outcome struct {
 	// Resume is true if the HelmRelease is to be resumed.
 	Resume bool `json:"resume"`
 	// KeepCheckpoint is true if the checkpoint holds the only copy of the cluster's spec, which a later restore needs.
-	Keep bool        `json:"keep,omitempty"`
-	At   metav1.Time `json:"at"`
+	KeepCheckpoint bool        `json:"keep,omitempty"`
+	At             metav1.Time `json:"at"`
 }
 
 // HoldsSpecSince returns since when the checkpoint may hold the only copy of the cluster's spec, or the zero time.
-func (cp *Checkpoint) LeftAt() time.Time {
+func (cp *Checkpoint) HoldsSpecSince() time.Time {
 	switch {
-	case cp.CopiesOnly:
+	case cp.CleanupOnly:
 	case cp.Outcome == nil:
 		return cp.Steps[StepDelete].Time
-	case cp.Outcome.Keep:
+	case cp.Outcome.KeepCheckpoint:
 		return cp.Outcome.At.Time
 	}
 	return time.Time{}
 }
 
 // HasIntent reports whether the intent to take a step was saved.
-func (cp *Checkpoint) Intended(s Step) bool {
+func (cp *Checkpoint) HasIntent(s Step) bool {
 	_, ok := cp.Steps[s]
 	return ok
 }
 
 // SetIntent notes the intent to take a step. The caller saves the checkpoint.
-func (cp *Checkpoint) Intend(s Step, at time.Time) {
+func (cp *Checkpoint) SetIntent(s Step, at time.Time) {
 	if cp.Steps == nil {
 		cp.Steps = map[Step]metav1.Time{}
 	}

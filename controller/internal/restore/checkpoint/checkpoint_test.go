@@ -33,7 +33,7 @@ func sample(t *testing.T, uid types.UID) *Checkpoint {
 		Release: &Release{Name: "etcd", UID: "h", Suspend: new(false)},
 	}
 	require.NoError(t, cp.SetCluster(map[string]any{"spec": map[string]any{"replicas": int64(3), "future": []any{"x", 1.5, nil}}}))
-	cp.Intend(StepSuspend, time.Unix(1001, 0))
+	cp.SetIntent(StepSuspend, time.Unix(1001, 0))
 	return cp
 }
 
@@ -49,8 +49,8 @@ func TestCapturedClusterSurvivesARoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, cp.Cluster, got.Cluster)
 	require.Equal(t, cp.SHA256, got.SHA256)
-	require.True(t, got.Intended(StepSuspend))
-	require.False(t, got.Intended(StepDelete))
+	require.True(t, got.HasIntent(StepSuspend))
+	require.False(t, got.HasIntent(StepDelete))
 	require.False(t, got.Release.WasSuspended())
 	require.NotNil(t, got.Release.Suspend, "an explicit false is not an absent field")
 
@@ -69,7 +69,7 @@ func TestSaveUsesAnOptimisticLock(t *testing.T) {
 	require.NoError(t, err)
 	b, err := s.Get(ctx, "u1")
 	require.NoError(t, err)
-	a.Intend(StepDelete, time.Unix(2000, 0))
+	a.SetIntent(StepDelete, time.Unix(2000, 0))
 	require.NoError(t, s.Save(ctx, a))
 	require.ErrorIs(t, s.Save(ctx, b), ErrChanged)
 	require.NoError(t, s.Save(ctx, a), "Save updates the resource version")
@@ -104,7 +104,7 @@ func TestNewestKeptCheckpointOfTheApplicationIsFound(t *testing.T) {
 	save := func(uid types.UID, at int64, change func(*Checkpoint)) {
 		cp := sample(t, uid)
 		cp.CreatedAt = metav1.NewTime(time.Unix(at, 0))
-		cp.Outcome = &Outcome{Reason: "BootstrapFailed", Keep: true, At: metav1.NewTime(time.Unix(at, 0))}
+		cp.Outcome = &Outcome{Reason: "BootstrapFailed", KeepCheckpoint: true, At: metav1.NewTime(time.Unix(at, 0))}
 		change(cp)
 		require.NoError(t, s.Save(ctx, cp))
 	}
@@ -112,26 +112,26 @@ func TestNewestKeptCheckpointOfTheApplicationIsFound(t *testing.T) {
 	save("new", 2, func(*Checkpoint) {})
 	save("own", 9, func(*Checkpoint) {})
 	save("running", 8, func(cp *Checkpoint) { cp.Outcome = nil })
-	save("not-kept", 7, func(cp *Checkpoint) { cp.Outcome.Keep = false })
+	save("not-kept", 7, func(cp *Checkpoint) { cp.Outcome.KeepCheckpoint = false })
 	save("elsewhere", 6, func(cp *Checkpoint) { cp.Job.Namespace = "other" })
 	save("another", 5, func(cp *Checkpoint) { cp.Application = "etcd-b" })
-	got, err := s.Older(ctx, "tenant", "etcd", "own")
+	got, err := s.FindWithSpec(ctx, "tenant", "etcd", "own")
 	require.NoError(t, err)
 	require.Equal(t, types.UID("new"), got.Job.UID)
 	for _, uid := range []types.UID{"new", "old"} {
 		own, err := s.Get(ctx, "own")
 		require.NoError(t, err)
 		own.Outcome.At = metav1.NewTime(time.Unix(9, 0))
-		got, err = s.Outlived(ctx, own)
+		got, err = s.FindSuperseded(ctx, own)
 		require.NoError(t, err)
 		require.Equal(t, uid, got.Job.UID)
 		own.Outcome.At = metav1.NewTime(time.Unix(0, 0))
-		later, err := s.Outlived(ctx, own)
+		later, err := s.FindSuperseded(ctx, own)
 		require.NoError(t, err)
 		require.Nil(t, later, "a checkpoint that was kept later is not superseded")
 		require.NoError(t, s.Delete(ctx, Name(uid)))
 	}
-	got, err = s.Older(ctx, "empty", "etcd", "own")
+	got, err = s.FindWithSpec(ctx, "empty", "etcd", "own")
 	require.NoError(t, err)
 	require.Nil(t, got)
 }
@@ -141,22 +141,22 @@ func TestCheckpointOfAForceDeletedJobIsFound(t *testing.T) {
 	forced, own := sample(t, "forced"), sample(t, "own")
 	forced.Outcome = nil
 	require.NoError(t, s.Save(ctx, forced))
-	older, err := s.Older(ctx, "tenant", "etcd", "own")
+	older, err := s.FindWithSpec(ctx, "tenant", "etcd", "own")
 	require.NoError(t, err)
 	require.Nil(t, older, "it has deleted nothing")
 
-	forced.Intend(StepDelete, time.Unix(2000, 0))
+	forced.SetIntent(StepDelete, time.Unix(2000, 0))
 	require.NoError(t, s.Save(ctx, forced))
-	older, err = s.Older(ctx, "tenant", "etcd", "own")
+	older, err = s.FindWithSpec(ctx, "tenant", "etcd", "own")
 	require.NoError(t, err)
 	require.Equal(t, types.UID("forced"), older.Job.UID)
 
 	own.Outcome = &Outcome{Succeeded: true, At: metav1.Now()}
-	left, err := s.Outlived(ctx, own)
+	left, err := s.FindSuperseded(ctx, own)
 	require.NoError(t, err)
 	require.Nil(t, left, "its job may be running again after the lock was released")
 	own.Supersedes = Name("forced")
-	left, err = s.Outlived(ctx, own)
+	left, err = s.FindSuperseded(ctx, own)
 	require.NoError(t, err)
 	require.Equal(t, types.UID("forced"), left.Job.UID)
 }

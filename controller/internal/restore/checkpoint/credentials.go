@@ -47,7 +47,7 @@ func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[st
 }
 
 // DeleteCredentials deletes that Secret if it exists.
-func (s *Store) DropCredentials(ctx context.Context, cp *Checkpoint) error {
+func (s *Store) DeleteCredentials(ctx context.Context, cp *Checkpoint) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
 	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret)); err != nil {
 		return fmt.Errorf("delete the saved credentials: %w", err)

@@ -13,15 +13,15 @@ type Findings struct {
 	LiveError    string `json:"liveError,omitempty"`
 
 	// Deleted and Created are nil if nothing was compared.
-	Vanish *Change `json:"vanish,omitempty"`
-	Appear *Change `json:"appear,omitempty"`
+	Deleted *KeyCounts `json:"vanish,omitempty"`
+	Created *KeyCounts `json:"appear,omitempty"`
 
 	// Scope is set for a live restore only.
 	Scope *Scope `json:"scope,omitempty"`
 
 	// Roots are the first path segments of the snapshot's keys. MoreRoots is true if the list is truncated.
-	Tenants     []string `json:"tenants,omitempty"`
-	MoreTenants bool     `json:"moreTenants,omitempty"`
+	Roots     []string `json:"tenants,omitempty"`
+	MoreRoots bool     `json:"moreTenants,omitempty"`
 	// OtherRoots are the Roots that do not hold a Kubernetes cluster.
 	OtherRoots []string `json:"otherRoots,omitempty"`
 
@@ -32,10 +32,10 @@ type Findings struct {
 }
 
 // KeyCounts counts keys by prefix, largest first. Unlisted counts the keys of all other prefixes.
-type Change struct {
+type KeyCounts struct {
 	Keys     int64         `json:"keys"`
 	Prefixes []PrefixCount `json:"prefixes,omitempty"`
-	Rest     int64         `json:"rest,omitempty"`
+	Unlisted int64         `json:"rest,omitempty"`
 }
 
 // PrefixCount is a number of keys below a prefix.

@@ -6,8 +6,8 @@ import (
 
 // Steps of a live restore, in order.
 const (
-	StepSleep Step = "Sleep" // the control plane is about to be scaled to zero
-	StepWrite Step = "Write" // the first key is about to be written; deleting the RestoreJob no longer cancels it
+	StepScaleDown Step = "Sleep" // the control plane is about to be scaled to zero
+	StepWrite     Step = "Write" // the first key is about to be written; deleting the RestoreJob no longer cancels it
 )
 
 // LiveState is the part of a checkpoint about control planes and long steps.
@@ -31,12 +31,12 @@ type Attempt struct {
 
 // Scope is what a live restore changes.
 type Scope struct {
-	Vanish int64 `json:"vanish"`
-	Appear int64 `json:"appear"`
-	Change int64 `json:"change"`
+	Deleted int64 `json:"vanish"`
+	Created int64 `json:"appear"`
+	Updated int64 `json:"change"`
 	// Groups are the largest groups. Unlisted counts the objects of all others.
-	Groups []Group `json:"groups,omitempty"`
-	Rest   int64   `json:"rest,omitempty"`
+	Groups   []Group `json:"groups,omitempty"`
+	Unlisted int64   `json:"rest,omitempty"`
 	// Bytes is the size of the keys and values to write.
 	Bytes int64 `json:"bytes"`
 	// Reason and Message are set if the restore is refused.
@@ -50,13 +50,13 @@ type Group struct {
 	Prefix    string `json:"prefix,omitempty"`
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
-	Vanish    int64  `json:"vanish,omitempty"`
-	Appear    int64  `json:"appear,omitempty"`
-	Change    int64  `json:"change,omitempty"`
+	Deleted   int64  `json:"vanish,omitempty"`
+	Created   int64  `json:"appear,omitempty"`
+	Updated   int64  `json:"change,omitempty"`
 }
 
 // WriteResult is what a live restore has written.
-type Written struct {
+type WriteResult struct {
 	Keys int64       `json:"keys"`
 	At   metav1.Time `json:"at"`
 	// Milliseconds is the time from the first read after the scale-down to the last write.

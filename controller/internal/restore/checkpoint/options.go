@@ -9,9 +9,9 @@ type Options struct {
 	// DryRun stops the restore after its report.
 	DryRun bool `json:"dryRun,omitempty"`
 	// SkipAPIServerRestart leaves the tenant API servers running afterwards.
-	KeepConsumers bool `json:"keepConsumers,omitempty"`
+	SkipAPIServerRestart bool `json:"keepConsumers,omitempty"`
 	// SkipSafetySnapshot disables the safety snapshot.
-	NoSafety bool `json:"noSafety,omitempty"`
+	SkipSafetySnapshot bool `json:"noSafety,omitempty"`
 	// KeepVolumesSeconds is how long the previous cluster's volumes are retained. 0 disables that.
 	KeepVolumesSeconds int64 `json:"keepVolumesSeconds,omitempty"`
 	// Prefix is the key prefix of a live restore, with its trailing slash. It is empty if the cluster is replaced.
@@ -19,9 +19,9 @@ type Options struct {
 	// ControlPlane is the control plane that uses Prefix, as namespace/name, if it is known.
 	ControlPlane string `json:"controlPlane,omitempty"`
 	// KeepRunning leaves the control plane running during a live restore.
-	Awake bool `json:"awake,omitempty"`
+	KeepRunning bool `json:"awake,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
-	Unwritten bool `json:"unwritten,omitempty"`
+	RequireUnmodified bool `json:"unwritten,omitempty"`
 	// StorageClassName and StorageSize, like TLS (in JSON), replace the values of the recreated cluster unless they are empty.
 	StorageClassName string `json:"storageClassName,omitempty"`
 	StorageSize      string `json:"storageSize,omitempty"`
@@ -30,23 +30,25 @@ type Options struct {
 }
 
 // RootPrefix covers all control planes on an etcd.
-const WholePrefix = "/"
+const RootPrefix = "/"
 
 // Live reports whether the restore writes into the running etcd instead of replacing the cluster.
 func (o Options) Live() bool { return o.Prefix != "" || o.ControlPlane != "" }
 
 // AllControlPlanes reports whether a live restore covers all control planes.
-func (o Options) Whole() bool { return o.Prefix == WholePrefix }
+func (o Options) AllControlPlanes() bool { return o.Prefix == RootPrefix }
 
 // ScalesDown reports whether control planes are scaled to zero during the restore. Other clients of etcd cannot be.
-func (o Options) Pauses() bool { return !o.Awake && (o.ControlPlane != "" || o.Whole()) }
+func (o Options) ScalesDown() bool {
+	return !o.KeepRunning && (o.ControlPlane != "" || o.AllControlPlanes())
+}
 
 // Subject describes the target of a live restore for messages.
 func (o Options) Subject() string {
 	switch {
 	case o.ControlPlane != "":
 		return o.ControlPlane
-	case o.Whole() || o.Prefix == "":
+	case o.AllControlPlanes() || o.Prefix == "":
 		return "every control plane on this etcd"
 	}
 	return o.Prefix

@@ -12,7 +12,7 @@ import (
 )
 
 // SafetySnapshot is the snapshot of the live cluster that a restore can roll back to. It is saved before anything is created.
-type Safety struct {
+type SafetySnapshot struct {
 	// ClusterUID identifies the live cluster, if there was one.
 	ClusterUID types.UID `json:"clusterUID,omitempty"`
 	// Skipped is the reason if no snapshot is taken.
@@ -24,23 +24,23 @@ type Safety struct {
 	// Source is the snapshot's object in S3, next to the one that is restored.
 	Source location.Source `json:"source"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
-	Proof *verifier.Verified `json:"proof,omitempty"`
+	Verified *verifier.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot for a rollback. It is planned together with Verified, before the upload.
-	Prepared *verifier.Prepared `json:"prepared,omitempty"`
+	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
 	// ReadyAt is when a rollback first became possible. It is nil until then, and in checkpoints of earlier releases.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
-	Renewed int `json:"renewed,omitempty"`
+	Retakes int `json:"renewed,omitempty"`
 	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later, like any Backup.
 	Final bool `json:"final,omitempty"`
 }
 
 // Wanted reports whether a safety snapshot has been or will be taken.
-func (s *Safety) Taken() bool { return s != nil && s.Skipped == "" }
+func (s *SafetySnapshot) Wanted() bool { return s != nil && s.Skipped == "" }
 
 // Ready reports whether a cluster could start from the safety snapshot.
-func (s *Safety) Ready() bool {
-	return s.Taken() && s.Proof != nil && s.Prepared.Stored() && !s.Prepared.Discarded
+func (s *SafetySnapshot) Ready() bool {
+	return s.Wanted() && s.Verified != nil && s.Staged.Stored() && !s.Staged.Discarded
 }
 
 // Rollback describes the replacement of a failed restored cluster with one that starts from the safety snapshot.
@@ -56,7 +56,7 @@ type Rollback struct {
 
 // MemberConfig is what the members of the captured cluster ran with. Edits of an EtcdCluster apply to new members only, so its spec
 // may have values that were never used.
-type Ran struct {
+type MemberConfig struct {
 	Version   string                      `json:"version"`
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 }
@@ -74,22 +74,22 @@ type bootstrap struct {
 	source   location.Source
 	revision int64
 	verified *verifier.Verified
-	staged   *verifier.Prepared
+	staged   *verifier.StagedSnapshot
 }
 
 // current returns the Backup's snapshot, or the safety snapshot during a rollback.
 func (cp *Checkpoint) current() bootstrap {
 	if cp.Rollback != nil && cp.Safety != nil {
-		return bootstrap{source: cp.Safety.Source, verified: cp.Safety.Proof, staged: cp.Safety.Prepared}
+		return bootstrap{source: cp.Safety.Source, verified: cp.Safety.Verified, staged: cp.Safety.Staged}
 	}
-	return bootstrap{source: cp.Source, revision: cp.Revision, verified: cp.Proof, staged: cp.Prepared}
+	return bootstrap{source: cp.Source, revision: cp.Revision, verified: cp.Verified, staged: cp.Staged}
 }
 
 // BootstrapVerified returns the verification result of the snapshot that the cluster starts from, or nil.
-func (cp *Checkpoint) StartProof() *verifier.Verified { return cp.current().verified }
+func (cp *Checkpoint) BootstrapVerified() *verifier.Verified { return cp.current().verified }
 
 // BootstrapSource returns the object that the cluster starts from, which is the staged snapshot once that is uploaded.
-func (cp *Checkpoint) Start() location.Source {
+func (cp *Checkpoint) BootstrapSource() location.Source {
 	b := cp.current()
 	s := b.source
 	if b.staged.Stored() {
@@ -99,7 +99,7 @@ func (cp *Checkpoint) Start() location.Source {
 }
 
 // BootstrapRevision returns a lower bound of the recreated cluster's revision, or 0 if unknown.
-func (cp *Checkpoint) StartRevision() int64 {
+func (cp *Checkpoint) BootstrapRevision() int64 {
 	b := cp.current()
 	if b.staged.Stored() {
 		return b.staged.Revision
@@ -108,11 +108,11 @@ func (cp *Checkpoint) StartRevision() int64 {
 }
 
 // HighestRevision returns the highest revision that this restore knows of. The safety snapshot counts only in a rollback.
-func (cp *Checkpoint) Highest() int64 {
+func (cp *Checkpoint) HighestRevision() int64 {
 	highest := max(cp.HighWater, cp.Revision)
-	staged := []*verifier.Prepared{cp.Prepared}
+	staged := []*verifier.StagedSnapshot{cp.Staged}
 	if cp.Rollback != nil && cp.Safety != nil {
-		staged = append(staged, cp.Safety.Prepared)
+		staged = append(staged, cp.Safety.Staged)
 	}
 	for _, p := range staged {
 		if p != nil {
@@ -123,18 +123,18 @@ func (cp *Checkpoint) Highest() int64 {
 }
 
 // ClusterToDelete identifies the captured cluster, or the failed one during a rollback.
-func (cp *Checkpoint) Former() (uid types.UID, clusterID string) {
+func (cp *Checkpoint) ClusterToDelete() (uid types.UID, clusterID string) {
 	if cp.Rollback != nil {
 		return cp.Rollback.FailedUID, cp.Rollback.FailedClusterID
 	}
-	return cp.OldUID, cp.OldClusterID
+	return cp.PreviousUID, cp.PreviousClusterID
 }
 
 // StagedSnapshots returns the staged snapshots that may still exist in S3.
-func (cp *Checkpoint) Copies() []*verifier.Prepared {
-	all := []*verifier.Prepared{cp.Prepared}
+func (cp *Checkpoint) StagedSnapshots() []*verifier.StagedSnapshot {
+	all := []*verifier.StagedSnapshot{cp.Staged}
 	if cp.Safety != nil {
-		all = append(all, cp.Safety.Prepared)
+		all = append(all, cp.Safety.Staged)
 	}
-	return slices.DeleteFunc(all, func(p *verifier.Prepared) bool { return p == nil || p.Discarded })
+	return slices.DeleteFunc(all, func(p *verifier.StagedSnapshot) bool { return p == nil || p.Discarded })
 }

@@ -74,13 +74,13 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 // FindWithSpec returns the newest checkpoint of another job that may hold the only copy of an application's spec, or nil. It was
 // either kept on purpose, or its job was force-deleted after the intent to delete the cluster. The caller holds the lock, so that job
 // is no longer running.
-func (s *Store) Older(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
+func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
 	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
 	if err != nil {
 		return nil, err
 	}
 	for _, cp := range checkpoints {
-		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && !cp.LeftAt().IsZero() {
+		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && !cp.HoldsSpecSince().IsZero() {
 			return cp, nil
 		}
 	}
@@ -89,15 +89,15 @@ func (s *Store) Older(ctx context.Context, namespace, application string, job ty
 
 // FindSuperseded returns the newest checkpoint of another job that was kept for the application before by ended, or nil. The
 // checkpoint that by took its spec from always counts, regardless of timestamps.
-func (s *Store) Outlived(ctx context.Context, by *Checkpoint) (*Checkpoint, error) {
+func (s *Store) FindSuperseded(ctx context.Context, by *Checkpoint) (*Checkpoint, error) {
 	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: by.Job.Namespace})
 	if err != nil {
 		return nil, err
 	}
 	for _, cp := range checkpoints {
 		same := cp.Job.Namespace == by.Job.Namespace && cp.Application == by.Application && cp.Job.UID != by.Job.UID
-		outOfDate := cp.Outcome != nil && cp.Outcome.Keep && !cp.Outcome.At.After(by.Outcome.At.Time)
-		if same && !cp.CopiesOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes) {
+		outOfDate := cp.Outcome != nil && cp.Outcome.KeepCheckpoint && !cp.Outcome.At.After(by.Outcome.At.Time)
+		if same && !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes) {
 			return cp, nil
 		}
 	}

@@ -41,7 +41,7 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 	}
 	orphans := 0
 	for _, cp := range checkpoints {
-		if cp.CopiesOnly {
+		if cp.CleanupOnly {
 			continue // it is deleted with its staged snapshots
 		}
 		job := &backupsv1alpha1.RestoreJob{}
@@ -54,9 +54,9 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 		}
 		orphans++
 		log.FromContext(ctx).Info("a restore's checkpoint has no RestoreJob", "record", s.Store.Namespace+"/"+Name(cp.Job.UID),
-			"restorejob", cp.Job.Namespace+"/"+cp.Job.Name, "kept", cp.Outcome != nil && cp.Outcome.Keep, "remedy",
+			"restorejob", cp.Job.Namespace+"/"+cp.Job.Name, "kept", cp.Outcome != nil && cp.Outcome.KeepCheckpoint, "remedy",
 			"restore the application again with a new RestoreJob, or delete the ConfigMap if the cluster exists")
 	}
-	metrics.OrphanedRecords.Set(float64(orphans))
+	metrics.OrphanedCheckpoints.Set(float64(orphans))
 	return nil
 }

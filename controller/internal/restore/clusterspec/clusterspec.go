@@ -43,15 +43,15 @@ func Capture(live *unstructured.Unstructured) map[string]any {
 
 // MatchesCapture reports whether a live cluster is unchanged since its capture. It ignores managed fields, which change with each
 // status update.
-func SameCapture(live *unstructured.Unstructured, captured map[string]any) bool {
+func MatchesCapture(live *unstructured.Unstructured, captured map[string]any) bool {
 	current, previous := Capture(live), runtime.DeepCopyJSON(captured)
 	unstructured.RemoveNestedField(current, "metadata", "managedFields")
 	unstructured.RemoveNestedField(previous, "metadata", "managedFields")
-	return reflect.DeepEqual(Normal(current), Normal(previous))
+	return reflect.DeepEqual(Normalize(current), Normalize(previous))
 }
 
 // Normalize converts all numbers to float64, so that objects can be compared.
-func Normal(object map[string]any) map[string]any {
+func Normalize(object map[string]any) map[string]any {
 	raw, err := json.Marshal(object)
 	if err != nil {
 		return object
@@ -64,7 +64,7 @@ func Normal(object map[string]any) map[string]any {
 }
 
 // WithChanges returns the captured cluster with the TLS and storage changes of the options. A rollback applies none.
-func Changed(cp *checkpoint.Checkpoint) map[string]any {
+func WithChanges(cp *checkpoint.Checkpoint) map[string]any {
 	cluster := runtime.DeepCopyJSON(cp.Cluster)
 	if cp.Rollback != nil {
 		return cluster
@@ -90,7 +90,7 @@ func setSpecField(cluster map[string]any, value any, path ...string) {
 // Recreated returns the EtcdCluster that replaces the captured one. It adds the bootstrap source, our annotations and, if needed, a
 // longer progress deadline.
 func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
-	u := &unstructured.Unstructured{Object: Changed(cp)}
+	u := &unstructured.Unstructured{Object: WithChanges(cp)}
 	u.SetGroupVersionKind(Kind)
 	u.SetNamespace(cp.Job.Namespace)
 	u.SetName(cp.Application)
@@ -105,7 +105,7 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 		spec = map[string]any{}
 		u.Object["spec"] = spec
 	}
-	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3Location(cp.Start())}}}
+	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3Location(cp.BootstrapSource())}}}
 	if cp.Rollback != nil {
 		lineage.Stamp(u, cp.PreviousLineage)
 	} else {
@@ -114,8 +114,8 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 	if deadline, raised := raisedDeadline(cp); raised {
 		spec["progressDeadlineSeconds"] = deadline
 	}
-	if cp.Rollback != nil && cp.Ran != nil {
-		AsItRan(spec, cp.Ran)
+	if cp.Rollback != nil && cp.MemberConfig != nil {
+		ApplyMemberConfig(spec, cp.MemberConfig)
 	}
 	return u
 }
@@ -135,7 +135,7 @@ func s3Location(s location.Source) map[string]any {
 
 // CapturedDeadline returns the captured spec.progressDeadlineSeconds.
 func CapturedDeadline(cp *checkpoint.Checkpoint) (seconds int64, set bool) {
-	return Number(cp.Cluster, "spec", "progressDeadlineSeconds")
+	return NestedInt(cp.Cluster, "spec", "progressDeadlineSeconds")
 }
 
 // raisedDeadline returns the progress deadline for the duration of the restore. The operator permanently gives up on a seed member
@@ -151,12 +151,12 @@ func raisedDeadline(cp *checkpoint.Checkpoint) (seconds int64, raised bool) {
 // DeadlineRaised reports whether a cluster still has the deadline that this restore set.
 func DeadlineRaised(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
 	want, raised := raisedDeadline(cp)
-	got, set := Number(live.Object, "spec", "progressDeadlineSeconds")
+	got, set := NestedInt(live.Object, "spec", "progressDeadlineSeconds")
 	return raised && set && got == want
 }
 
 // NestedInt returns an integer field, whether it was decoded as int64 or as float64.
-func Number(object map[string]any, path ...string) (int64, bool) {
+func NestedInt(object map[string]any, path ...string) (int64, bool) {
 	value, found, err := unstructured.NestedFieldNoCopy(object, path...)
 	if !found || err != nil {
 		return 0, false
@@ -171,7 +171,7 @@ func Number(object map[string]any, path ...string) (int64, bool) {
 }
 
 // PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read, or "" once it has a cluster ID.
-func StartsFrom(cluster *unstructured.Unstructured) string {
+func PendingBootstrapKey(cluster *unstructured.Unstructured) string {
 	if id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID"); id != "" {
 		return ""
 	}

@@ -27,7 +27,7 @@ var addedFields = [][]string{
 // the chart from ever removing a field.
 //
 // Entries of subresources, and of managers that appeared after the recreation, are unchanged.
-func WantedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) []metav1.ManagedFieldsEntry {
+func DesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) []metav1.ManagedFieldsEntry {
 	captured := (&unstructured.Unstructured{Object: cp.Cluster}).GetManagedFields()
 	var desired []metav1.ManagedFieldsEntry
 	restored := map[string]bool{}
@@ -58,8 +58,8 @@ func WantedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) []
 }
 
 // HasDesiredManagedFields compares the managed fields without their timestamps, which the API server sets.
-func OwnedAsWanted(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
-	return reflect.DeepEqual(FieldSets(live.GetManagedFields()), FieldSets(WantedFields(live, cp)))
+func HasDesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
+	return reflect.DeepEqual(FieldSets(live.GetManagedFields()), FieldSets(DesiredManagedFields(live, cp)))
 }
 
 func fieldsKey(e metav1.ManagedFieldsEntry) string {

@@ -13,7 +13,7 @@ import (
 // ApplyMemberConfig reverts the edits that the previous members never ran with, because a missing image or too much memory may be why
 // the restored cluster failed. A different minor version is kept, since the operator may be unable to restore the previous one. No
 // field is added or removed, so ownership is unchanged.
-func AsItRan(spec map[string]any, config *checkpoint.Ran) {
+func ApplyMemberConfig(spec map[string]any, config *checkpoint.MemberConfig) {
 	if version, _ := spec["version"].(string); database.MinorOf(version) == database.MinorOf(config.Version) {
 		spec["version"] = config.Version
 	}

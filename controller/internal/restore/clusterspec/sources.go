@@ -20,7 +20,7 @@ import (
 const maxReleaseBytes = 32 << 20
 
 // HelmManifest returns the manifest in a Helm release Secret, which holds gzipped JSON in base64.
-func ManifestIn(data []byte) (string, error) {
+func HelmManifest(data []byte) (string, error) {
 	decoded, err := base64.StdEncoding.DecodeString(string(data))
 	if err != nil {
 		return "", errors.New("it is not valid base64")
@@ -45,7 +45,7 @@ func ManifestIn(data []byte) (string, error) {
 }
 
 // FromManifest returns the named EtcdCluster in a Helm manifest, or nil.
-func ClusterIn(manifest, name string) (map[string]any, error) {
+func FromManifest(manifest, name string) (map[string]any, error) {
 	documents := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader([]byte(manifest)), 4096)
 	for {
 		var object map[string]any
@@ -64,7 +64,7 @@ func ClusterIn(manifest, name string) (map[string]any, error) {
 }
 
 // SpecFromBackup returns the cluster spec that is stored in a Backup, or nil if it is missing or invalid.
-func SpecOf(backup *backupsv1alpha1.Backup) map[string]any {
+func SpecFromBackup(backup *backupsv1alpha1.Backup) map[string]any {
 	var spec map[string]any
 	if err := utiljson.Unmarshal([]byte(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec]), &spec); err != nil {
 		return nil

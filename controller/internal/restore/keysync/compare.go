@@ -20,7 +20,7 @@ import (
 
 // Syncer restores one prefix.
 type Syncer struct {
-	space    etcd.Space
+	space    etcd.KeySpace
 	snapshot *keyspace.Snapshot
 	prefix   []byte
 
@@ -40,9 +40,9 @@ type Syncer struct {
 
 // New returns a Syncer for a snapshot that was opened with the same prefix. The prefix must end with a slash, or /a would include
 // /ab. With checkpoint.RootPrefix, all prefixes in the snapshot are restored and newer ones are left unchanged.
-func New(space etcd.Space, snapshot *keyspace.Snapshot, prefix string) *Syncer {
+func New(space etcd.KeySpace, snapshot *keyspace.Snapshot, prefix string) *Syncer {
 	return &Syncer{
-		space: space, snapshot: snapshot, prefix: []byte(prefix), allPrefixes: prefix == checkpoint.WholePrefix,
+		space: space, snapshot: snapshot, prefix: []byte(prefix), allPrefixes: prefix == checkpoint.RootPrefix,
 		equal: make([]uint64, snapshot.Keys/64+1),
 	}
 }
@@ -65,7 +65,7 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	s.comparedAt = 0
 	now := s.live(ctx, s.prefix, rangeEnd(s.prefix), func(kv etcd.KeyValue) {
 		if s.comparedAt == 0 {
-			s.comparedAt = kv.At
+			s.comparedAt = kv.ReadRevision
 		}
 		owner, rest := s.split(kv.Key)
 		if bytes.HasPrefix(rest, []byte(masterLeases)) && !s.isNew(owner) && !s.skips(owner) {

@@ -29,18 +29,18 @@ const (
 
 // connection is a connection to the running etcd that moves to another member after each failure.
 type connection struct {
-	runner  *Desk
-	request Order
+	runner  *Runner
+	request Request
 	// report is called with the cause of each failure.
 	report func(error)
 
-	space  etcd.Space // nil while disconnected
-	host   string     // the member that is, or was last, in use
+	space  etcd.KeySpace // nil while disconnected
+	host   string        // the member that is, or was last, in use
 	health health
 }
 
 // retry calls do with a connection until it succeeds. It gives up after UnavailableTimeout, but only while mayGiveUp returns true.
-func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.Space) error) error {
+func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.KeySpace) error) error {
 	var failingSince time.Time
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		err := c.dial(ctx)
@@ -55,7 +55,7 @@ func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(e
 		if failingSince.IsZero() {
 			failingSince = time.Now()
 		}
-		if time.Since(failingSince) >= cmp.Or(c.runner.Patience, defaultUnavailableTimeout) && mayGiveUp() {
+		if time.Since(failingSince) >= cmp.Or(c.runner.UnavailableTimeout, defaultUnavailableTimeout) && mayGiveUp() {
 			return c.health.explain(err)
 		}
 		select {
@@ -83,7 +83,7 @@ func (c *connection) dial(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	statuses := memberClient.AskRevisions(ctx, cluster, hosts)
+	statuses := memberClient.Statuses(ctx, cluster, hosts)
 	c.health = healthOf(hosts, statuses, members.ClusterID(cluster))
 	best := c.choose(hosts, statuses)
 	if best < 0 {
@@ -98,7 +98,7 @@ func (c *connection) dial(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.space, err = c.runner.DialSpace(target)
+	c.space, err = c.runner.DialKeySpace(target)
 	return err
 }
 
@@ -119,11 +119,11 @@ func (c *connection) quota(ctx context.Context) (int64, error) {
 }
 
 // choose prefers members that see a leader, then those that did not just fail, then the leader. It returns -1 if none is usable.
-func (c *connection) choose(hosts []string, statuses []observed.Answer) int {
+func (c *connection) choose(hosts []string, statuses []observed.MemberStatus) int {
 	best, bestRank := -1, -1
 	for i, a := range statuses {
 		rank := 0
-		for _, good := range []bool{a.HasLeader, hosts[i] != c.host, a.Leads} {
+		for _, good := range []bool{a.HasLeader, hosts[i] != c.host, a.IsLeader} {
 			if rank *= 2; good {
 				rank++
 			}
@@ -135,7 +135,7 @@ func (c *connection) choose(hosts []string, statuses []observed.Answer) int {
 	return best
 }
 
-func usable(a observed.Answer, clusterID string) bool {
+func usable(a observed.MemberStatus, clusterID string) bool {
 	return a.Error == "" && a.ClusterID == clusterID && !a.Learner
 }
 
@@ -148,7 +148,7 @@ type health struct {
 	corrupt             string
 }
 
-func healthOf(hosts []string, statuses []observed.Answer, clusterID string) health {
+func healthOf(hosts []string, statuses []observed.MemberStatus, clusterID string) health {
 	h := health{members: len(hosts), lastError: "the cluster has no voting member"}
 	names := map[uint64]string{}
 	var alarms []string

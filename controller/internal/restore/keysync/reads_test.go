@@ -48,7 +48,7 @@ func (f *fake370) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 	return f.real.Txn(ctx, r)
 }
 
-func behindFake370(t *testing.T, s *etcdserver.Server) (*fake370, etcd.Target, etcd.Space) {
+func behindFake370(t *testing.T, s *etcdserver.Server) (*fake370, etcd.Target, etcd.KeySpace) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -23,15 +23,15 @@ import (
 
 // Opener verifies a snapshot and opens its keys.
 type Opener interface {
-	Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.Opened, error)
+	Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.OpenSnapshot, error)
 }
 
 // Runner runs the live restores of this process. It keeps each snapshot open until its keys are written.
-type Desk struct {
-	Openings  Opener
-	DialSpace func(etcd.Target) (etcd.Space, error)
+type Runner struct {
+	Opener       Opener
+	DialKeySpace func(etcd.Target) (etcd.KeySpace, error)
 	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails. Default: 30s.
-	Patience time.Duration
+	UnavailableTimeout time.Duration
 
 	mu    sync.Mutex
 	tasks map[types.UID]*task
@@ -47,22 +47,22 @@ type Progress struct {
 	// Loaded is true once writing can begin, and Writing once it has begun.
 	Loaded, Writing bool
 	// LastError is the last error that was, or is being, retried.
-	Trouble string
+	LastError string
 }
 
 // Request describes what to restore, and where.
-type Order struct {
-	Job     types.UID
-	Members *members.Asker
+type Request struct {
+	JobUID  types.UID
+	Members *members.Connector
 	Cluster *unstructured.Unstructured
 	Source  location.Source
 	Prefix  string
 	// QuotaBytes is the cluster's backend quota.
 	QuotaBytes int64
 	// KeepRunning is true if the API servers run while the keys are written.
-	Watched bool
+	KeepRunning bool
 	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
-	Paused []string
+	ScaledDown []string
 	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged. It may be nil.
 	Skip func(context.Context, artifact.Facts) ([]string, error)
 	// Resumed is true if an earlier attempt may have written keys, so the work must not give up.
@@ -71,9 +71,9 @@ type Order struct {
 
 // Preview is what a verified snapshot would change.
 type Preview struct {
-	Proof verifier.Verified
-	Facts artifact.Facts
-	Scope checkpoint.Scope
+	Verified verifier.Verified
+	Facts    artifact.Facts
+	Scope    checkpoint.Scope
 	// Member is the member that was queried, and Revision its revision.
 	Member   string
 	Revision int64
@@ -83,10 +83,10 @@ type Preview struct {
 var ErrNothingWritten = errors.New("no key was written")
 
 // Preview verifies the source and compares it with the live keys. It changes nothing.
-func (r *Desk) Examine(ctx context.Context, req Order) (preview *Preview, err error) {
+func (r *Runner) Preview(ctx context.Context, req Request) (preview *Preview, err error) {
 	c := &connection{runner: r, request: req, report: func(error) {}}
-	err = c.open(ctx, func(opened *verifier.Opened, s *Syncer) error {
-		return c.retry(ctx, always, func(space etcd.Space) (err error) {
+	err = c.open(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) error {
+		return c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
 			preview, err = c.compare(ctx, space, opened, s)
 			return err
 		})
@@ -96,20 +96,20 @@ func (r *Desk) Examine(ctx context.Context, req Order) (preview *Preview, err er
 
 // Run verifies and compares, waits for StartWriting, and writes. The snapshot stays open while failures of etcd are retried. It calls
 // changed whenever the job's Progress has changed.
-func (r *Desk) Work(ctx context.Context, req Order, changed func()) (*checkpoint.Written, error) {
+func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpoint.WriteResult, error) {
 	t := &task{begin: make(chan struct{})}
-	r.setTask(req.Job, t)
-	defer r.setTask(req.Job, nil)
+	r.setTask(req.JobUID, t)
+	defer r.setTask(req.JobUID, nil)
 	update := func(change func()) {
 		r.mu.Lock()
 		change()
 		r.mu.Unlock()
 		changed()
 	}
-	c := &connection{runner: r, request: req, report: func(err error) { update(func() { t.Trouble = status.Brief(err.Error()) }) }}
-	var written *checkpoint.Written
-	err := c.open(ctx, func(opened *verifier.Opened, s *Syncer) error {
-		err := c.retry(ctx, c.firstAttempt, func(space etcd.Space) error {
+	c := &connection{runner: r, request: req, report: func(err error) { update(func() { t.LastError = status.Brief(err.Error()) }) }}
+	var written *checkpoint.WriteResult
+	err := c.open(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) error {
+		err := c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
 			found, err := c.compare(ctx, space, opened, s)
 			if err == nil && found.Scope.Reason != "" {
 				return fault.Terminalf(found.Scope.Reason, "%s", found.Scope.Message)
@@ -119,7 +119,7 @@ func (r *Desk) Work(ctx context.Context, req Order, changed func()) (*checkpoint
 		if err != nil {
 			return err
 		}
-		update(func() { t.Loaded, t.Trouble = true, "" })
+		update(func() { t.Loaded, t.LastError = true, "" })
 		select {
 		case <-t.begin:
 		case <-ctx.Done():
@@ -131,7 +131,7 @@ func (r *Desk) Work(ctx context.Context, req Order, changed func()) (*checkpoint
 	return written, err
 }
 
-func (r *Desk) setTask(job types.UID, t *task) {
+func (r *Runner) setTask(job types.UID, t *task) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.tasks == nil {
@@ -143,7 +143,7 @@ func (r *Desk) setTask(job types.UID, t *task) {
 }
 
 // Progress returns the state of a job's work.
-func (r *Desk) Stage(job types.UID) Progress {
+func (r *Runner) Progress(job types.UID) Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t := r.tasks[job]; t != nil {
@@ -153,7 +153,7 @@ func (r *Desk) Stage(job types.UID) Progress {
 }
 
 // StartWriting lets a job's Run proceed to the writes.
-func (r *Desk) Begin(job types.UID) {
+func (r *Runner) StartWriting(job types.UID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t := r.tasks[job]; t != nil && t.Loaded && !t.Writing {
@@ -167,10 +167,10 @@ func always() bool { return true }
 func (c *connection) firstAttempt() bool { return !c.request.Resumed }
 
 // open checks that etcd has a quorum, and only then downloads the snapshot.
-func (c *connection) open(ctx context.Context, do func(*verifier.Opened, *Syncer) error) (err error) {
+func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *Syncer) error) (err error) {
 	defer c.close()
 	req := c.request
-	err = c.retry(ctx, c.firstAttempt, func(space etcd.Space) error {
+	err = c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
 		for _, err := range space.Range(ctx, []byte(req.Prefix), []byte(req.Prefix+"\x00")) {
 			return err
 		}
@@ -181,7 +181,7 @@ func (c *connection) open(ctx context.Context, do func(*verifier.Opened, *Syncer
 	}
 	c.close() // the download may take long, and the comparison needs current sizes and alarms
 	c.host = ""
-	opened, err := c.runner.Openings.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.Prefix)
+	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.Prefix)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (c *connection) open(ctx context.Context, do func(*verifier.Opened, *Syncer
 	return do(opened, s)
 }
 
-func (c *connection) compare(ctx context.Context, space etcd.Space, opened *verifier.Opened, s *Syncer) (*Preview, error) {
+func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *verifier.OpenSnapshot, s *Syncer) (*Preview, error) {
 	s.space = space
 	found, err := s.Compare(ctx)
 	if err != nil {
@@ -208,21 +208,21 @@ func (c *connection) compare(ctx context.Context, space etcd.Space, opened *veri
 	req := c.request
 	scope := scopeOf(found, limits{
 		prefix: req.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
-		keepRunning: req.Watched, scaledDown: req.Paused,
+		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown,
 	})
 	if reason, message := c.health.alarm(); reason != "" {
 		scope.Reason, scope.Message = reason, message
 	}
-	return &Preview{Proof: opened.Proof, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope}, nil
+	return &Preview{Verified: opened.Verified, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope}, nil
 }
 
 // write repeats the whole write after each failure: keys that are already restored no longer differ.
-func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.Written, error) {
-	written, began := &checkpoint.Written{}, time.Now()
+func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.WriteResult, error) {
+	written, began := &checkpoint.WriteResult{}, time.Now()
 	untouched := func() bool { return c.firstAttempt() && !s.touched }
-	err := c.retry(ctx, untouched, func(space etcd.Space) error {
+	err := c.retry(ctx, untouched, func(space etcd.KeySpace) error {
 		s.space = space
-		done, err := s.Write(ctx, c.request.Watched)
+		done, err := s.Write(ctx, c.request.KeepRunning)
 		written.Keys += done.Sum()
 		return err
 	})
@@ -233,7 +233,7 @@ func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.Written,
 		return nil, err
 	}
 	written.At, written.Milliseconds = metav1.Now(), time.Since(began).Milliseconds()
-	if c.request.Watched {
+	if c.request.KeepRunning {
 		if later, err := s.Compare(ctx); err == nil { // only a count for the message: the restore is complete either way
 			written.ChangedSince = later.Sum()
 		}

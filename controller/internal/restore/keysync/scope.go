@@ -40,17 +40,17 @@ var criticalResources = []string{
 
 // scopeOf summarizes a Diff for the checkpoint and the report, and checks it against the limits.
 func scopeOf(diff *Diff, l limits) checkpoint.Scope {
-	s := checkpoint.Scope{Vanish: diff.Vanish, Appear: diff.Appear, Change: diff.Change, Bytes: diff.Bytes, Rest: diff.Rest.Sum()}
+	s := checkpoint.Scope{Deleted: diff.Vanish, Created: diff.Appear, Updated: diff.Change, Bytes: diff.Bytes, Unlisted: diff.Rest.Sum()}
 	groups := diff.Groups()
 	slices.SortStableFunc(groups, func(a, b keyspace.Group) int { return int(b.Sum() - a.Sum()) })
 	for i, g := range groups {
 		if i >= maxGroups {
-			s.Rest += g.Sum()
+			s.Unlisted += g.Sum()
 			continue
 		}
 		s.Groups = append(s.Groups, checkpoint.Group{
 			Prefix: printable(g.Prefix), Resource: printable(g.Resource), Namespace: printable(g.Namespace),
-			Vanish: g.Vanish, Appear: g.Appear, Change: g.Change,
+			Deleted: g.Vanish, Created: g.Appear, Updated: g.Change,
 		})
 	}
 	s.Reason, s.Message = refusal(diff, l)

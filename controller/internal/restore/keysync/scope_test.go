@@ -48,7 +48,7 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 			s := scopeOf(c.f, c.l)
 			require.Equal(t, c.reason, s.Reason, s.Message)
 			require.Equal(t, c.reason != "", s.Message != "")
-			require.Equal(t, c.f.Change, s.Change)
+			require.Equal(t, c.f.Change, s.Updated)
 		})
 	}
 }

@@ -24,13 +24,13 @@ import (
 
 const prefix = "/a/"
 
-func dial(t testing.TB, s *etcdserver.Server) etcd.Space {
+func dial(t testing.TB, s *etcdserver.Server) etcd.KeySpace {
 	t.Helper()
 	host, port, err := net.SplitHostPort(s.Address)
 	require.NoError(t, err)
 	n, err := strconv.Atoi(port)
 	require.NoError(t, err)
-	space, err := etcd.NetDialer{}.DialSpace(etcd.Target{Host: host, Port: n})
+	space, err := etcd.NetDialer{}.DialKeySpace(etcd.Target{Host: host, Port: n})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = space.Close() })
 	return space
@@ -195,7 +195,7 @@ func TestAllPrefixes(t *testing.T) {
 	}
 	put("then", "/a/pods/ns/1", "/a/pods/ns/2", "/b/pods/ns/1", "/b/leases/ns/leader", "/b/masterleases/10.0.0.1", "/flat", "other")
 	put("k8s:enc:aescbc:v1:one:x", "/a/secrets/ns/1")
-	snapshot := openBelow(t, s, checkpoint.WholePrefix)
+	snapshot := openBelow(t, s, checkpoint.RootPrefix)
 	_, err := s.Delete(ctx, "/a/pods/ns/1")
 	require.NoError(t, err)
 	put("k8s:enc:aescbc:v1:two:x", "/a/secrets/ns/1")
@@ -203,7 +203,7 @@ func TestAllPrefixes(t *testing.T) {
 	put("now", "/b/pods/ns/1", "/b/pods/ns/2", "/b/leases/ns/leader", "/b/masterleases/10.0.0.1", "/c/pods/ns/1",
 		"/c/masterleases/10.0.0.1", "/flat", "/flat2", "other")
 
-	syncer := New(dial(t, s), snapshot, checkpoint.WholePrefix)
+	syncer := New(dial(t, s), snapshot, checkpoint.RootPrefix)
 	found, err := syncer.Compare(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []string{"/b/"}, found.Running)

@@ -71,7 +71,7 @@ func (c *Checks) Refusal(ctx context.Context, limits Limits, cluster *etcdv1alph
 			return "", err
 		}
 	}
-	return limits.Refusal(Members(cluster.Spec, class, priority), own, others), nil
+	return limits.Refusal(ClusterObjects(cluster.Spec, class, priority), own, others), nil
 }
 
 // LimitsOf returns the limits of a namespace. A Forbidden error is ignored, so that an older RBAC role blocks no restore.
@@ -125,7 +125,7 @@ func (c *Checks) countMembers(ctx context.Context, cluster *etcdv1alpha2.EtcdClu
 
 // ExplainMissingPod returns why the operator cannot create a member's Pod. Another workload may have taken the quota that the
 // deletion freed. The operator keeps retrying.
-func (c *Checks) WhyPodless(ctx context.Context, m *etcdv1alpha2.EtcdMember) (string, error) {
+func (c *Checks) ExplainMissingPod(ctx context.Context, m *etcdv1alpha2.EtcdMember) (string, error) {
 	limits, err := c.LimitsOf(ctx, m.Namespace)
 	if err != nil {
 		return "", err
@@ -135,7 +135,7 @@ func (c *Checks) WhyPodless(ctx context.Context, m *etcdv1alpha2.EtcdMember) (st
 		return "", err
 	}
 	spec := etcdv1alpha2.EtcdClusterSpec{Replicas: new(int32(1)), Resources: m.Spec.Resources, Storage: m.Spec.Storage}
-	wanted := Members(spec, "", "")
+	wanted := ClusterObjects(spec, "", "")
 	wanted.Counts = nil
 	if m.Spec.Restore == nil {
 		wanted.Pods[0].Spec.InitContainers = nil

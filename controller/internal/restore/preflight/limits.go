@@ -76,7 +76,7 @@ const (
 // MemoryProblem returns why the init container would be OOM-killed while restoring size bytes, or "". Its only limit is the default
 // of a LimitRange.
 func (l Limits) MemoryProblem(size int64) string {
-	pod := l.Defaulted(Members(etcdv1alpha2.EtcdClusterSpec{Replicas: new(int32(1))}, "", "").Pods[0])
+	pod := l.Defaulted(ClusterObjects(etcdv1alpha2.EtcdClusterSpec{Replicas: new(int32(1))}, "", "").Pods[0])
 	limit, limited := pod.Spec.InitContainers[0].Resources.Limits[corev1.ResourceMemory]
 	need := resource.NewQuantity((baseMemory+size/memoryDivisor)>>20<<20, resource.BinarySI)
 	if !limited || limit.Cmp(*need) >= 0 {

@@ -137,14 +137,14 @@ func TestQuotasAndLimitRangesRefuseNewMembers(t *testing.T) {
 			func(s *etcdv1alpha2.EtcdClusterSpec) { s.Storage.Size = resource.Quantity{} }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			running := Members(chartDefaults(), "gold", "tenant")
+			running := ClusterObjects(chartDefaults(), "gold", "tenant")
 			running.Pods[0].Spec.InitContainers = nil
 			spec := chartDefaults()
 			if c.change != nil {
 				c.change(&spec)
 			}
 			others := Objects{Pods: []corev1.Pod{otherPod("job", "256Mi"), otherPod("web", "1Gi"), otherPod("idle", "0")}}
-			got := Limits{Quotas: c.quotas, Ranges: c.ranges}.Refusal(Members(spec, "gold", "tenant"), running, others)
+			got := Limits{Quotas: c.quotas, Ranges: c.ranges}.Refusal(ClusterObjects(spec, "gold", "tenant"), running, others)
 			if c.refusal == "" {
 				require.Empty(t, got)
 				return
@@ -162,15 +162,15 @@ func otherPod(name, memory string) corev1.Pod {
 
 // A terminated Pod counts against count/pods only.
 func TestTerminatedPodFreesNoQuota(t *testing.T) {
-	running := Members(chartDefaults(), "", "")
+	running := ClusterObjects(chartDefaults(), "", "")
 	for i := range running.Pods {
 		running.Pods[i].Status.Phase = corev1.PodFailed
 	}
 	l := Limits{Quotas: quota(amounts("pods", "3"), amounts("pods", "1"))}
-	require.Contains(t, l.Refusal(Members(chartDefaults(), "", ""), running, Objects{Pods: []corev1.Pod{otherPod("web", "0")}}),
+	require.Contains(t, l.Refusal(ClusterObjects(chartDefaults(), "", ""), running, Objects{Pods: []corev1.Pod{otherPod("web", "0")}}),
 		"others use 1")
 	l = Limits{Quotas: quota(amounts("count/pods", "3"), amounts("count/pods", "3"))}
-	require.Empty(t, l.Refusal(Members(chartDefaults(), "", ""), running, Objects{}))
+	require.Empty(t, l.Refusal(ClusterObjects(chartDefaults(), "", ""), running, Objects{}))
 }
 
 // Cozystack gives a tenant with quotas a default limit of 128Mi.

@@ -24,7 +24,7 @@ var restoreResources = corev1.ResourceList{
 
 // ClusterObjects returns the objects of a cluster that starts from a snapshot. class is the default StorageClass, and priority the
 // default PriorityClass, because the operator sets none.
-func Members(spec etcdv1alpha2.EtcdClusterSpec, class, priority string) Objects {
+func ClusterObjects(spec etcdv1alpha2.EtcdClusterSpec, class, priority string) Objects {
 	replicas := int(ptr.Deref(spec.Replicas, defaultReplicas))
 	member := corev1.Pod{Spec: corev1.PodSpec{
 		PriorityClassName: priority, Containers: []corev1.Container{{Name: "etcd", Resources: spec.Resources}},

@@ -43,7 +43,7 @@ func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	}
 	candidate := pods.Candidate{Pod: pod}
 	for placed := range replicas {
-		node := candidate.Place(nodes.Items)
+		node := candidate.FirstFit(nodes.Items)
 		if node == "" {
 			return fault.Terminalf(backupsv1alpha1.ReasonMembersUnschedulable,
 				"only %d of %d new members could be scheduled: %s. Make a node available (if it is cordoned, uncordon it), "+
@@ -75,7 +75,7 @@ func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster
 
 // CheckPodsCanTerminate looks for member Pods that would outlive the deletion, as those on a dead node do until a user intervenes.
 // The recreation would have to wait for them, while the other members could have kept serving.
-func (c *Checks) CheckEnds(ctx context.Context, namespace, cluster string, now time.Time) error {
+func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster string, now time.Time) error {
 	list := &corev1.PodList{}
 	if err := c.Reader.List(ctx, list, inCluster(namespace, cluster)...); err != nil {
 		return fmt.Errorf("list member Pods: %w", err)

@@ -23,20 +23,20 @@ const (
 )
 
 // NewFindings reduces the facts of a snapshot to what the report needs.
-func Find(f artifact.Facts, live Live) *checkpoint.Findings {
+func NewFindings(f artifact.Facts, live Live) *checkpoint.Findings {
 	found := &checkpoint.Findings{
 		DatabaseBytes: f.Keys.Bytes, LiveMember: live.Member, LiveRevision: live.Revision, LiveKeys: live.Keys,
-		LiveError: live.Error, MoreTenants: f.MoreRoots,
+		LiveError: live.Error, MoreRoots: f.MoreRoots,
 	}
 	if f.Difference != nil && live.Error == "" {
-		found.Vanish, found.Appear = top(f.Difference.Vanish), top(f.Difference.Appear)
+		found.Deleted, found.Created = top(f.Difference.Vanish), top(f.Difference.Appear)
 	}
 	for _, root := range slices.Sorted(maps.Keys(f.Roots)) {
-		if len(root) > maxName || len(found.Tenants) == maxRoots {
-			found.MoreTenants = true
+		if len(root) > maxName || len(found.Roots) == maxRoots {
+			found.MoreRoots = true
 			continue
 		}
-		found.Tenants = append(found.Tenants, root)
+		found.Roots = append(found.Roots, root)
 		if !slices.Contains(f.Kubernetes, root) {
 			found.OtherRoots = append(found.OtherRoots, root)
 		}
@@ -45,11 +45,11 @@ func Find(f artifact.Facts, live Live) *checkpoint.Findings {
 }
 
 // top keeps the prefixes with the most keys. Keys beyond the limit or without a prefix count as unlisted.
-func top(c artifact.Change) *checkpoint.Change {
-	out := &checkpoint.Change{Keys: c.Keys}
+func top(c artifact.Change) *checkpoint.KeyCounts {
+	out := &checkpoint.KeyCounts{Keys: c.Keys}
 	for prefix, keys := range c.Prefixes {
 		if prefix == "" {
-			out.Rest += keys
+			out.Unlisted += keys
 			continue
 		}
 		out.Prefixes = append(out.Prefixes, checkpoint.PrefixCount{Prefix: printable(prefix), Keys: keys})
@@ -59,7 +59,7 @@ func top(c artifact.Change) *checkpoint.Change {
 	})
 	if len(out.Prefixes) > maxPrefixes {
 		for _, p := range out.Prefixes[maxPrefixes:] {
-			out.Rest += p.Keys
+			out.Unlisted += p.Keys
 		}
 		out.Prefixes = out.Prefixes[:maxPrefixes]
 	}
@@ -75,7 +75,7 @@ func printable(s string) string {
 }
 
 // SummarizeDowntime returns the statistics of past restores.
-func Measure(past []Past) Downtime {
+func SummarizeDowntime(past []PastRestore) Downtime {
 	if len(past) == 0 {
 		return Downtime{}
 	}

@@ -42,8 +42,8 @@ type Report struct {
 	// RevisionDistance is how many revisions the live cluster is ahead; absent if no member answered, or if it is another cluster.
 	RevisionDistance *int64 `json:"revisionDistance,omitempty"`
 	// Deleted and Created count the keys that the restore deletes and creates. They are absent if nothing was compared.
-	Vanish *checkpoint.Change `json:"vanish,omitempty"`
-	Appear *checkpoint.Change `json:"appear,omitempty"`
+	Deleted *checkpoint.KeyCounts `json:"vanish,omitempty"`
+	Created *checkpoint.KeyCounts `json:"appear,omitempty"`
 
 	// Scope is what a live restore changes. It is absent if the cluster is replaced.
 	Scope *Scope `json:"scope,omitempty"`
@@ -51,10 +51,10 @@ type Report struct {
 	ControlPlanes ControlPlanes `json:"controlPlanes"`
 	Nodes         Nodes         `json:"nodes,omitzero"`
 	Warnings      []string      `json:"warnings,omitempty"`
-	Fit           Fit           `json:"fit"`
+	Compatibility Compatibility `json:"fit"`
 	Downtime      Downtime      `json:"downtime"`
 	// APIServerRestart is absent until the restart has begun.
-	Consumers *Consumers `json:"consumers,omitempty"`
+	APIServerRestart *RestartSummary `json:"consumers,omitempty"`
 }
 
 // Snapshot is what would be restored.
@@ -142,10 +142,10 @@ func (n Names) Join(limit int) string {
 }
 
 // Compatibility describes whether the snapshot can be restored into the captured cluster.
-type Fit struct {
-	Fits    bool   `json:"fits"`
-	Reason  string `json:"reason,omitempty"`
-	Message string `json:"message,omitempty"`
+type Compatibility struct {
+	Compatible bool   `json:"fits"`
+	Reason     string `json:"reason,omitempty"`
+	Message    string `json:"message,omitempty"`
 
 	InUseBytes      int64  `json:"inUseBytes"` // of the snapshot's database
 	QuotaBytes      int64  `json:"quotaBytes"` // 0 means etcd's own default
@@ -165,7 +165,7 @@ type Downtime struct {
 }
 
 // PastRestore is one successful restore.
-type Past struct {
+type PastRestore struct {
 	EndedAt  time.Time
 	Downtime time.Duration
 }
@@ -177,7 +177,7 @@ type Past struct {
 const reportSuffix = "-report"
 
 // ConfigMapName returns the name of a job's report. A name that is too long is truncated and gets a digest to keep it unique.
-func ReportName(job string) string {
+func ConfigMapName(job string) string {
 	if len(job)+len(reportSuffix) <= maxName {
 		return job + reportSuffix
 	}

@@ -47,7 +47,7 @@ func TestControlPlanesAreClassified(t *testing.T) {
 		tenantControlPlane("b", "again", young, bySpec),
 		tenantControlPlane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
 	}
-	f := &checkpoint.Findings{Tenants: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
+	f := &checkpoint.Findings{Roots: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
 	cp := &checkpoint.Checkpoint{TakenAt: metav1.NewTime(taken)}
 	c := NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, 7, c.Affected.Count)
@@ -56,7 +56,7 @@ func TestControlPlanesAreClassified(t *testing.T) {
 	require.Equal(t, []string{"gone_1"}, c.Deleted.Names)
 	require.Zero(t, c.Unknown.Count)
 
-	f.MoreTenants = true
+	f.MoreRoots = true
 	c = NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
 	require.Equal(t, []string{"b/young"}, c.Unknown.Names)
 	require.Zero(t, c.Lost.Count, "a control plane that may be unlisted is not reported as lost")
@@ -74,51 +74,51 @@ func TestFindingsAreBounded(t *testing.T) {
 		facts.Difference.Vanish.Prefixes[fmt.Sprintf("/p/%04d", i)] = 2
 	}
 	facts.Difference.Vanish.Keys = 2414
-	f := Find(facts, Live{Member: "m"})
-	require.Len(t, f.Tenants, maxRoots)
-	require.True(t, f.MoreTenants)
-	require.Len(t, f.Vanish.Prefixes, maxPrefixes)
-	require.Equal(t, checkpoint.PrefixCount{Prefix: `/bin\x00\xff/x`, Keys: 9}, f.Vanish.Prefixes[0])
-	require.Equal(t, int64(2414-9-99*2), f.Vanish.Rest)
-	require.Zero(t, f.Appear.Keys)
+	f := NewFindings(facts, Live{Member: "m"})
+	require.Len(t, f.Roots, maxRoots)
+	require.True(t, f.MoreRoots)
+	require.Len(t, f.Deleted.Prefixes, maxPrefixes)
+	require.Equal(t, checkpoint.PrefixCount{Prefix: `/bin\x00\xff/x`, Keys: 9}, f.Deleted.Prefixes[0])
+	require.Equal(t, int64(2414-9-99*2), f.Deleted.Unlisted)
+	require.Zero(t, f.Created.Keys)
 
-	f = Find(facts, Live{Error: "no member responds"})
-	require.Nil(t, f.Vanish, "a list that ended early compares nothing")
+	f = NewFindings(facts, Live{Error: "no member responds"})
+	require.Nil(t, f.Deleted, "a list that ended early compares nothing")
 }
 
 func TestDowntimeIsMeasured(t *testing.T) {
-	require.Equal(t, Downtime{}, Measure(nil))
-	past := []Past{{taken.Add(2 * time.Hour), 30 * time.Second}, {taken, 10 * time.Second}, {taken.Add(time.Hour), 20 * time.Second}}
-	require.Equal(t, Downtime{Restores: 3, LastSeconds: 30, MedianSeconds: 20, MaxSeconds: 30}, Measure(past))
+	require.Equal(t, Downtime{}, SummarizeDowntime(nil))
+	past := []PastRestore{{taken.Add(2 * time.Hour), 30 * time.Second}, {taken, 10 * time.Second}, {taken.Add(time.Hour), 20 * time.Second}}
+	require.Equal(t, Downtime{Restores: 3, LastSeconds: 30, MedianSeconds: 20, MaxSeconds: 30}, SummarizeDowntime(past))
 }
 
 // The largest possible report fits a ConfigMap, even with names of the maximum length.
 func TestTheLargestReportFits(t *testing.T) {
 	long := strings.Repeat("n", 253)
-	r := Report{RestoreJob: long, Vanish: &checkpoint.Change{}, Appear: &checkpoint.Change{}}
+	r := Report{RestoreJob: long, Deleted: &checkpoint.KeyCounts{}, Created: &checkpoint.KeyCounts{}}
 	for i := range 100 {
 		p := checkpoint.PrefixCount{Prefix: printable(fmt.Sprintf("/%d/%s", i, strings.Repeat("\x00", 1000))), Keys: 1}
-		r.Vanish.Prefixes, r.Appear.Prefixes = append(r.Vanish.Prefixes, p), append(r.Appear.Prefixes, p)
+		r.Deleted.Prefixes, r.Created.Prefixes = append(r.Deleted.Prefixes, p), append(r.Created.Prefixes, p)
 	}
-	c := &kamaji.Consumers{LeftOut: 7}
+	c := &kamaji.Restart{Omitted: 7}
 	for i := range 1000 {
 		for _, n := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
 			n.Add(long + "/" + long)
 		}
-		c.Trouble = append(c.Trouble, strings.Repeat("t", 400))
-		c.Pods = append(c.Pods, kamaji.ConsumerPod{
+		c.Errors = append(c.Errors, strings.Repeat("t", 400))
+		c.Pods = append(c.Pods, kamaji.APIServerPod{
 			Namespace: long, Name: long, UID: types.UID(fmt.Sprint(i)), State: kamaji.RestartFailed, Message: strings.Repeat("m", 400),
 		})
 	}
 	r.ControlPlanes.DataStores = []string{"ds"}
-	summary := Count(c)
-	r.Consumers = &summary
+	summary := SummarizeRestart(c)
+	r.APIServerRestart = &summary
 	data, err := r.Data()
 	require.NoError(t, err)
 	require.Less(t, len(data[KeyJSON])+len(data[KeyText]), 1<<20)
 	var decoded Report
 	require.NoError(t, json.Unmarshal([]byte(data[KeyJSON]), &decoded))
 	require.Equal(t, 1000, decoded.ControlPlanes.Lost.Count)
-	require.Equal(t, 1007, decoded.Consumers.Pods)
+	require.Equal(t, 1007, decoded.APIServerRestart.Pods)
 	require.Contains(t, data[KeyText], "and 980 more")
 }

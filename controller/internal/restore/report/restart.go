@@ -7,19 +7,19 @@ import (
 )
 
 // RestartSummary is the progress of restarting the tenant API servers.
-type Consumers struct {
+type RestartSummary struct {
 	Pods      int   `json:"pods"`
 	Restarted int   `json:"restarted"`
 	Failed    Names `json:"failed"` // each with its cause
 	Pending   Names `json:"pending"`
 	// Omitted counts the Pods beyond the limit, which are not restarted.
-	LeftOut int      `json:"leftOut,omitempty"`
-	Trouble []string `json:"trouble,omitempty"`
+	Omitted int      `json:"leftOut,omitempty"`
+	Errors  []string `json:"trouble,omitempty"`
 }
 
 // SummarizeRestart summarizes the state in a checkpoint.
-func Count(c *kamaji.Consumers) Consumers {
-	out := Consumers{Pods: len(c.Pods) + c.LeftOut, LeftOut: c.LeftOut, Trouble: c.Trouble}
+func SummarizeRestart(c *kamaji.Restart) RestartSummary {
+	out := RestartSummary{Pods: len(c.Pods) + c.Omitted, Omitted: c.Omitted, Errors: c.Errors}
 	for _, p := range c.Pods {
 		pod := p.Namespace + "/" + p.Name
 		switch p.State {
@@ -39,17 +39,17 @@ func Count(c *kamaji.Consumers) Consumers {
 
 // Progress returns a short text that changes whenever the restart progresses. It is a stored format: the controller compares it with
 // an annotation on the report.
-func (c Consumers) Mark() string {
+func (c RestartSummary) Progress() string {
 	return fmt.Sprintf("%d of %d restarted, %d failed, %d to come", c.Restarted, c.Pods, c.Failed.Count, c.Pending.Count)
 }
 
 // Empty reports whether no API server is known to use the etcd.
-func (c Consumers) Empty() bool { return c.Pods == 0 && len(c.Trouble) == 0 }
+func (c RestartSummary) Empty() bool { return c.Pods == 0 && len(c.Errors) == 0 }
 
 // Done reports whether no Pod is pending.
-func (c Consumers) Done() bool { return c.Pending.Count == 0 }
+func (c RestartSummary) Done() bool { return c.Pending.Count == 0 }
 
 // Succeeded reports whether all Pods were restarted.
-func (c Consumers) Clean() bool {
-	return c.Done() && c.Failed.Count == 0 && c.LeftOut == 0 && len(c.Trouble) == 0
+func (c RestartSummary) Succeeded() bool {
+	return c.Done() && c.Failed.Count == 0 && c.Omitted == 0 && len(c.Errors) == 0
 }

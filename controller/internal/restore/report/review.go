@@ -94,7 +94,7 @@ func (s Survey) Skipped() []string { return s.skipped }
 func (s Survey) findSkipped() []string {
 	var prefixes []string
 	for _, p := range s.controlPlanes {
-		if s.cp.Whole() && p.state != absent && slices.ContainsFunc(liveBlockers, func(o blocker) bool { return o.applies(s, p) }) {
+		if s.cp.AllControlPlanes() && p.state != absent && slices.ContainsFunc(liveBlockers, func(o blocker) bool { return o.applies(s, p) }) {
 			prefixes = append(prefixes, prefixOf(p.root))
 		}
 	}
@@ -113,12 +113,12 @@ func (s Survey) restores(p controlPlane) bool { return p.state != absent && s.Wr
 func (s Survey) Refusal() *checkpoint.Refusal {
 	if !s.cp.Live() {
 		// Replace cannot leave a prefix out. In a disaster recovery all control planes are new, and are meant to get the old data.
-		if s.cp.Origin.SameLineage && !s.cp.Unwritten {
+		if s.cp.Origin.SameLineage && !s.cp.RequireUnmodified {
 			return s.refusalFor(recreatedSince)
 		}
 		return nil
 	}
-	if s.cp.Whole() && (s.findings.MoreTenants || slices.ContainsFunc(s.findings.Tenants, s.Writes)) {
+	if s.cp.AllControlPlanes() && (s.findings.MoreRoots || slices.ContainsFunc(s.findings.Roots, s.Writes)) {
 		return nil
 	}
 	for _, o := range liveBlockers {
@@ -147,7 +147,7 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 	if s.cp.Live() {
 		return r
 	}
-	if s.cp.Origin.SameLineage && !s.cp.Unwritten {
+	if s.cp.Origin.SameLineage && !s.cp.RequireUnmodified {
 		warn(s.names(deletedSince.applies), deletedSince.problem+
 			". They are restored, and a control plane that is created with that prefix gets them")
 	}

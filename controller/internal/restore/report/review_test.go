@@ -38,12 +38,12 @@ func newFixture(prefix string, changes ...func(*fixture)) *fixture {
 }
 
 func (s *fixture) survey() Survey {
-	return NewSurvey(&s.cp, Find(s.facts, Live{}), []string{"ds"}, s.now)
+	return NewSurvey(&s.cp, NewFindings(s.facts, Live{}), []string{"ds"}, s.now)
 }
 
 func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 	const (
-		replace, all, named = "", checkpoint.WholePrefix, "/a_kube/"
+		replace, all, named = "", checkpoint.RootPrefix, "/a_kube/"
 		notNamed, moved     = backupsv1alpha1.ReasonControlPlaneNotNamed, backupsv1alpha1.ReasonControlPlaneMoved
 	)
 	type changes = []func(*fixture)
@@ -142,9 +142,9 @@ func TestOtherPrefixesAreNotDeletedControlPlanes(t *testing.T) {
 }
 
 func TestCountsOfOneAreSingular(t *testing.T) {
-	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Vanish: &checkpoint.Change{Keys: 1}}
+	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Deleted: &checkpoint.KeyCounts{Keys: 1}}
 	text := r.Text()
-	r.Scope = &Scope{Scope: checkpoint.Scope{Vanish: 1, Appear: 1, Change: 1, Rest: 1}}
+	r.Scope = &Scope{Scope: checkpoint.Scope{Deleted: 1, Created: 1, Updated: 1, Unlisted: 1}}
 	text += r.Text()
 	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
 	require.Contains(t, text, "1 object to delete, 1 to create, 1 to update")

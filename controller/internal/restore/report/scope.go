@@ -14,8 +14,8 @@ type Scope struct {
 	WriteSeconds int64 `json:"writeSeconds"`
 	// DowntimeSeconds is the measured downtime, and StoppedMilliseconds the part of it between shutdown and startup. Both are 0 until
 	// the API servers are ready again.
-	SleptSeconds     int64 `json:"sleptSeconds,omitempty"`
-	KeptMilliseconds int64 `json:"keptMilliseconds,omitempty"`
+	DowntimeSeconds     int64 `json:"sleptSeconds,omitempty"`
+	StoppedMilliseconds int64 `json:"keptMilliseconds,omitempty"`
 }
 
 // The throughput of a live restore on a slow machine.
@@ -32,7 +32,7 @@ func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
 	s := *cp.Findings.Scope
 	return &Scope{
 		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Scope: s,
-		WriteSeconds: 1 + (s.Vanish+s.Appear+s.Change)/objectsPerSecond + s.Bytes/bytesPerSecond,
+		WriteSeconds: 1 + (s.Deleted+s.Created+s.Updated)/objectsPerSecond + s.Bytes/bytesPerSecond,
 	}
 }
 
@@ -43,26 +43,26 @@ func (r Report) writeScope(line printer) {
 	}
 	o := checkpoint.Options{ControlPlane: s.ControlPlane, Prefix: s.Prefix}
 	line("Scope:     %s, below %s: %s to delete, %d to create, %d to update",
-		o.Subject(), s.Prefix, text.Count(s.Vanish, "object"), s.Appear, s.Change)
-	rest := s.Rest
+		o.Subject(), s.Prefix, text.Count(s.Deleted, "object"), s.Created, s.Updated)
+	rest := s.Unlisted
 	for i, g := range s.Groups {
 		if i >= textPrefixes {
-			rest += g.Vanish + g.Appear + g.Change
+			rest += g.Deleted + g.Created + g.Updated
 			continue
 		}
 		in := ""
 		if g.Namespace != "" {
 			in = " in " + g.Namespace
 		}
-		line("  %6d delete %6d create %6d update  %s%s%s", g.Vanish, g.Appear, g.Change, g.Prefix, g.Resource, in)
+		line("  %6d delete %6d create %6d update  %s%s%s", g.Deleted, g.Created, g.Updated, g.Prefix, g.Resource, in)
 	}
 	if rest > 0 {
 		line("  %s", text.Count(rest, "other"))
 	}
 	switch {
-	case s.SleptSeconds > 0:
-		line("Downtime:  %s, of which all but %dms was API server shutdown and startup", seconds(s.SleptSeconds), s.KeptMilliseconds)
-	case o.Pauses():
+	case s.DowntimeSeconds > 0:
+		line("Downtime:  %s, of which all but %dms was API server shutdown and startup", seconds(s.DowntimeSeconds), s.StoppedMilliseconds)
+	case o.ScalesDown():
 		line("Downtime:  about %s, plus API server shutdown and startup", seconds(s.WriteSeconds))
 	}
 }

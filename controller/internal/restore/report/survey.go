@@ -107,7 +107,7 @@ func (s Survey) covers(root string) bool {
 }
 
 // named reports whether the options name one control plane or prefix.
-func (s Survey) named() bool { return s.cp.Live() && !s.cp.Whole() }
+func (s Survey) named() bool { return s.cp.Live() && !s.cp.AllControlPlanes() }
 
 // backupEntry returns the Backup's entry for a root. If several control planes shared the root, it prefers the one of that name.
 func (s Survey) backupEntry(root, name string) (then checkpoint.OriginControlPlane) {
@@ -121,7 +121,7 @@ func (s Survey) backupEntry(root, name string) (then checkpoint.OriginControlPla
 
 // inSnapshot reports whether the snapshot has keys below a root, as far as the findings list them.
 func (s Survey) inSnapshot(root string) bool {
-	_, present := slices.BinarySearch(s.findings.Tenants, root)
+	_, present := slices.BinarySearch(s.findings.Roots, root)
 	return present
 }
 
@@ -129,11 +129,11 @@ func (s Survey) inSnapshot(root string) bool {
 func (s Survey) clusterRoots() []string {
 	var roots []string
 	for _, p := range s.cp.Origin.ControlPlanes {
-		if s.inSnapshot(p.Schema) || s.findings.MoreTenants {
+		if s.inSnapshot(p.Schema) || s.findings.MoreRoots {
 			roots = append(roots, p.Schema)
 		}
 	}
-	for _, root := range s.findings.Tenants {
+	for _, root := range s.findings.Roots {
 		if len(s.stores) > 0 && root != defaultRoot && !slices.Contains(s.findings.OtherRoots, root) {
 			roots = append(roots, root)
 		}
@@ -146,7 +146,7 @@ func (s Survey) clusterRoots() []string {
 func (s Survey) stateOf(p controlPlane) relation {
 	present, main := s.inSnapshot(p.root), cmp.Or(p.current.Status.Storage.DataStoreName, p.current.Spec.DataStore)
 	switch {
-	case !present && !s.findings.MoreTenants:
+	case !present && !s.findings.MoreRoots:
 		return absent
 	case (present || p.atBackup.Name != "") && s.isSuccessor(p):
 		return recreated
@@ -201,7 +201,7 @@ func (s Survey) ControlPlanes() ControlPlanes {
 	for _, p := range s.controlPlanes {
 		replaces, restored := !s.cp.Live(), s.restores(p)
 		add(&c.Affected, p.uses() && (replaces || restored), p.name())
-		add(&c.Skipped, s.cp.Whole() && !restored, p.name())
+		add(&c.Skipped, s.cp.AllControlPlanes() && !restored, p.name())
 		add(&c.Lost, replaces && p.state == absent, p.name())
 		add(&c.Replaced, p.state == recreated, p.name())
 		add(&c.Unknown, p.state == unlisted, p.name())

@@ -43,11 +43,11 @@ func (r *Report) shrink() {
 	for _, n := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
 		n.Names = n.Names[:min(len(n.Names), textNames)]
 	}
-	if r.Consumers != nil {
-		c := *r.Consumers
+	if r.APIServerRestart != nil {
+		c := *r.APIServerRestart
 		c.Failed.Names, c.Pending.Names = c.Failed.Names[:min(len(c.Failed.Names), textNames)], nil
-		c.Trouble = c.Trouble[:min(len(c.Trouble), textNames)]
-		r.Consumers = &c
+		c.Errors = c.Errors[:min(len(c.Errors), textNames)]
+		r.APIServerRestart = &c
 	}
 }
 
@@ -84,8 +84,8 @@ func (r Report) Text() string {
 	} else if r.Live.OtherCluster {
 		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
 	}
-	writeKeyCounts(line, "Deletes:  ", r.Vanish)
-	writeKeyCounts(line, "Creates:  ", r.Appear)
+	writeKeyCounts(line, "Deletes:  ", r.Deleted)
+	writeKeyCounts(line, "Creates:  ", r.Created)
 	r.writeScope(line)
 	r.writeControlPlanes(line)
 	r.writeCompatibility(line)
@@ -98,14 +98,14 @@ func (r Report) Text() string {
 		line("Downtime:  last %s, median %s, maximum %s (%s measured)", seconds(r.Downtime.LastSeconds),
 			seconds(r.Downtime.MedianSeconds), seconds(r.Downtime.MaxSeconds), text.Count(r.Downtime.Restores, "restore"))
 	}
-	if c := r.Consumers; c != nil {
-		line("Tenant API servers: %s", c.Mark())
+	if c := r.APIServerRestart; c != nil {
+		line("Tenant API servers: %s", c.Progress())
 		writeNames(line, "  failed", c.Failed)
-		for _, t := range c.Trouble[:min(len(c.Trouble), textNames)] {
+		for _, t := range c.Errors[:min(len(c.Errors), textNames)] {
 			line("  error: %s", t)
 		}
-		if c.LeftOut > 0 {
-			line("  not restarted, beyond the limit: %d", c.LeftOut)
+		if c.Omitted > 0 {
+			line("  not restarted, beyond the limit: %d", c.Omitted)
 		}
 	}
 	return b.String()
@@ -113,12 +113,12 @@ func (r Report) Text() string {
 
 type printer func(format string, args ...any)
 
-func writeKeyCounts(line printer, title string, c *checkpoint.Change) {
+func writeKeyCounts(line printer, title string, c *checkpoint.KeyCounts) {
 	if c == nil {
 		return
 	}
 	line("%s %s", title, text.Count(c.Keys, "key"))
-	rest := c.Rest
+	rest := c.Unlisted
 	for i, p := range c.Prefixes {
 		if i < textPrefixes {
 			line("  %10d %s", p.Keys, p.Prefix)
@@ -165,8 +165,8 @@ func writeNames(line printer, title string, n Names) {
 }
 
 func (r Report) writeCompatibility(line printer) {
-	f := r.Fit
-	if !f.Fits {
+	f := r.Compatibility
+	if !f.Compatible {
 		line("Checks:    FAILED: %s: %s", f.Reason, f.Message)
 		return
 	}

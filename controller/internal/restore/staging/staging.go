@@ -32,17 +32,17 @@ import (
 // Artifacts reads and writes the S3 objects of a restore. A terminal error names the byte or field that is wrong.
 type Artifacts interface {
 	// Verify reads and verifies the whole source.
-	Prove(ctx context.Context, namespace string, source location.Source, login verifier.Login) (verifier.Verified, error)
+	Verify(ctx context.Context, namespace string, source location.Source, login verifier.Login) (verifier.Verified, error)
 	// Examine verifies the source and compares its keys with live, unless that is nil.
 	Examine(ctx context.Context, namespace string, source location.Source, login verifier.Login,
 		live iter.Seq2[[]byte, error]) (verifier.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
-	Prepare(ctx context.Context, namespace, owner string, source location.Source,
-		verified verifier.Verified, plan verifier.Prepared) (verifier.Prepared, error)
+	Stage(ctx context.Context, namespace, owner string, source location.Source,
+		verified verifier.Verified, plan verifier.StagedSnapshot) (verifier.StagedSnapshot, error)
 	// CheckExists checks that a staged snapshot still exists and is readable.
-	Confirm(ctx context.Context, namespace string, source location.Source, staged verifier.Prepared) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, staged verifier.StagedSnapshot) error
 	// CheckWritable checks that an object could be written at the source's key, which must be unused.
-	Takes(ctx context.Context, namespace string, source location.Source) error
+	CheckWritable(ctx context.Context, namespace string, source location.Source) error
 	// Discard deletes a staged snapshot if it exists.
 	Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error
 }
@@ -55,22 +55,22 @@ const deleteTimeout = 30 * time.Second
 
 // Cleaner deletes staged snapshots. A restore deletes its own when it ends, and a periodic sweep retries those that remain. The
 // checkpoints list them; the bucket is never listed.
-type Copies struct {
-	Records   *checkpoint.Store
-	Reader    client.Reader // uncached
-	Artifacts Artifacts
+type Cleaner struct {
+	Checkpoints *checkpoint.Store
+	Reader      client.Reader // uncached
+	Artifacts   Artifacts
 	// Background runs the uploads of staged snapshots.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	// Finished reports whether a RestoreJob has ended and completed its cleanup.
-	Over   func(*backupsv1alpha1.RestoreJob) bool
-	Events events.EventRecorder
-	Now    func() time.Time
+	Finished func(*backupsv1alpha1.RestoreJob) bool
+	Events   events.EventRecorder
+	Now      func() time.Time
 }
 
 // SaveCredentials copies the S3 credentials next to the checkpoint before an upload, because the tenant's Secret may be deleted
 // before the staged snapshot is. New credentials replace the saved ones only if they can read a staged snapshot, as they may be for
 // another store. If the API server refuses the Secret, the restore continues.
-func (c *Copies) Keep(ctx context.Context, cp *checkpoint.Checkpoint) error {
+func (c *Cleaner) SaveCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	secret := &corev1.Secret{}
 	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Source.CredentialsSecretName}, secret)
 	if err != nil {
@@ -82,11 +82,11 @@ func (c *Copies) Keep(ctx context.Context, cp *checkpoint.Checkpoint) error {
 			return nil
 		}
 	}
-	saved, err := c.Records.Credentials(ctx, cp)
+	saved, err := c.Checkpoints.Credentials(ctx, cp)
 	if err != nil || maps.EqualFunc(saved, current, bytes.Equal) || (saved != nil && !c.readable(ctx, cp)) {
 		return err
 	}
-	err = c.Records.SaveCredentials(ctx, cp, current)
+	err = c.Checkpoints.SaveCredentials(ctx, cp, current)
 	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
 		log.FromContext(ctx).Error(err, "the restore's staged snapshots can only be deleted with the tenant's Secret",
 			"record", checkpoint.Name(cp.Job.UID))
@@ -96,11 +96,11 @@ func (c *Copies) Keep(ctx context.Context, cp *checkpoint.Checkpoint) error {
 }
 
 // readable reports whether the tenant's Secret can read one of the staged snapshots.
-func (c *Copies) readable(ctx context.Context, cp *checkpoint.Checkpoint) bool {
+func (c *Cleaner) readable(ctx context.Context, cp *checkpoint.Checkpoint) bool {
 	ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 	defer cancel()
-	for _, p := range cp.Copies() {
-		if p.Stored() && c.Artifacts.Confirm(ctx, cp.Job.Namespace, cp.Source, *p) == nil {
+	for _, p := range cp.StagedSnapshots() {
+		if p.Stored() && c.Artifacts.CheckExists(ctx, cp.Job.Namespace, cp.Source, *p) == nil {
 			return true
 		}
 	}
@@ -108,7 +108,7 @@ func (c *Copies) readable(ctx context.Context, cp *checkpoint.Checkpoint) bool {
 }
 
 // Delete deletes a staged snapshot with the tenant's credentials, or with the saved ones if those are missing or invalid.
-func (c *Copies) Remove(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
+func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
 	owner := string(cp.Job.UID)
@@ -116,16 +116,16 @@ func (c *Copies) Remove(ctx context.Context, cp *checkpoint.Checkpoint, key stri
 	if fault.ClassOf(err) != fault.Terminal {
 		return err
 	}
-	if saved, readErr := c.Records.Credentials(ctx, cp); saved == nil {
+	if saved, readErr := c.Checkpoints.Credentials(ctx, cp); saved == nil {
 		return errors.Join(err, readErr)
 	}
 	source := cp.Source
 	source.CredentialsSecretName = checkpoint.Name(cp.Job.UID)
-	return c.Artifacts.Discard(ctx, c.Records.Namespace, owner, source, key)
+	return c.Artifacts.Discard(ctx, c.Checkpoints.Namespace, owner, source, key)
 }
 
 // LeftoverMessage describes a staged snapshot that could not be deleted.
-func LeftNote(cp *checkpoint.Checkpoint, staged *verifier.Prepared, err error) string {
-	return statemachine.Note(fmt.Sprintf("the staged snapshot s3://%s/%s could not be deleted; retrying for %d days: %v",
-		cp.Source.Bucket, staged.Key, int(RemovalLimit.Hours()/24), err))
+func LeftoverMessage(cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot, err error) string {
+	return statemachine.EventNote(fmt.Sprintf("the staged snapshot s3://%s/%s could not be deleted; retrying for %d days: %v",
+		cp.Source.Bucket, staged.Key, int(RetryPeriod.Hours()/24), err))
 }

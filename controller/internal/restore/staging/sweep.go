@@ -24,12 +24,12 @@ import (
 
 // RetryPeriod is how long a failed deletion is retried. After that the saved credentials are deleted, while the checkpoint and the
 // metric remain.
-const RemovalLimit = 7 * 24 * time.Hour
+const RetryPeriod = 7 * 24 * time.Hour
 
 const sweepInterval = 5 * time.Minute
 
 // Start implements manager.Runnable.
-func (c *Copies) Start(ctx context.Context) error {
+func (c *Cleaner) Start(ctx context.Context) error {
 	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := c.Sweep(ctx); err != nil {
 			log.FromContext(ctx).Error(err, "delete the staged snapshots of finished restores")
@@ -39,8 +39,8 @@ func (c *Copies) Start(ctx context.Context) error {
 }
 
 // Sweep processes all checkpoints once. An error in one does not stop the others.
-func (c *Copies) Sweep(ctx context.Context) error {
-	checkpoints, err := c.Records.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+func (c *Cleaner) Sweep(ctx context.Context) error {
+	checkpoints, err := c.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	if err != nil {
 		return err
 	}
@@ -53,72 +53,72 @@ func (c *Copies) Sweep(ctx context.Context) error {
 			err = c.refreshCredentials(ctx, cp)
 		default:
 			err = c.cleanUp(ctx, cp)
-			left += len(cp.Copies())
+			left += len(cp.StagedSnapshots())
 		}
 		if err != nil {
 			failures = append(failures, fmt.Errorf("checkpoint %s: %w", checkpoint.Name(cp.Job.UID), err))
 		}
 	}
-	metrics.PreparedCopies.Set(float64(left))
+	metrics.StagedSnapshots.Set(float64(left))
 	return errors.Join(failures...)
 }
 
 // inProgress reports whether the RestoreJob exists and is still responsible for its staged snapshots.
-func (c *Copies) inProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
+func (c *Cleaner) inProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
 	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Job.Name}, job)
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
-	return job.UID == cp.Job.UID && !c.Over(job), err
+	return job.UID == cp.Job.UID && !c.Finished(job), err
 }
 
 // refreshCredentials follows a rotation of the tenant's credentials while staged snapshots exist.
-func (c *Copies) refreshCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
-	if len(cp.Copies()) == 0 {
+func (c *Cleaner) refreshCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	if len(cp.StagedSnapshots()) == 0 {
 		return nil
 	}
-	return c.Keep(ctx, cp)
+	return c.SaveCredentials(ctx, cp)
 }
 
 // cleanUp deletes the staged snapshots of a finished restore, except one that a cluster may still start from. It then deletes the
 // checkpoint if nothing else needs it.
-func (c *Copies) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error {
+func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	c.Background.Stop(cp.Job.UID) // a force-deleted job could still be uploading
 	inUse, err := c.keyInUse(ctx, cp)
 	if err != nil {
 		return err
 	}
 	changed, needed := false, false
-	for _, p := range cp.Copies() {
+	for _, p := range cp.StagedSnapshots() {
 		switch {
 		case p.Key == inUse:
 			needed = true
-		case p.FailedAt == nil || c.Now().Before(p.FailedAt.Add(RemovalLimit)):
+		case p.FailedAt == nil || c.Now().Before(p.FailedAt.Add(RetryPeriod)):
 			needed = !c.tryDelete(ctx, cp, p) || needed
 			changed = true
 		default:
 			log.FromContext(ctx).Info("a staged snapshot remains in the bucket: delete it manually, then its checkpoint",
-				"bucket", cp.Source.Bucket, "key", p.Key, "record", c.Records.Namespace+"/"+checkpoint.Name(cp.Job.UID))
+				"bucket", cp.Source.Bucket, "key", p.Key, "record", c.Checkpoints.Namespace+"/"+checkpoint.Name(cp.Job.UID))
 		}
 	}
 	if changed {
-		if err := c.Records.Save(ctx, cp); err != nil {
+		if err := c.Checkpoints.Save(ctx, cp); err != nil {
 			return err
 		}
 	}
 	switch {
 	case needed:
-		return c.Keep(ctx, cp)
-	case cp.CopiesOnly && len(cp.Copies()) == 0:
-		return c.Records.Delete(ctx, checkpoint.Name(cp.Job.UID))
+		return c.SaveCredentials(ctx, cp)
+	case cp.CleanupOnly && len(cp.StagedSnapshots()) == 0:
+		return c.Checkpoints.Delete(ctx, checkpoint.Name(cp.Job.UID))
 	}
-	return c.Records.DropCredentials(ctx, cp)
+	return c.Checkpoints.DeleteCredentials(ctx, cp)
 }
 
 // tryDelete reports whether the staged snapshot is gone. The event is on the checkpoint, as the tenant's namespace may be deleted.
-func (c *Copies) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *verifier.Prepared) bool {
-	err := c.Remove(ctx, cp, p.Key)
+func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *verifier.StagedSnapshot) bool {
+	err := c.Delete(ctx, cp, p.Key)
 	if err == nil {
 		p.Discarded = true
 		return true
@@ -126,15 +126,15 @@ func (c *Copies) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *ve
 	log.FromContext(ctx).Error(err, "a staged snapshot could not be deleted", "bucket", cp.Source.Bucket, "key", p.Key)
 	if p.FailedAt == nil {
 		p.FailedAt = new(metav1.NewTime(c.Now()))
-		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Records.Namespace, Name: checkpoint.Name(cp.Job.UID)}}
+		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Checkpoints.Namespace, Name: checkpoint.Name(cp.Job.UID)}}
 		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore",
-			"%s", LeftNote(cp, p, err))
+			"%s", LeftoverMessage(cp, p, err))
 	}
 	return false
 }
 
 // keyInUse returns the S3 key that the application's cluster may still read, or "".
-func (c *Copies) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
+func (c *Cleaner) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
 	u := &unstructured.Unstructured{}
 	u.SetGroupVersionKind(clusterspec.Kind)
 	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Application}, u)
@@ -144,5 +144,5 @@ func (c *Copies) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (strin
 	if err != nil {
 		return "", fmt.Errorf("read the EtcdCluster: %w", err)
 	}
-	return clusterspec.StartsFrom(u), nil
+	return clusterspec.PendingBootstrapKey(u), nil
 }

@@ -52,7 +52,7 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 		if s.Now().Before(until) {
 			continue
 		}
-		if err := GiveBack(ctx, s.Client, pv); err != nil && fault.ClassOf(err) != fault.Conflict {
+		if err := Release(ctx, s.Client, pv); err != nil && fault.ClassOf(err) != fault.Conflict {
 			failed = err
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // OriginalReclaimPolicy returns a volume's reclaim policy from before any restore retained it. An earlier restore that ended before
 // the deletion may have left its metadata on a volume of the live cluster.
-func PriorPolicy(pv *corev1.PersistentVolume) string {
+func OriginalReclaimPolicy(pv *corev1.PersistentVolume) string {
 	if policy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]; policy != "" && pv.Labels[backupsv1alpha1.LabelKeptBy] != "" {
 		return policy
 	}
@@ -24,7 +24,7 @@ func PriorPolicy(pv *corev1.PersistentVolume) string {
 
 // Release removes our label and annotations, and restores the reclaim policy if the volume still belongs to the previous claim. A
 // volume that was bound to another claim keeps its policy.
-func GiveBack(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
+func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
 	if claim := pv.Spec.ClaimRef; claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim] {
 		if policy := corev1.PersistentVolumeReclaimPolicy(pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]); policy != "" {
@@ -35,11 +35,11 @@ func GiveBack(ctx context.Context, c client.Client, pv *corev1.PersistentVolume)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationPriorPolicy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptClaim)
-	return PatchVolume(ctx, c, pv, before)
+	return Patch(ctx, c, pv, before)
 }
 
 // Patch patches a volume with an optimistic lock.
-func PatchVolume(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
+func Patch(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 	err := c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore))
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))

@@ -126,7 +126,7 @@ func Jitter(plan types.UID, bound time.Duration) time.Duration {
 
 // StartTime returns when a Plan's job may start, to spread the jobs of many Plans over a window. The offset from the job's creation is
 // fixed per Plan, and at most half the schedule's interval. Zero means immediately.
-func Turn(plan *backupsv1alpha1.Plan, created time.Time, window time.Duration) time.Time {
+func StartTime(plan *backupsv1alpha1.Plan, created time.Time, window time.Duration) time.Time {
 	ticks, err := Parse(plan.Spec.Schedule)
 	if err != nil || window == 0 {
 		return time.Time{}

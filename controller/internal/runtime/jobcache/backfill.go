@@ -27,7 +27,7 @@ const (
 
 // Backfill labels, in the background, the jobs that finished under a controller version that did not label them. Until it is done, the
 // informers drop those jobs from their lists, because years of backups would not fit in memory.
-type Clearing struct {
+type Backfill struct {
 	started    time.Time // the common cutoff for dropping and for labelling
 	reader     client.Reader
 	writer     client.Client
@@ -36,16 +36,16 @@ type Clearing struct {
 }
 
 // NewBackfill returns a Backfill. Call it before creating the manager, whose cache must use NewInformer.
-func NewClearing(now time.Time) *Clearing { return &Clearing{started: now, retryDelay: retryDelay} }
+func NewBackfill(now time.Time) *Backfill { return &Backfill{started: now, retryDelay: retryDelay} }
 
 // SetupWithManager runs the backfill on the leader.
-func (c *Clearing) SetupWithManager(mgr ctrl.Manager) error {
+func (c *Backfill) SetupWithManager(mgr ctrl.Manager) error {
 	c.reader, c.writer = mgr.GetAPIReader(), mgr.GetClient()
 	return mgr.Add(c)
 }
 
 // Start implements manager.Runnable. It retries until all jobs are labelled.
-func (c *Clearing) Start(ctx context.Context) error {
+func (c *Backfill) Start(ctx context.Context) error {
 	began, count, logger := time.Now(), 0, log.FromContext(ctx)
 	// The only possible error is the cancellation at shutdown.
 	_ = wait.Backoff{Duration: c.retryDelay}.DelayFunc().Until(ctx, true, true, func(ctx context.Context) (bool, error) {
@@ -65,7 +65,7 @@ func (c *Clearing) Start(ctx context.Context) error {
 }
 
 // labelAll labels the succeeded jobs and their snapshots. Failed jobs are left to the Reconciler: they are few, and may need cleanup.
-func (c *Clearing) labelAll(ctx context.Context) (int, error) {
+func (c *Backfill) labelAll(ctx context.Context) (int, error) {
 	count := 0
 	for next := ""; ; {
 		page := &backupsv1alpha1.BackupJobList{}
@@ -90,7 +90,7 @@ func (c *Clearing) labelAll(ctx context.Context) (int, error) {
 	}
 }
 
-func (c *Clearing) oldJob(job *backupsv1alpha1.BackupJob) bool {
+func (c *Backfill) oldJob(job *backupsv1alpha1.BackupJob) bool {
 	return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) &&
 		job.Status.Phase == backupsv1alpha1.BackupJobSucceeded && remainingGrace(job, c.started) <= 0
 }

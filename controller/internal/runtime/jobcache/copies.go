@@ -24,12 +24,12 @@ import (
 // hides them from the cache. A copy is recognized by the label's value, which is the UID of the original.
 func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	labelled := cache.ByObject{Label: selector(selection.Exists), Transform: identityOnly}
-	kinds := &EarlyMapper{}
+	kinds := &StartupMapper{}
 	c, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
 		o.Scheme, o.HTTPClient, o.MapperProvider = mgr.GetScheme(), mgr.GetHTTPClient(), kinds.Provide
 		o.Cache.ByObject = map[client.Object]cache.ByObject{&backupsv1alpha1.BackupJob{}: labelled}
 	})
-	kinds.Made()
+	kinds.CacheCreated()
 	if err == nil {
 		err = mgr.Add(c)
 	}

@@ -15,7 +15,7 @@ import (
 
 // NewInformer returns an informer that lists BackupJobs and EtcdSnapshots in pages and drops the finished ones from each page, so that
 // they are never all in memory at once.
-func (c *Clearing) NewInformer(
+func (c *Backfill) NewInformer(
 	lw toolscache.ListerWatcher, o runtime.Object, resync time.Duration, indexers toolscache.Indexers,
 ) toolscache.SharedIndexInformer {
 	switch o.(type) {
@@ -43,7 +43,7 @@ type pagedListWatch struct{ *toolscache.ListWatch }
 func (pagedListWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
 // filter drops the objects that the backfill is about to label. Callers read them from the API server, as they do afterwards.
-func (c *Clearing) filter(list runtime.Object) {
+func (c *Backfill) filter(list runtime.Object) {
 	switch list := list.(type) {
 	case *backupsv1alpha1.BackupJobList:
 		list.Items = slices.DeleteFunc(list.Items, func(job backupsv1alpha1.BackupJob) bool { return !c.done.Load() && c.oldJob(&job) })
@@ -58,7 +58,7 @@ func (c *Clearing) filter(list runtime.Object) {
 }
 
 // oldSnapshot reports whether s is an old, complete snapshot of a BackupJob. Its job has finished, or falls back to the API server.
-func (c *Clearing) oldSnapshot(s *etcdv1alpha2.EtcdSnapshot) bool {
+func (c *Backfill) oldSnapshot(s *etcdv1alpha2.EtcdSnapshot) bool {
 	owner := metav1.GetControllerOf(s)
 	return owner != nil && owner.Kind == jobs.Kind && s.Status.Phase == etcdv1alpha2.SnapshotComplete &&
 		c.started.Sub(s.CreationTimestamp.Time) > gracePeriod

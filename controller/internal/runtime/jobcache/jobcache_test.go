@@ -147,7 +147,7 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	require.NoError(t, s.Create(t.Context(), postgres))
 	postgres.Status.Phase = backupsv1alpha1.BackupJobSucceeded
 	require.NoError(t, s.Status().Update(t.Context(), postgres))
-	backfill := NewClearing(time.Now().Add(gracePeriod + time.Minute)) // the test's snapshots are new
+	backfill := NewBackfill(time.Now().Add(gracePeriod + time.Minute)) // the test's snapshots are new
 	mgr, err := ctrl.NewManager(controlPlane.Env(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
@@ -204,7 +204,7 @@ func TestBackfillRetriesAfterAFailure(t *testing.T) {
 			return c.Patch(ctx, o, patch, opts...)
 		},
 	})
-	backfill := &Clearing{started: s.now, reader: s, writer: c, retryDelay: time.Millisecond}
+	backfill := &Backfill{started: s.now, reader: s, writer: c, retryDelay: time.Millisecond}
 	require.NoError(t, backfill.Start(t.Context()))
 	require.True(t, backfill.done.Load())
 	require.Equal(t, "true true", s.labelled(old))

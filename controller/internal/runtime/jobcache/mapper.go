@@ -12,23 +12,23 @@ import (
 
 // StartupMapper allows a cache with per-kind selectors to be created before the CRDs are installed. At creation, the cache only asks
 // whether a kind is namespaced, which all of ours are. After CacheCreated, missing kinds are reported again, so watches wait for them.
-type EarlyMapper struct {
+type StartupMapper struct {
 	meta.RESTMapper
 	created atomic.Bool
 }
 
 // Provide is the MapperProvider for the cache's options.
-func (m *EarlyMapper) Provide(config *restclient.Config, client *http.Client) (meta.RESTMapper, error) {
+func (m *StartupMapper) Provide(config *restclient.Config, client *http.Client) (meta.RESTMapper, error) {
 	var err error
 	m.RESTMapper, err = apiutil.NewDynamicRESTMapper(config, client)
 	return m, err
 }
 
 // CacheCreated ends the startup behaviour.
-func (m *EarlyMapper) Made() { m.created.Store(true) }
+func (m *StartupMapper) CacheCreated() { m.created.Store(true) }
 
 // RESTMapping implements meta.RESTMapper.
-func (m *EarlyMapper) RESTMapping(kind schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
+func (m *StartupMapper) RESTMapping(kind schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
 	mapping, err := m.RESTMapper.RESTMapping(kind, versions...)
 	if meta.IsNoMatchError(err) && !m.created.Load() {
 		return &meta.RESTMapping{Scope: meta.RESTScopeNamespace}, nil

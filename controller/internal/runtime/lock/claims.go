@@ -20,7 +20,7 @@ import (
 
 // RestoreClaim returns the claim of a RestoreJob.
 func RestoreClaim(j *backupsv1alpha1.RestoreJob) Claim {
-	return Claim{Kind: "RestoreJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time, Begun: j.Status.StartedAt != nil}
+	return Claim{Kind: "RestoreJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time, Started: j.Status.StartedAt != nil}
 }
 
 // BackupClaim returns the claim of a BackupJob.
@@ -111,18 +111,18 @@ func backupEnded(j *backupsv1alpha1.BackupJob) bool {
 }
 
 // BackupFinished reports whether an update ends a BackupJob.
-func Ends(e event.UpdateEvent) bool {
+func BackupFinished(e event.UpdateEvent) bool {
 	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
 	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
 	return ok && ok2 && !backupEnded(was) && backupEnded(is)
 }
 
 // BackupLeftQueue reports whether an update ends a BackupJob, or makes it wait for something other than the lock.
-func LetsPass(e event.UpdateEvent) bool {
+func BackupLeftQueue(e event.UpdateEvent) bool {
 	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
 	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
 	holds := ok2 && meta.FindStatusCondition(is.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
-	return Ends(e) || ok && ok2 && wantsLock(was) && !wantsLock(is) && !holds
+	return BackupFinished(e) || ok && ok2 && wantsLock(was) && !wantsLock(is) && !holds
 }
 
 func refersTo(ref corev1.TypedLocalObjectReference, application string) bool {

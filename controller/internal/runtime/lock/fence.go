@@ -30,7 +30,7 @@ import (
 
 // FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted: an installation after a full uninstall
 // is meant to start empty. A fence that names no release can only be removed manually.
-type Keeper struct {
+type FenceReconciler struct {
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache
 	Events events.EventRecorder
@@ -39,7 +39,7 @@ type Keeper struct {
 }
 
 // SetupWithManager watches the locks and, if Flux is installed, HelmReleases. Without Flux, no fence names a release.
-func (k *Keeper) SetupWithManager(mgr ctrl.Manager) error {
+func (k *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("fence").
 		WatchesRawSource(source.Kind(k.Leases, &coordinationv1.Lease{}, &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}))
 	_, err := mgr.GetRESTMapper().RESTMapping(fluxv2.GroupVersion.WithKind("HelmRelease").GroupKind(), fluxv2.GroupVersion.Version)
@@ -57,7 +57,7 @@ func (k *Keeper) SetupWithManager(mgr ctrl.Manager) error {
 }
 
 // fencesOf returns the fenced locks in a release's namespace.
-func (k *Keeper) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
+func (k *FenceReconciler) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
 	leases := &coordinationv1.LeaseList{}
 	fenced := client.MatchingLabels{LabelFence: LabelFenceValue}
 	if err := k.Leases.List(ctx, leases, client.InNamespace(release.GetNamespace()), fenced); err != nil {
@@ -71,7 +71,7 @@ func (k *Keeper) fencesOf(ctx context.Context, release client.Object) []reconcil
 }
 
 // Reconcile checks one lock. It makes no API call for a lock without a fence.
-func (k *Keeper) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (k *FenceReconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	lease := &coordinationv1.Lease{}
 	if err := k.Leases.Get(ctx, req.NamespacedName, lease); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -94,7 +94,7 @@ func (k *Keeper) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 
 // removeFence removes an application's fence if the lock has no active holder and the release was deleted or replaced. It returns the
 // name of that release, or "" if the fence stays.
-func (k *Keeper) removeFence(ctx context.Context, namespace, application string) (string, error) {
+func (k *FenceReconciler) removeFence(ctx context.Context, namespace, application string) (string, error) {
 	l, err := k.Store.Get(ctx, namespace, application)
 	if err != nil || l.Fence == nil {
 		return "", err

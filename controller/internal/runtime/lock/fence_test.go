@@ -36,9 +36,9 @@ func TestFenceIsRemovedOnceItsReleaseIsDeleted(t *testing.T) {
 			}
 			l := read(t, s)
 			l.Fence, l.Holder = &Fence{Job: "one", Source: "http://s3/b/k", Release: c.fenced}, c.holder
-			l.Raise(7)
+			l.RaiseHighWater(7)
 			require.NoError(t, s.Save(t.Context(), l))
-			name, err := (&Keeper{Store: s}).removeFence(t.Context(), "tenant", "etcd")
+			name, err := (&FenceReconciler{Store: s}).removeFence(t.Context(), "tenant", "etcd")
 			require.NoError(t, err)
 			require.Equal(t, c.removed, name == "etcd")
 			l = read(t, s)

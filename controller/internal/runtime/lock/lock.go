@@ -72,13 +72,13 @@ func Name(application string) string { return application + "-lock.cozy-etcd.io"
 func (l *Lock) Key() string { return l.Namespace + "/" + Name(l.Application) }
 
 // Acquire makes a claim the holder. The caller must save the lock.
-func (l *Lock) Take(c Claim) { l.Holder = &c }
+func (l *Lock) Acquire(c Claim) { l.Holder = &c }
 
 // Release clears the holder. The caller must save the lock.
 func (l *Lock) Release() { l.Holder = nil }
 
 // RaiseHighWater records a revision if it is the highest so far. The caller must save the lock.
-func (l *Lock) Raise(revision int64) {
+func (l *Lock) RaiseHighWater(revision int64) {
 	if revision <= highestRevision {
 		l.HighWater = max(l.HighWater, revision)
 	}
@@ -92,7 +92,7 @@ func decode(namespace, application string, lease *coordinationv1.Lease) *Lock {
 	l.Holder = HolderOf(lease)
 	a := lease.Annotations
 	if revision, err := strconv.ParseInt(a[AnnotationHighWater], 10, 64); err == nil && revision > 0 {
-		l.Raise(revision)
+		l.RaiseHighWater(revision)
 	}
 	if lease.Labels[LabelFence] == LabelFenceValue {
 		l.Fence = &Fence{Job: a[AnnotationFenceJob], Source: a[AnnotationFenceSource], Release: a[AnnotationFenceRelease]}

@@ -40,8 +40,8 @@ func TestOnlyOneOfTwoClaimsAcquiresTheLock(t *testing.T) {
 	s := newStore()
 	for _, round := range []string{"created", "updated"} {
 		one, two := read(t, s), read(t, s)
-		one.Take(claim("RestoreJob", "one", 0))
-		two.Take(claim("RestoreJob", "two", 0))
+		one.Acquire(claim("RestoreJob", "one", 0))
+		two.Acquire(claim("RestoreJob", "two", 0))
 		require.NoError(t, s.Save(t.Context(), one), round)
 		require.Equal(t, fault.Conflict, fault.ClassOf(s.Save(t.Context(), two)), round)
 		require.Equal(t, "one", read(t, s).Holder.Name)
@@ -58,8 +58,8 @@ func TestOnlyOneOfTwoClaimsAcquiresTheLock(t *testing.T) {
 func TestALockWithoutItsLabelIsFoundAgain(t *testing.T) {
 	s := newStore()
 	l := read(t, s)
-	l.Take(claim("RestoreJob", "one", 0))
-	l.Raise(7)
+	l.Acquire(claim("RestoreJob", "one", 0))
+	l.RaiseHighWater(7)
 	require.NoError(t, s.Save(t.Context(), l))
 	lease := l.lease.DeepCopy()
 	delete(lease.Labels, Label)
@@ -75,7 +75,7 @@ func TestALockWithoutItsLabelIsFoundAgain(t *testing.T) {
 	})
 	hidden := read(t, s)
 	require.Nil(t, hidden.Holder)
-	hidden.Take(claim("BackupJob", "two", 0))
+	hidden.Acquire(claim("BackupJob", "two", 0))
 	require.Equal(t, fault.Conflict, fault.ClassOf(s.Save(t.Context(), hidden)))
 	found := read(t, s)
 	require.NotNil(t, found.Holder)
@@ -86,12 +86,12 @@ func TestALockWithoutItsLabelIsFoundAgain(t *testing.T) {
 func TestTheLeaseOutlivesItsHolderWithFenceAndRevision(t *testing.T) {
 	s := newStore()
 	l := read(t, s)
-	l.Take(claim("RestoreJob", "one", 0))
+	l.Acquire(claim("RestoreJob", "one", 0))
 	l.Fence = &Fence{Job: "one", Source: "http://s3/b/k", Release: ReleaseRef("etcd", "u")}
-	l.Raise(7)
+	l.RaiseHighWater(7)
 	require.NoError(t, s.Save(t.Context(), l))
 	l.Release()
-	l.Raise(5)
+	l.RaiseHighWater(5)
 	require.NoError(t, s.Save(t.Context(), l))
 
 	l = read(t, s)

@@ -18,7 +18,7 @@ type Claim struct {
 	UID        types.UID
 	CreatedAt  time.Time
 	// Started reports that it has already worked under the lock. If it loses the Lease, it has priority over all that have not.
-	Begun bool
+	Started bool
 	// Since is when a holder acquired the lock.
 	Since time.Time
 }
@@ -41,8 +41,8 @@ func (c Claim) rank() int {
 // Before reports whether c gets the lock before o. Started claims come first; then the order is by kind, age and UID.
 func (c Claim) Before(o Claim) bool {
 	switch {
-	case c.Begun != o.Begun:
-		return c.Begun
+	case c.Started != o.Started:
+		return c.Started
 	case c.rank() != o.rank():
 		return c.rank() < o.rank()
 	case !c.CreatedAt.Equal(o.CreatedAt):
@@ -65,20 +65,20 @@ func parseIdentity(identity string) Claim {
 
 // Verdict is the result of evaluating a claim.
 type Verdict struct {
-	Mine  bool   // the claim holds the lock
-	Ahead string // describes the holder, or the claim that is first in the queue
+	Held      bool   // the claim holds the lock
+	BlockedBy string // describes the holder, or the claim that is first in the queue
 }
 
 // Free reports whether the claim may acquire the lock now.
-func (v Verdict) Free() bool { return !v.Mine && v.Ahead == "" }
+func (v Verdict) Free() bool { return !v.Held && v.BlockedBy == "" }
 
 // Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before it has ended.
-func Judge(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
+func Evaluate(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
 	if holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind {
-		return Verdict{Mine: true}
+		return Verdict{Held: true}
 	}
 	if holder != nil && !ended {
-		return Verdict{Ahead: fmt.Sprintf("%s holds the lock of the application", holder)}
+		return Verdict{BlockedBy: fmt.Sprintf("%s holds the lock of the application", holder)}
 	}
 	first := claimant
 	for _, w := range waiters {
@@ -89,5 +89,5 @@ func Judge(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
 	if first.UID == claimant.UID {
 		return Verdict{}
 	}
-	return Verdict{Ahead: fmt.Sprintf("%s of the same application is first in the queue", first)}
+	return Verdict{BlockedBy: fmt.Sprintf("%s of the same application is first in the queue", first)}
 }

@@ -18,11 +18,11 @@ func TestQueueOrder(t *testing.T) {
 	restore, change, backup := claim("RestoreJob", "r", 3), claim("EtcdOpsRequest", "c", 2), claim("BackupJob", "b", 1)
 	older, twin := claim("RestoreJob", "older", 2), claim("RestoreJob", "a-twin", 3)
 	started := claim("RestoreJob", "started", 9)
-	started.Begun = true
+	started.Started = true
 	foreign := parseIdentity("other-tool")
-	held := func(by string) Verdict { return Verdict{Ahead: by + " holds the lock of the application"} }
+	held := func(by string) Verdict { return Verdict{BlockedBy: by + " holds the lock of the application"} }
 	behind := func(first string) Verdict {
-		return Verdict{Ahead: first + " of the same application is first in the queue"}
+		return Verdict{BlockedBy: first + " of the same application is first in the queue"}
 	}
 	for _, c := range []struct {
 		name     string
@@ -34,8 +34,8 @@ func TestQueueOrder(t *testing.T) {
 	}{
 		{"no other claims", backup, nil, false, nil, Verdict{}},
 		{"the only waiter", backup, nil, false, []Claim{backup}, Verdict{}},
-		{"the holder keeps the lock despite waiters", backup, &backup, false, []Claim{restore, older}, Verdict{Mine: true}},
-		{"the holder itself has ended", backup, &backup, true, nil, Verdict{Mine: true}},
+		{"the holder keeps the lock despite waiters", backup, &backup, false, []Claim{restore, older}, Verdict{Held: true}},
+		{"the holder itself has ended", backup, &backup, true, nil, Verdict{Held: true}},
 		{"a holder is never preempted", restore, &backup, false, nil, held(`BackupJob "b"`)},
 		{"a holder that has ended is ignored", restore, &backup, true, []Claim{restore}, Verdict{}},
 		{"same name, different UID", restore, &Claim{Kind: "RestoreJob", Name: "r", UID: "x"}, false, nil, held(`RestoreJob "r"`)},
@@ -51,7 +51,7 @@ func TestQueueOrder(t *testing.T) {
 		{"an unknown kind comes last", backup, nil, false, []Claim{claim("Other", "o", 0)}, Verdict{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			require.Equal(t, c.want, Judge(c.claimant, c.holder, c.ended, c.waiters))
+			require.Equal(t, c.want, Evaluate(c.claimant, c.holder, c.ended, c.waiters))
 			require.Equal(t, c.want == Verdict{}, c.want.Free())
 		})
 	}

@@ -91,7 +91,7 @@ func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) 
 }
 
 // Evaluate evaluates a claim to a lock. It calls waiters only if the lock has no active holder.
-func (s *Store) Judge(ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error)) (Verdict, error) {
+func (s *Store) Evaluate(ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error)) (Verdict, error) {
 	ended := false
 	if l.Holder != nil && l.Holder.UID != claimant.UID {
 		var err error
@@ -100,17 +100,17 @@ func (s *Store) Judge(ctx context.Context, l *Lock, claimant Claim, waiters func
 		}
 	}
 	if l.Holder != nil && !ended {
-		return Judge(claimant, l.Holder, false, nil), nil
+		return Evaluate(claimant, l.Holder, false, nil), nil
 	}
 	all, err := waiters()
 	if err != nil {
 		return Verdict{}, err
 	}
-	return Judge(claimant, l.Holder, ended, all), nil
+	return Evaluate(claimant, l.Holder, ended, all), nil
 }
 
 // MarkEnded records that a job, which may be the lock's holder, has ended.
-func (s *Store) Over(namespace, application string, job types.UID) {
+func (s *Store) MarkEnded(namespace, application string, job types.UID) {
 	s.endedHolders.Store((&Lock{Namespace: namespace, Application: application}).Key(), job)
 }
 
@@ -120,7 +120,7 @@ func (s *Store) holderEnded(ctx context.Context, l *Lock) (bool, error) {
 	}
 	ended, err := s.Ended(ctx, l.Namespace, *l.Holder)
 	if ended {
-		s.Over(l.Namespace, l.Application, l.Holder.UID)
+		s.MarkEnded(l.Namespace, l.Application, l.Holder.UID)
 	}
 	return ended, err
 }

@@ -18,7 +18,7 @@ const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
 	// Blocked is the result of a verification that could not be carried out.
-	Hindered = "hindered"
+	Blocked = "hindered"
 )
 
 var (
@@ -51,12 +51,12 @@ var (
 		Buckets: prometheus.ExponentialBuckets(1, 2, 12),
 	}, []string{"until"})
 	// OrphanedCheckpoints is the number of restore checkpoints whose RestoreJob was deleted.
-	OrphanedRecords = prometheus.NewGauge(prometheus.GaugeOpts{
+	OrphanedCheckpoints = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_records_orphaned",
 		Help: "Restore checkpoints whose RestoreJob was deleted. Each may hold the only copy of a cluster's spec.",
 	})
 	// BackupVerifications counts verifications of Backups by result.
-	BackupProofs = prometheus.NewCounterVec(prometheus.CounterOpts{
+	BackupVerifications = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: namespace, Name: "backup_proofs_total", Help: "Verifications of Backups, by result.",
 	}, []string{"result"})
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
@@ -68,7 +68,7 @@ var (
 		Namespace: namespace, Name: "backups_unmanaged", Help: "Backups that no retention rule can delete, by reason.",
 	}, []string{"namespace", "application", "reason"})
 	// StagedSnapshots is the number of staged snapshots that restores have left in S3.
-	PreparedCopies = prometheus.NewGauge(prometheus.GaugeOpts{
+	StagedSnapshots = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_copies_left",
 		Help: "Staged snapshots of finished restores that are still in the object store. Each holds all data of a tenant.",
 	})
@@ -76,7 +76,7 @@ var (
 
 func init() {
 	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds,
-		OrphanedRecords, PreparedCopies, BackupProofs, DamagedBackups, UnmanagedBackups)
+		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups)
 }
 
 // ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.

@@ -21,7 +21,7 @@ type Alarm struct {
 var alarmText = regexp.MustCompile(`(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)`)
 
 // ActiveAlarms parses the alarms in the status. Other errors, such as "no leader", are omitted.
-func (a Answer) ActiveAlarms() []Alarm {
+func (a MemberStatus) ActiveAlarms() []Alarm {
 	var alarms []Alarm
 	for _, text := range a.Alarms {
 		if match := alarmText.FindStringSubmatch(text); match != nil {
@@ -33,4 +33,4 @@ func (a Answer) ActiveAlarms() []Alarm {
 }
 
 // Responded reports whether the member returned its status.
-func (a Answer) Responded() bool { return a.Asked && a.Error == "" }
+func (a MemberStatus) Responded() bool { return a.Queried && a.Error == "" }

@@ -8,13 +8,13 @@ type ControlPlane struct {
 	// Prefix is its key prefix with the trailing slash, or empty if it has none yet.
 	Prefix string
 	// Owner is the object that sets its replicas, if any. OwnerSuspended reports that the owner is suspended.
-	Owner     string
-	OwnerHeld bool
+	Owner          string
+	OwnerSuspended bool
 	// OwnerSuspendedByJob and ScaledDownByJob report that this job suspended the owner, and scaled the control plane to zero.
-	OwnerMarked, Marked bool
+	OwnerSuspendedByJob, ScaledDownByJob bool
 	// WantsServers reports that its spec asks for API servers. Servers counts the Pods that have not terminated, and Ready the ready
 	// ones.
-	Wanted         bool
+	WantsServers   bool
 	Servers, Ready int
 	// Deployed is spec.replicas of its Deployment.
 	Deployed int
@@ -29,31 +29,31 @@ type ControlPlane struct {
 }
 
 // OwnerActive reports whether an owner sets the replicas and would scale it back up.
-func (p ControlPlane) Driven() bool { return p.Owner != "" && !p.OwnerHeld }
+func (p ControlPlane) OwnerActive() bool { return p.Owner != "" && !p.OwnerSuspended }
 
 // ScaledToZero reports whether it has no API server and is not about to get one.
-func (p ControlPlane) Asleep() bool {
-	return p.Servers == 0 && (p.Paused || (!p.Wanted && !p.Driven()))
+func (p ControlPlane) ScaledToZero() bool {
+	return p.Servers == 0 && (p.Paused || (!p.WantsServers && !p.OwnerActive()))
 }
 
 // Stopped reports that it has no API server, and that none starts even if its replicas are set back.
 func (p ControlPlane) Stopped() bool {
-	return p.Paused && p.Deployed == 0 && p.Servers == 0 && !p.Driven()
+	return p.Paused && p.Deployed == 0 && p.Servers == 0 && !p.OwnerActive()
 }
 
 // NeedsScaleDown reports that its replicas must be set to zero, or our pause lifted so that Kamaji scales the Deployment down again.
 func (p ControlPlane) NeedsScaleDown() bool {
-	return (p.Wanted && !p.Paused) || (p.OwnPause && p.Deployed > 0)
+	return (p.WantsServers && !p.Paused) || (p.OwnPause && p.Deployed > 0)
 }
 
 // NeedsPause reports that Kamaji has scaled the Deployment to zero and could scale it up again.
-func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.Wanted && p.Deployed == 0 }
+func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.WantsServers && p.Deployed == 0 }
 
 // Starting reports whether it was scaled up and none of its API servers is ready yet.
-func (p ControlPlane) Dozes() bool { return p.Wanted && !p.Paused && p.Ready == 0 }
+func (p ControlPlane) Starting() bool { return p.WantsServers && !p.Paused && p.Ready == 0 }
 
 // WhyNotStopped explains why it is not stopped yet.
-func (p ControlPlane) Obstacle() string {
+func (p ControlPlane) WhyNotStopped() string {
 	switch {
 	case p.Blocked != "":
 		return p.Blocked

@@ -11,23 +11,23 @@ type Problem struct{ Reason, Message string }
 
 // Release is the HelmRelease.
 type Release struct {
-	Name      string
-	Deleting  bool
-	Suspended bool
-	Finalizer bool   // has our finalizer
-	Marked    bool   // our annotation attributes the suspension to this job
-	Busy      bool   // a Helm action is in progress
-	Unsafe    string // why a restore must not rely on it
+	Name           string
+	Deleting       bool
+	Suspended      bool
+	Finalizer      bool   // has our finalizer
+	SuspendedByJob bool   // our annotation attributes the suspension to this job
+	Busy           bool   // a Helm action is in progress
+	Unsafe         string // why a restore must not rely on it
 	// Helm is the namespace/name of the Helm release, or empty if it is not installed.
 	Helm string
 	// UninstallSince is when this controller resumed a release that is being deleted, or zero. Flux then has UninstallTimeout.
-	UninstallSince time.Time
-	UninstallTime  time.Duration
-	Elsewhere      string // the release that manages the cluster from another namespace
+	UninstallSince   time.Time
+	UninstallTimeout time.Duration
+	ForeignRelease   string // the release that manages the cluster from another namespace
 }
 
 // UninstallDeadline returns when to stop waiting for Flux.
-func (f *Release) UninstallBy() time.Time { return f.UninstallSince.Add(f.UninstallTime) }
+func (f *Release) UninstallDeadline() time.Time { return f.UninstallSince.Add(f.UninstallTimeout) }
 
 // Cluster is the EtcdCluster.
 type Cluster struct {
@@ -36,19 +36,19 @@ type Cluster struct {
 	Finalizers []string
 	CreatedAt  time.Time
 	// CreatedByJob reports that this restore created it.
-	Ours bool
+	CreatedByJob bool
 	// Failed reports that this restore created it and is rolling it back.
 	Failed bool
 	// Captured reports that the checkpoint holds its current state. It is meaningful only before the deletion.
 	Captured bool
 	// SourceKey is the S3 key of the snapshot that it is bootstrapped from.
-	StartsFrom string
+	SourceKey string
 	// FieldsOwned reports that its fields have the intended field managers. It is meaningful only with CreatedByJob.
-	Owned bool
+	FieldsOwned bool
 	// DeadlineRaised reports that progressDeadlineSeconds still has the value that this restore needs.
 	DeadlineRaised bool
 	// RestoreListed reports that its restore history includes this restore. It is meaningful only after success.
-	Remembers       bool
+	RestoreListed   bool
 	ClusterID       string
 	Replicas        int64
 	ReadyMembers    int64
@@ -68,12 +68,12 @@ type Member struct {
 	Credentials string // Secret used by the Pod that restored the data; set only for the first member
 	// Defragmented reports that this restore has defragmented it.
 	Defragmented bool
-	Etcd         Answer
+	Etcd         MemberStatus
 }
 
 // MemberStatus is what a member reports about itself.
-type Answer struct {
-	Asked     bool
+type MemberStatus struct {
+	Queried   bool
 	Error     string
 	ClusterID string
 	MemberID  uint64
@@ -85,7 +85,7 @@ type Answer struct {
 	HashKnown bool // Hash is comparable with those of the other members
 	Alarms    []string
 	Learner   bool
-	Leads     bool
+	IsLeader  bool
 	DBSize    int64 // bytes allocated
 	DBInUse   int64 // bytes used
 	// Unauthorized reports that Error is a rejection of our credentials: the member itself is running.

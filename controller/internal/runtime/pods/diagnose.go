@@ -15,7 +15,7 @@ const SlowStart = time.Minute
 
 // Diagnose returns a one-line explanation of why a Pod is not working, from the scheduler, the kubelet or the first failing container.
 // It is empty if there is none. What delays the first container appears only in events, so that case is detected by elapsed time.
-func Trouble(pod *corev1.Pod, now time.Time) string {
+func Diagnose(pod *corev1.Pod, now time.Time) string {
 	late := false
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Message != "" {
@@ -64,7 +64,7 @@ func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
 
 // LogsCommand returns the command that shows the log of a container that failed without a termination message, as the restore container
 // does. It is empty if there is no such container.
-func Log(pod *corev1.Pod) string {
+func LogsCommand(pod *corev1.Pod) string {
 	for _, c := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
 		t, previous := c.State.Terminated, ""
 		if t == nil {
@@ -82,7 +82,7 @@ func Log(pod *corev1.Pod) string {
 
 // LingeringSidecar returns a container that is still running after the worker container has succeeded, and the time of that success.
 // Such a container keeps the Pod from completing.
-func Outlives(pod *corev1.Pod, worker string) (sidecar string, since time.Time) {
+func LingeringSidecar(pod *corev1.Pod, worker string) (sidecar string, since time.Time) {
 	for _, c := range pod.Status.ContainerStatuses {
 		switch ended := c.State.Terminated; {
 		case c.State.Running != nil:

@@ -32,7 +32,7 @@ func TestDiagnose(t *testing.T) {
 		"container agent: ImagePullBackOff Back-off pulling x": of(waiting("ImagePullBackOff", "Back-off pulling x")),
 		"": of(waiting("ContainerCreating", "")),
 	} {
-		require.Equal(t, want, Trouble(&corev1.Pod{Status: status}, time.Now()))
+		require.Equal(t, want, Diagnose(&corev1.Pod{Status: status}, time.Now()))
 	}
 }
 
@@ -50,11 +50,11 @@ func TestLogsCommandForAContainerWithoutATerminationMessage(t *testing.T) {
 		c.Name = "restore"
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd-0"}}
 		pod.Status.InitContainerStatuses = []corev1.ContainerStatus{c}
-		require.Equal(t, want, Log(pod))
+		require.Equal(t, want, LogsCommand(pod))
 	}
 	oom := &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
 	killed := []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: oom}}}
-	require.Empty(t, Log(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: killed}}), "the log does not show an OOM kill")
+	require.Empty(t, LogsCommand(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: killed}}), "the log does not show an OOM kill")
 }
 
 // The kubelet reports only in events why it has not started a Pod.
@@ -70,11 +70,11 @@ func TestSlowStartIsReported(t *testing.T) {
 			ContainerStatuses:     []corev1.ContainerStatus{{Name: "etcd", State: waiting}},
 		}}
 	}
-	require.Empty(t, Trouble(pod(30*time.Second, waiting), now), "the image is being pulled")
-	require.Contains(t, Trouble(pod(2*time.Minute, waiting), now), "node n1 has not started it")
-	require.Empty(t, Trouble(pod(time.Hour, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}), now), "a long download")
-	require.Empty(t, Trouble(pod(time.Hour, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), now))
+	require.Empty(t, Diagnose(pod(30*time.Second, waiting), now), "the image is being pulled")
+	require.Contains(t, Diagnose(pod(2*time.Minute, waiting), now), "node n1 has not started it")
+	require.Empty(t, Diagnose(pod(time.Hour, corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}), now), "a long download")
+	require.Empty(t, Diagnose(pod(time.Hour, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), now))
 	silent := pod(2*time.Minute, waiting)
 	silent.Status.InitContainerStatuses, silent.Status.ContainerStatuses = nil, nil
-	require.Contains(t, Trouble(silent, now), "node n1 has not started it", "the node is gone")
+	require.Contains(t, Diagnose(silent, now), "node n1 has not started it", "the node is gone")
 }

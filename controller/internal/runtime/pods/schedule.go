@@ -59,7 +59,7 @@ func (c Candidate) Unschedulable(nodes []corev1.Node) string {
 }
 
 // FirstFit returns the name of the first node that can run the Pod, or "" if there is none.
-func (c Candidate) Place(nodes []corev1.Node) string {
+func (c Candidate) FirstFit(nodes []corev1.Node) string {
 	for i := range nodes {
 		if node := &nodes[i]; c.Rejection(node) == "" && c.conflict(node, nodes) == "" {
 			return node.Name

@@ -75,6 +75,6 @@ func TestAnOldExitCodeIsNotReported(t *testing.T) {
 			LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137}},
 		}}}}
 	}
-	require.Contains(t, Trouble(runningFor(time.Second), now), "exit code 137")
-	require.Empty(t, Trouble(runningFor(time.Hour), now))
+	require.Contains(t, Diagnose(runningFor(time.Second), now), "exit code 137")
+	require.Empty(t, Diagnose(runningFor(time.Hour), now))
 }

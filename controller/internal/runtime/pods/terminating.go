@@ -14,11 +14,11 @@ import (
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get
 
 // TerminationSlack is how long a Pod may outlast its grace period before it counts as stuck.
-const Overtime = time.Minute
+const TerminationSlack = time.Minute
 
 // StuckTerminating explains why a Pod does not, or would not, terminate when deleted. It is empty if no obstacle is known.
 func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod, now time.Time) (string, error) {
-	if at := pod.DeletionTimestamp; at != nil && now.Sub(at.Time) > Overtime {
+	if at := pod.DeletionTimestamp; at != nil && now.Sub(at.Time) > TerminationSlack {
 		return fmt.Sprintf("it should have terminated at %s on node %q", at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
 	}
 	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed // deleted without involving the node

@@ -23,8 +23,8 @@ type Background[R any] struct {
 	mu    sync.Mutex
 	tasks map[types.UID]*task[R]
 	// Events receives a job whenever it needs a reconcile. The controller must watch it.
-	Wake  chan event.GenericEvent
-	since time.Time
+	Events chan event.GenericEvent
+	since  time.Time
 	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because it is reset by the
 	// successful reconcile that restarts the step.
 	failures map[types.UID]*BackoffError
@@ -56,7 +56,7 @@ const eventBuffer = 1024
 func NewBackground[R any](onWaiting func(context.Context, func(waiting bool)) context.Context) *Background[R] {
 	return &Background[R]{
 		onWaiting: onWaiting,
-		tasks:     map[types.UID]*task[R]{}, Wake: make(chan event.GenericEvent, eventBuffer),
+		tasks:     map[types.UID]*task[R]{}, Events: make(chan event.GenericEvent, eventBuffer),
 		failures: map[types.UID]*BackoffError{}, waited: map[types.UID]time.Duration{}, backoff: ratelimit.NewLimiter[types.UID](),
 	}
 }
@@ -125,7 +125,7 @@ func (b *Background[R]) Begin(ctx context.Context, job client.Object, step strin
 // Enqueue triggers a reconcile of the job. It never blocks.
 func (b *Background[R]) Enqueue(job client.Object) {
 	select {
-	case b.Wake <- event.GenericEvent{Object: job}:
+	case b.Events <- event.GenericEvent{Object: job}:
 	default:
 	}
 }

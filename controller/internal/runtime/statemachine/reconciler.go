@@ -32,7 +32,7 @@ type Operation[O client.Object, S, P, X any] struct {
 
 	Hooks[O, S, P, X]
 
-	written status.Written
+	written status.WriteTracker
 }
 
 // Hooks customize an Operation. All of them are optional.
@@ -99,7 +99,7 @@ func (o *Operation[O, S, P, X]) Reconcile(ctx context.Context, req ctrl.Request)
 		}
 		return ctrl.Result{}, fmt.Errorf("read %T %s: %w", object, req, err)
 	}
-	if o.APIReader == nil && o.written.Behind(object) {
+	if o.APIReader == nil && o.written.IsStale(object) {
 		return ctrl.Result{RequeueAfter: AfterConflict}, nil
 	}
 	if o.Skip != nil && o.Skip(object) {

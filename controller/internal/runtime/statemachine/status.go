@@ -75,7 +75,7 @@ func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, 
 			return ctrl.Result{}, err
 		}
 		if changed {
-			o.written.Note(after)
+			o.written.Record(after)
 		}
 		if o.AfterStatusPatch != nil {
 			o.AfterStatusPatch(object, after, p, d, changed)
@@ -161,7 +161,7 @@ func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) 
 		*st.Phase = phase // a final phase never reverts to Pending or Running, even if another client set it
 	}
 	if st.Message != nil {
-		*st.Message = status.Bound(d.Message)
+		*st.Message = status.Truncate(d.Message)
 	}
 }
 
@@ -202,4 +202,4 @@ func (o *Operation[O, S, P, X]) requeueAfter(s S, d Decision[P, X]) time.Duratio
 }
 
 // EventNote truncates a message to the length that the events API accepts.
-func Note(message string) string { return text.Truncate(message, 1000) }
+func EventNote(message string) string { return text.Truncate(message, 1000) }

@@ -24,7 +24,7 @@ const (
 const MaxMessage = 4096
 
 // Truncate shortens a message to at most MaxMessage bytes.
-func Bound(msg string) string { return text.Truncate(msg, MaxMessage) }
+func Truncate(msg string) string { return text.Truncate(msg, MaxMessage) }
 
 // Brief shortens one cause, so that it does not fill the whole message.
 func Brief(s string) string { return text.Truncate(s, 400) }
@@ -38,7 +38,7 @@ type Conditions struct {
 // Set sets one condition. The transition time changes only if the status does.
 func (c Conditions) Set(kind string, status metav1.ConditionStatus, reason, format string, args ...any) {
 	meta.SetStatusCondition(c.List, metav1.Condition{
-		Type: kind, Status: status, ObservedGeneration: c.Generation, Reason: reason, Message: Bound(fmt.Sprintf(format, args...)),
+		Type: kind, Status: status, ObservedGeneration: c.Generation, Reason: reason, Message: Truncate(fmt.Sprintf(format, args...)),
 	})
 }
 

@@ -18,8 +18,8 @@ func TestTruncationDoesNotSplitRunes(t *testing.T) {
 		require.LessOrEqual(t, len(got), limit)
 		require.True(t, utf8.ValidString(got), "limit %d: %q", limit, got)
 	}
-	require.Equal(t, "short", Bound("short"))
-	require.Len(t, Bound(strings.Repeat("x", 2*MaxMessage)), MaxMessage)
+	require.Equal(t, "short", Truncate("short"))
+	require.Len(t, Truncate(strings.Repeat("x", 2*MaxMessage)), MaxMessage)
 }
 
 func TestStandardConditionsStayConsistent(t *testing.T) {

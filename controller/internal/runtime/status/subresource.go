@@ -10,7 +10,7 @@ import (
 
 // WithoutSubresource returns a client whose status patches go to the main resource, together with labels and annotations, for kinds
 // without a status subresource. If the installed CRD has one after all, the status is saved with a second patch.
-func Together(c client.Client) client.Client { return mainResourceClient{c} }
+func WithoutSubresource(c client.Client) client.Client { return mainResourceClient{c} }
 
 type mainResourceClient struct{ client.Client }
 

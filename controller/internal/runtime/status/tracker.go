@@ -10,13 +10,13 @@ import (
 
 // WriteTracker remembers the version of each object that this process wrote last. Reconciling an older version from a lagging cache
 // would only end in a conflict, and the watch will deliver the newer one. The zero value is ready to use.
-type Written struct {
+type WriteTracker struct {
 	mu       sync.Mutex
 	versions map[types.UID]string
 }
 
 // Record remembers the version that the API server returned for a write.
-func (w *Written) Note(o client.Object) {
+func (w *WriteTracker) Record(o client.Object) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.versions == nil {
@@ -26,7 +26,7 @@ func (w *Written) Note(o client.Object) {
 }
 
 // IsStale reports whether an object is older than the last write. Once the cache has caught up, the object is forgotten.
-func (w *Written) Behind(o client.Object) bool {
+func (w *WriteTracker) IsStale(o client.Object) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wrote, ok := w.versions[o.GetUID()]

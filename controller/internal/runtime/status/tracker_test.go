@@ -13,16 +13,16 @@ func TestWriteTrackerDetectsStaleObjects(t *testing.T) {
 	version := func(uid, version string) *corev1.Secret {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{UID: types.UID(uid), ResourceVersion: version}}
 	}
-	var w Written
-	require.False(t, w.Behind(version("a", "5")), "nothing was written")
-	w.Note(version("a", "10"))
-	require.True(t, w.Behind(version("a", "9")), "versions are compared as numbers")
-	require.True(t, w.Behind(version("a", "9")))
-	require.False(t, w.Behind(version("b", "9")))
-	require.False(t, w.Behind(version("a", "10")))
+	var w WriteTracker
+	require.False(t, w.IsStale(version("a", "5")), "nothing was written")
+	w.Record(version("a", "10"))
+	require.True(t, w.IsStale(version("a", "9")), "versions are compared as numbers")
+	require.True(t, w.IsStale(version("a", "9")))
+	require.False(t, w.IsStale(version("b", "9")))
+	require.False(t, w.IsStale(version("a", "10")))
 	require.Empty(t, w.versions, "caught up")
-	w.Note(version("a", "12"))
-	require.False(t, w.Behind(version("a", "13")), "another client wrote later")
-	w.Note(version("a", "12"))
-	require.False(t, w.Behind(version("a", "no number")), "an incomparable version is not stale")
+	w.Record(version("a", "12"))
+	require.False(t, w.IsStale(version("a", "13")), "another client wrote later")
+	w.Record(version("a", "12"))
+	require.False(t, w.IsStale(version("a", "no number")), "an incomparable version is not stale")
 }

@@ -146,7 +146,7 @@ func (h *Context) ClearAlarm(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return h.Ask.DisarmNoSpace(ctx, corrupt == 0, target)
+		return h.MemberClient.DisarmNoSpace(ctx, corrupt == 0, target)
 	}
 	return h.Maintain(ctx, h.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
 		if err := c.DisarmRemoved(ctx, alarm.MemberID); err != nil || corrupt > 1 || h.NoSpace() {
@@ -158,7 +158,7 @@ func (h *Context) ClearAlarm(ctx context.Context) error {
 
 // Target returns the address and credentials for administrative calls to a member.
 func (h *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
-	target, err := h.Ask.AdminTarget(ctx, h.RawCluster, m.Host())
+	target, err := h.MemberClient.AdminTarget(ctx, h.RawCluster, m.Host())
 	if err != nil {
 		return target, fmt.Errorf("connect to member %s: %w", m.Name, err)
 	}
@@ -176,7 +176,7 @@ func (h *Context) Maintain(ctx context.Context, m *Member, do func(context.Conte
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
 	return do(ctx, c)
 }

@@ -22,11 +22,11 @@ type fakeCADialer struct {
 	host string
 }
 
-func (s fakeCADialer) Distrusts(_ context.Context, t etcd.Target) bool { return t.Host == s.host }
+func (s fakeCADialer) RejectsCA(_ context.Context, t etcd.Target) bool { return t.Host == s.host }
 
 func TestOneMemberWithThePreviousCACausesARefusal(t *testing.T) {
 	h := &Context{Cluster: &etcdv1alpha2.EtcdCluster{}, RawCluster: &unstructured.Unstructured{}}
-	h.Ask = &members.Asker{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
+	h.MemberClient = &members.Connector{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}}
 	for _, name := range []string{"etcd-a", "etcd-b"} {

@@ -58,20 +58,20 @@ type Context struct {
 	Replicas   int                        // spec.replicas
 	Now        time.Time
 	// ControlPlanes are those that store their data in this etcd. They are read only for a request that scales them to zero.
-	ControlPlanes []*kamaji.Plane
+	ControlPlanes []*kamaji.ControlPlane
 	// Timeout is how long one member may take.
 	Timeout time.Duration
 }
 
 // Dependencies are the clients and services that handlers use.
 type Dependencies struct {
-	Client    client.Client
-	Reader    client.Reader // uncached
-	Ask       *members.Asker
-	Dialer    etcd.Dialer
-	Preflight *preflight.Checks
-	Places    location.Strategies
-	Objects   Objects
+	Client       client.Client
+	Reader       client.Reader // uncached
+	MemberClient *members.Connector
+	Dialer       etcd.Dialer
+	Preflight    *preflight.Checks
+	Locations    location.Resolver
+	Objects      Objects
 	// Restores checks the RestoreJob that a request would create; nil checks nothing.
 	Restores Restores
 }
@@ -85,7 +85,7 @@ type Objects interface {
 // Member is an EtcdMember with its Pod, volume and status response.
 type Member struct {
 	specdiff.Member
-	Answer observed.Answer
+	Answer observed.MemberStatus
 	// Done records a result that cannot be observed. It is kept in the status; after a crash before that write, the step is repeated.
 	Done bool
 	// SizeBefore is the size of its database when this request started to defragment it; 0 until then. The status keeps it.
@@ -131,7 +131,7 @@ func (h *Context) MoveLeader(ctx context.Context, leader, successor *Member) err
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, members.AskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
 	return errors.Join(l.MoveTo(ctx, successor.Answer.MemberID), l.Close())
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Scaler scales control planes down and up on behalf of the request.
-func (h *Context) Scaler() kamaji.Keeper {
-	return kamaji.Keeper{Client: h.Client, Reader: h.Reader, Job: h.Request.UID}
+func (h *Context) Scaler() kamaji.Scaler {
+	return kamaji.Scaler{Client: h.Client, Reader: h.Reader, Job: h.Request.UID}
 }
 
 // LoadControlPlanes reads the control planes that store their data in this etcd.
@@ -22,15 +22,15 @@ func (h *Context) LoadControlPlanes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	planes, errs := make([]*kamaji.Plane, len(all)), make([]error, len(all))
-	members.Each(len(all), func(i int) { planes[i], errs[i] = h.Scaler().Look(ctx, all[i].Namespace+"/"+all[i].Name) })
-	h.ControlPlanes = slices.DeleteFunc(planes, func(p *kamaji.Plane) bool { return p == nil })
+	planes, errs := make([]*kamaji.ControlPlane, len(all)), make([]error, len(all))
+	members.InParallel(len(all), func(i int) { planes[i], errs[i] = h.Scaler().Get(ctx, all[i].Namespace+"/"+all[i].Name) })
+	h.ControlPlanes = slices.DeleteFunc(planes, func(p *kamaji.ControlPlane) bool { return p == nil })
 	return errors.Join(errs...)
 }
 
 // ScaledDown reports whether any control plane is still scaled to zero for the request.
 func (h *Context) ScaledDown() bool {
-	return slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.Plane) bool { return p.Seen.Marked || p.Seen.OwnerMarked })
+	return slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.ScaledDownByJob || p.Observed.OwnerSuspendedByJob })
 }
 
 // HasData reports whether the EtcdCluster has the control planes' data: it predates the request, or a restore created it.
@@ -47,11 +47,11 @@ func (h *Context) HasData() bool {
 func (h *Context) ScaleUp(ctx context.Context) error {
 	var all error
 	for _, p := range h.ControlPlanes {
-		if p.Seen.OwnerMarked {
-			all = errors.Join(all, h.Scaler().ReleaseOwner(ctx, p))
+		if p.Observed.OwnerSuspendedByJob {
+			all = errors.Join(all, h.Scaler().ResumeOwner(ctx, p))
 		}
-		if p.Seen.Marked {
-			all = errors.Join(all, h.Scaler().Wake(ctx, p))
+		if p.Observed.ScaledDownByJob {
+			all = errors.Join(all, h.Scaler().ScaleUp(ctx, p))
 		}
 	}
 	return all

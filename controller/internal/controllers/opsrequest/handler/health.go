@@ -37,7 +37,7 @@ func (h *Context) Problem(m *Member) string {
 	case h.IsCorrupt(m):
 		return "etcd has raised the CORRUPT alarm for it"
 	case !a.Responded() && !m.Ready():
-		return cmp.Or(pods.Trouble(m.Pod, h.Now), "it is not ready, and does not respond")
+		return cmp.Or(pods.Diagnose(m.Pod, h.Now), "it is not ready, and does not respond")
 	case a.Error != "":
 		return a.Error
 	case a.Learner || !m.Status.IsVoter:
@@ -85,9 +85,9 @@ func (h *Context) QueryMembers(ctx context.Context) {
 	for _, m := range h.Members {
 		switch { // waiting for these would delay every reconcile
 		case m.PodEnded():
-			m.Answer = observed.Answer{Asked: true, Error: "its Pod has ended"}
+			m.Answer = observed.MemberStatus{Queried: true, Error: "its Pod has ended"}
 		case m.Crashed():
-			m.Answer = observed.Answer{Asked: true, Error: "its etcd has crashed and has not been restarted yet"}
+			m.Answer = observed.MemberStatus{Queried: true, Error: "its etcd has crashed and has not been restarted yet"}
 		}
 	}
 	started := time.Now()
@@ -103,7 +103,7 @@ func (h *Context) query(ctx context.Context) {
 	for _, m := range asked {
 		hosts = append(hosts, m.Host())
 	}
-	for i, answer := range h.Ask.AskRevisions(ctx, h.RawCluster, hosts) {
+	for i, answer := range h.MemberClient.Statuses(ctx, h.RawCluster, hosts) {
 		asked[i].Answer = answer
 	}
 }

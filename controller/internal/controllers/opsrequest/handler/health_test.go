@@ -44,7 +44,7 @@ func (e *fakeElection) Status(context.Context) (etcd.Status, error) {
 
 func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
 	e, h := &fakeElection{}, &Context{RawCluster: etcdv1alpha2.WholeCluster()}
-	h.Ask = &members.Asker{Dialer: e, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
+	h.MemberClient = &members.Connector{Dialer: e, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
 	for _, name := range []string{"answers", "silent", "crashed"} {
 		h.Members = append(h.Members, &Member{
 			Member: specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{}},
@@ -54,7 +54,7 @@ func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
 		{Name: "etcd", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}},
 	}
 	h.QueryMembers(t.Context())
-	require.True(t, h.Member("answers").Answer.Leads)
+	require.True(t, h.Member("answers").Answer.IsLeader)
 	require.NotEmpty(t, h.Member("crashed").Answer.Error)
 	require.EqualValues(t, 1, e.waits.Load(), "the silent one is waited for once, and the crashed one never")
 }

@@ -36,10 +36,10 @@ func (h *Context) checkVersion(field, to string) *Refusal {
 		return m.Answer.Version != "" && database.MinorOf(m.Answer.Version) == database.MinorOf(to)
 	})
 	for _, m := range h.Members {
-		if reverts && specdiff.VersionPath(to, m.Answer.Version) == "" {
+		if reverts && specdiff.CheckVersionChange(to, m.Answer.Version) == "" {
 			continue
 		}
-		if why := specdiff.VersionPath(m.Answer.Version, to); m.Answer.Version != "" && why != "" {
+		if why := specdiff.CheckVersionChange(m.Answer.Version, to); m.Answer.Version != "" && why != "" {
 			return Refuse(opsv1alpha1.ReasonVersionPath, "member %s runs %s, and %s is %s: %s", m.Name, m.Answer.Version, field, to, why)
 		}
 	}

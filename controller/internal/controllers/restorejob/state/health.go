@@ -56,7 +56,7 @@ func (s Observed) DefiniteMismatch() string {
 func (s Observed) checkMember(m observed.Member) (problem string, definite bool) {
 	e := m.Etcd
 	switch {
-	case !e.Asked:
+	case !e.Queried:
 		return "it was not asked yet", false
 	case e.Error != "":
 		return e.Error, false
@@ -119,7 +119,7 @@ func (s Observed) Serving() bool {
 		return false
 	}
 	for _, m := range s.Members {
-		if e := m.Etcd; m.Ready && m.Voter && e.Asked && e.Error == "" && !e.Learner && e.ClusterID == s.Cluster.ClusterID &&
+		if e := m.Etcd; m.Ready && m.Voter && e.Queried && e.Error == "" && !e.Learner && e.ClusterID == s.Cluster.ClusterID &&
 			e.Revision >= s.Checkpoint.Revision {
 			return true
 		}

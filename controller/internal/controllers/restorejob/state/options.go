@@ -50,12 +50,12 @@ type decoded struct {
 // options declares all options, in the order in which they are validated.
 var options = []option{
 	{"dryRun", bothMethods, boolean(func(o *decoded, v bool) { o.DryRun = v })},
-	{"safetySnapshot", bothMethods, boolean(func(o *decoded, v bool) { o.NoSafety = !v })},
+	{"safetySnapshot", bothMethods, boolean(func(o *decoded, v bool) { o.SkipSafetySnapshot = !v })},
 	{"allowUnknownEncryptionKeys", bothMethods, boolean(func(o *decoded, v bool) { o.AllowUnknownEncryptionKeys = v })},
 	{"allowOtherMinor", replaceOnly, boolean(func(o *decoded, v bool) { o.AllowOtherMinor = v })},
-	{"restartConsumers", replaceOnly, boolean(func(o *decoded, v bool) { o.KeepConsumers = !v })},
-	{"unwritten", replaceOnly, boolean(func(o *decoded, v bool) { o.Unwritten = v })},
-	{"pauseControlPlane", liveOnly, boolean(func(o *decoded, v bool) { o.Awake = !v })},
+	{"restartConsumers", replaceOnly, boolean(func(o *decoded, v bool) { o.SkipAPIServerRestart = !v })},
+	{"unwritten", replaceOnly, boolean(func(o *decoded, v bool) { o.RequireUnmodified = v })},
+	{"pauseControlPlane", liveOnly, boolean(func(o *decoded, v bool) { o.KeepRunning = !v })},
 	{"keepOldVolumes", replaceOnly, decodeKeepOldVolumes},
 	{"restoreTimeoutSeconds", bothMethods, decodeTimeout},
 	{"includeControlPlanes", bothMethods, decodeIncludeControlPlanes},
@@ -160,11 +160,11 @@ func (o *decoded) setScope() error {
 		}
 		return nil
 	}
-	o.Prefix = checkpoint.WholePrefix
+	o.Prefix = checkpoint.RootPrefix
 	for _, part := range splitPath(o.prefix) {
 		o.Prefix += part + "/" // without the trailing slash, /a would also match /ab
 	}
-	if o.Whole() && o.Awake {
+	if o.AllControlPlanes() && o.KeepRunning {
 		return errors.New("spec.options.pauseControlPlane is false, and all control planes are restored: " +
 			"name one in spec.options.controlPlane, or leave it out")
 	}

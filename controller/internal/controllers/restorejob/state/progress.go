@@ -64,14 +64,14 @@ func (s Observed) ReleaseDeleted() bool {
 
 // ReleaseOrphaned reports whether this restore still holds the HelmRelease although its checkpoint was deleted.
 func (s Observed) ReleaseOrphaned() bool {
-	return s.Checkpoint == nil && s.Release != nil && s.Release.Marked && s.Release.Finalizer
+	return s.Checkpoint == nil && s.Release != nil && s.Release.SuspendedByJob && s.Release.Finalizer
 }
 
 // Ours reports whether this restore created the EtcdCluster.
-func (s Observed) Ours() bool { return s.Cluster != nil && s.Cluster.Ours }
+func (s Observed) Ours() bool { return s.Cluster != nil && s.Cluster.CreatedByJob }
 
 // OtherClusterExists reports whether an EtcdCluster exists that this restore did not create.
-func (s Observed) OtherClusterExists() bool { return s.Cluster != nil && !s.Cluster.Ours }
+func (s Observed) OtherClusterExists() bool { return s.Cluster != nil && !s.Cluster.CreatedByJob }
 
 // Bootstrapped reports whether a cluster exists that once formed a quorum. Flux cannot turn such a cluster into an empty one.
 func (s Observed) Bootstrapped() bool {
@@ -81,7 +81,7 @@ func (s Observed) Bootstrapped() bool {
 // HasLeftovers reports whether a previous or terminating cluster, or any of its objects, blocks the recreation.
 func (s Observed) HasLeftovers() bool {
 	if s.Cluster != nil {
-		return !s.Cluster.Ours || s.Cluster.Deleting
+		return !s.Cluster.CreatedByJob || s.Cluster.Deleting
 	}
 	return len(s.Leftovers) > 0
 }

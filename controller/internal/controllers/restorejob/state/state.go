@@ -140,7 +140,7 @@ type Checkpoint struct {
 	DeleteAt, ScaleDownAt, WriteAt, RollbackAt time.Time
 	Cause                                      string // of the rollback
 
-	Written         *checkpoint.Written
+	Written         *checkpoint.WriteResult
 	StoppedAt       time.Time     // when all API servers had stopped
 	StoppedFor      time.Duration // how long they were kept from starting; 0 until they may
 	DowntimeSeconds int64         // 0 until they serve again

@@ -43,7 +43,7 @@ func highestRevision(h *handler.Context) int64 {
 func compactMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	target, err := h.Target(ctx, m)
 	if err == nil {
-		err = h.Ask.Maintain(ctx, target, func(ctx context.Context, u etcd.Upkeep) error {
+		err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, u etcd.Backend) error {
 			return u.AwaitCompaction(ctx, h.Request.Status.Revision)
 		})
 	}

@@ -61,8 +61,8 @@ func defragmentMember(ctx context.Context, h *handler.Context, m *handler.Member
 	return nil
 }
 
-func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (observed.Answer, error) {
-	answer := h.Ask.AskRevisions(ctx, h.RawCluster, []string{m.Host()})[0]
+func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (observed.MemberStatus, error) {
+	answer := h.MemberClient.Statuses(ctx, h.RawCluster, []string{m.Host()})[0]
 	if answer.Error != "" {
 		return answer, fmt.Errorf("read the database size of member %s: %s", m.Name, answer.Error)
 	}
@@ -74,7 +74,7 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 	if err != nil {
 		return err
 	}
-	err = h.Ask.Maintain(ctx, target, func(ctx context.Context, u etcd.Upkeep) error {
+	err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, u etcd.Backend) error {
 		err := u.Defragment(ctx)
 		if err == nil || errors.Is(err, context.DeadlineExceeded) {
 			m.SizeBefore = m.Answer.DBSize
@@ -173,7 +173,7 @@ const (
 )
 
 // walSize estimates the write-ahead log from what was written, because neither etcd nor the Kubernetes API reports free disk space.
-func walSize(a observed.Answer) int64 {
+func walSize(a observed.MemberStatus) int64 {
 	entries := int64(min(a.Applied, maxWALSegments*walSegment/typicalEntry)) //nolint:gosec // bounded by the constant
 	written := max(a.DBSize, entries*typicalEntry)
 	return (min(written/walSegment+1, maxWALSegments) + 1) * walSegment

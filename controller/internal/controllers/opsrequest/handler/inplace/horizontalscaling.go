@@ -41,7 +41,7 @@ func byAge(h *handler.Context) []*handler.Member {
 
 // nextScalingStep describes the next step once all members that stay are healthy and the others can be removed without losing quorum.
 func nextScalingStep(h *handler.Context) string {
-	next, members := quorum.Step(h.Replicas, targetReplicas(h)), byAge(h)
+	next, members := quorum.NextSize(h.Replicas, targetReplicas(h)), byAge(h)
 	if next == h.Replicas || next > h.Replicas && len(members) < h.Replicas {
 		return ""
 	}
@@ -55,7 +55,7 @@ func nextScalingStep(h *handler.Context) string {
 			votes = append(votes, healthy)
 		}
 	}
-	if next < h.Replicas && !quorum.Shrinks(votes, next) {
+	if next < h.Replicas && !quorum.CanShrink(votes, next) {
 		return ""
 	}
 	return fmt.Sprintf("scaling from %d to %d members", h.Replicas, next)
@@ -63,9 +63,9 @@ func nextScalingStep(h *handler.Context) string {
 
 // scale asks the operator for the next number of members. If the leader would be removed, it transfers the leadership first.
 func scale(ctx context.Context, h *handler.Context) error {
-	next, members := quorum.Step(h.Replicas, targetReplicas(h)), byAge(h)
+	next, members := quorum.NextSize(h.Replicas, targetReplicas(h)), byAge(h)
 	for _, m := range members[min(next, len(members)):] {
-		if m.Answer.Leads {
+		if m.Answer.IsLeader {
 			return h.MoveLeader(ctx, m, members[0])
 		}
 	}
@@ -96,7 +96,7 @@ func scalingWaitReason(h *handler.Context, m *handler.Member) string {
 // scalingOverruled detects that another client has set spec.replicas. That client would keep resetting it, and scaling would never end.
 func scalingOverruled(h *handler.Context) string {
 	previous := int(h.Request.Status.Replicas)
-	if h.Replicas == previous || h.Replicas == quorum.Step(previous, targetReplicas(h)) {
+	if h.Replicas == previous || h.Replicas == quorum.NextSize(previous, targetReplicas(h)) {
 		return ""
 	}
 	return fmt.Sprintf("another client changed spec.replicas of the EtcdCluster from %d to %d: "+

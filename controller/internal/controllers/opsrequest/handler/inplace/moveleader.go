@@ -16,7 +16,7 @@ var MoveLeader = handler.NewInPlace(handler.InPlace{
 	},
 	Current: func(h *handler.Context, m *handler.Member) bool {
 		successor := h.Member(h.Request.Spec.Member) // a member that is down follows when it is back
-		return successor != nil && m.Answer.Leads == (m == successor)
+		return successor != nil && m.Answer.IsLeader == (m == successor)
 	},
 	WaitingFor: func(h *handler.Context, _ *handler.Member) string {
 		successor, leader := h.Member(h.Request.Spec.Member), leaderOf(h)
@@ -34,5 +34,5 @@ var MoveLeader = handler.NewInPlace(handler.InPlace{
 })
 
 func leaderOf(h *handler.Context) *handler.Member {
-	return h.FindMember(func(m *handler.Member) bool { return m.Answer.Leads })
+	return h.FindMember(func(m *handler.Member) bool { return m.Answer.IsLeader })
 }

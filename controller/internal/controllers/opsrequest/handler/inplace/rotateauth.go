@@ -116,7 +116,7 @@ func changePassword(ctx context.Context, h *handler.Context, secret *corev1.Secr
 
 // login authenticates as root, with the password or, if that is empty, the client certificate. It then runs do, which may be nil.
 func login(ctx context.Context, h *handler.Context, password string, do func(context.Context, etcd.Passwords) error) error {
-	config, err := h.Ask.TLS(ctx, h.RawCluster)
+	config, err := h.MemberClient.TLS(ctx, h.RawCluster)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 		}
 		return []byte(rand.Text()), nil
 	}
-	wanted, applied, err := specdiff.Password(ctx, h.Reader, h.Cluster, other)
+	wanted, applied, err := specdiff.ComparePassword(ctx, h.Reader, h.Cluster, other)
 	switch {
 	case err != nil:
 		return nil, err

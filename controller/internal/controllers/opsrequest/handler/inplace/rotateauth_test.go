@@ -57,7 +57,7 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 	m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
 	h := &handler.Context{
 		Dependencies: handler.Dependencies{
-			Dialer: dialer, Ask: &members.Asker{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }},
+			Dialer: dialer, MemberClient: &members.Connector{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }},
 		},
 		Cluster: &etcdv1alpha2.EtcdCluster{
 			Spec: etcdv1alpha2.EtcdClusterSpec{
@@ -65,7 +65,7 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 			},
 		},
 		Members: []*handler.Member{
-			{Member: specdiff.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: observed.Answer{Asked: true, HasLeader: true}},
+			{Member: specdiff.Member{EtcdMember: m, Pod: &corev1.Pod{}}, Answer: observed.MemberStatus{Queried: true, HasLeader: true}},
 		},
 	}
 	return h, func(password string) error { return login(t.Context(), h, password, nil) }

@@ -34,7 +34,7 @@ const keepVolumes = "72h"
 
 // backupRequest resolves the destination of the backup. A terminal fault means that there is none.
 func backupRequest(ctx context.Context, h *handler.Context) (backupstrategy.BackupRequest, error) {
-	return h.Places.Place(ctx, h.Request.Spec.BackupClassName, h.Request.Namespace, corev1.TypedLocalObjectReference{
+	return h.Locations.BackupRequest(ctx, h.Request.Spec.BackupClassName, h.Request.Namespace, corev1.TypedLocalObjectReference{
 		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: h.Cluster.Name,
 	})
 }
@@ -124,7 +124,7 @@ func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, n
 		Version: from.Answer.Version, Revision: strconv.FormatInt(verified.Revision, 10), ClusterUID: string(h.Cluster.UID),
 		ClusterID: h.Cluster.Status.ClusterID,
 	}
-	maker := snapshots.Maker{Client: h.Client, Reader: h.Reader}
+	maker := snapshots.Manager{Client: h.Client, Reader: h.Reader}
 	request.Facts.Lineage = lineage.OfCluster(h.RawCluster)
 	request.Facts.ControlPlanes = maker.ControlPlanes(ctx, h.Cluster.Namespace, h.Cluster.Name)
 	if request.Facts.ClusterSpec, err = backupstrategy.ClusterSpec(spec); err != nil {
@@ -133,5 +133,5 @@ func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, n
 	request.Name, request.Snapshot, request.TakenAt = name, name, metav1.NewTime(h.Now)
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
 	request.Artifact = backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: verified.SizeBytes, Checksum: verified.Checksum}
-	return maker.Keep(ctx, request)
+	return maker.CreateBackup(ctx, request)
 }

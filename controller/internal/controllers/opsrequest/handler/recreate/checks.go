@@ -40,7 +40,7 @@ func precheck(ctx context.Context, h *handler.Context, d backupstrategy.Destinat
 
 // checkReady checks what the snapshot needs before the first control plane is scaled down.
 func checkReady(ctx context.Context, h *handler.Context) error {
-	if h.Restores == nil || h.ScaledDown() || !slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.Plane) bool { return p.Seen.Wanted }) {
+	if h.Restores == nil || h.ScaledDown() || !slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.WantsServers }) {
 		return nil
 	}
 	if err := checkUnblocked(ctx, h); err != nil {

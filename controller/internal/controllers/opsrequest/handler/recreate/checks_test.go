@@ -37,9 +37,9 @@ func startedRequest(t *testing.T, blocked string) *handler.Context {
 		Now:          time.Now(), Timeout: time.Minute,
 	}
 	h.Request.Status.StartedAt = &metav1.Time{Time: h.Now}
-	p, err := h.Scaler().Look(t.Context(), "a/kube")
+	p, err := h.Scaler().Get(t.Context(), "a/kube")
 	require.NoError(t, err)
-	h.ControlPlanes = []*kamaji.Plane{p}
+	h.ControlPlanes = []*kamaji.ControlPlane{p}
 	return h
 }
 
@@ -53,9 +53,9 @@ func restoreJobs(t *testing.T, c client.Reader) []backupsv1alpha1.RestoreJob {
 func TestNothingIsStoppedOrCreatedWhileTheBuiltInDriverCouldTakeTheRestore(t *testing.T) {
 	h := startedRequest(t, "the built-in driver is alive")
 	require.ErrorContains(t, specChange{}.do(t.Context(), h), "the built-in driver is alive")
-	p, err := h.Scaler().Look(t.Context(), "a/kube")
+	p, err := h.Scaler().Get(t.Context(), "a/kube")
 	require.NoError(t, err)
-	require.True(t, p.Seen.Wanted)
+	require.True(t, p.Observed.WantsServers)
 
 	require.Equal(t, fault.Waiting, fault.ClassOf(createRestoreJob(t.Context(), h, map[string]any{})))
 	h.Now = h.Now.Add(h.Timeout)
@@ -66,7 +66,7 @@ func TestNothingIsStoppedOrCreatedWhileTheBuiltInDriverCouldTakeTheRestore(t *te
 func TestTheRestoreJobOfARequestIsNotHeldBackByAnUninstall(t *testing.T) {
 	h := startedRequest(t, "")
 	require.NoError(t, createRestoreJob(t.Context(), h, map[string]any{}))
-	require.Equal(t, cozystack.Us, cozystack.RestoreJobBy(&restoreJobs(t, h.Reader)[0]))
+	require.Equal(t, cozystack.ThisController, cozystack.RestoreJobOwner(&restoreJobs(t, h.Reader)[0]))
 }
 
 func TestTheWaitForScratchSpaceEndsWhileControlPlanesAreDown(t *testing.T) {

@@ -52,7 +52,7 @@ func admitTLS(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.Etc
 
 // checkClients verifies that the operator's snapshots and the control planes could still connect.
 func checkClients(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error) {
-	access, err := etcd.AccessTo(ctx, h.Reader, changed)
+	access, err := etcd.LoadClientTLS(ctx, h.Reader, changed)
 	if err != nil {
 		return nil, err
 	}
@@ -70,24 +70,24 @@ func checkClients(ctx context.Context, h *handler.Context, changed *etcdv1alpha2
 	}
 	hosts := []string{changed.Name + "-client." + changed.Namespace + ".svc", "member." + changed.Name + "." + changed.Namespace + ".svc"}
 	for _, host := range hosts {
-		if err := access.Refused(host); err != nil {
+		if err := access.VerifyServer(host); err != nil {
 			return handler.Refuse(backupsv1alpha1.ReasonMemberSecretInvalid, "%v", err), nil
 		}
 	}
 	for i := range stores {
-		target, err := etcd.AsDataStore(ctx, h.Reader, &stores[i], etcd.Target{})
+		target, err := etcd.WithDataStoreLogin(ctx, h.Reader, &stores[i], etcd.Target{})
 		if err != nil {
 			return nil, err
 		}
 		for _, certificate := range target.TLS.Certificates {
-			if err := access.TurnsAway(certificate); err != nil {
+			if err := access.VerifyClient(certificate); err != nil {
 				return handler.Refuse(opsv1alpha1.ReasonAuthorityUnknown, "the new etcd would reject the control planes of DataStore %q: %v. "+
 					"Add the CA of their certificate to that ca.crt", stores[i].Name, err), nil
 			}
 		}
 		theirs := access
 		theirs.TLS = target.TLS
-		if err := theirs.Refused(hosts[0]); err != nil {
+		if err := theirs.VerifyServer(hosts[0]); err != nil {
 			return handler.Refuse(opsv1alpha1.ReasonAuthorityUnknown, "the control planes of DataStore %q would not trust the new etcd: %v. "+
 				"First add the new CA to the DataStore, and keep the previous one", stores[i].Name, err), nil
 		}

@@ -43,7 +43,7 @@ func survivor(h *handler.Context) (*handler.Member, *handler.Refusal) {
 			return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere,
 				"etcd has a quorum (member %s is ready or sees a leader): replace lost members one by one (type ReplaceMember)", m.Name)
 		}
-		if !m.Answer.Asked || m.Answer.Error != "" {
+		if !m.Answer.Queried || m.Answer.Error != "" {
 			continue
 		}
 		answers++

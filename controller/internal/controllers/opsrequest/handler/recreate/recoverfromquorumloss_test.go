@@ -16,13 +16,15 @@ import (
 )
 
 var (
-	dead    = observed.Answer{Asked: true, Error: "it does not answer"}
-	follows = observed.Answer{Asked: true, HasLeader: true}
+	dead    = observed.MemberStatus{Queried: true, Error: "it does not answer"}
+	follows = observed.MemberStatus{Queried: true, HasLeader: true}
 )
 
-func alone(applied uint64) observed.Answer { return observed.Answer{Asked: true, Applied: applied} }
+func alone(applied uint64) observed.MemberStatus {
+	return observed.MemberStatus{Queried: true, Applied: applied}
+}
 
-func recoveryContext(named string, answers ...observed.Answer) *handler.Context {
+func recoveryContext(named string, answers ...observed.MemberStatus) *handler.Context {
 	h := &handler.Context{Replicas: len(answers), Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{Member: named}}}
 	for i, answer := range answers {
 		m := &etcdv1alpha2.EtcdMember{
@@ -78,7 +80,7 @@ func TestRecoveryNeedsTheNamedSurvivorAndNoQuorum(t *testing.T) {
 }
 
 func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
-	withPods := func(phase corev1.PodPhase, answers ...observed.Answer) *handler.Context {
+	withPods := func(phase corev1.PodPhase, answers ...observed.MemberStatus) *handler.Context {
 		h := recoveryContext("", answers...)
 		for _, m := range h.Members {
 			m.Pod, m.Claim = &corev1.Pod{}, &corev1.PersistentVolumeClaim{}

@@ -18,13 +18,13 @@ const recheckPods = 200 * time.Millisecond
 // unstoppable explains why the control planes cannot be scaled to zero for the request, or returns an empty string.
 func unstoppable(h *handler.Context) string {
 	for _, p := range h.ControlPlanes {
-		job := p.For()
-		if p.Seen.HalfRestored || (p.Seen.Asleep() && job != "" && job != h.Request.UID) {
+		job := p.ScaledDownFor()
+		if p.Observed.HalfRestored || (p.Observed.ScaledToZero() && job != "" && job != h.Request.UID) {
 			return fmt.Sprintf("control plane %s is half restored, or another request or restore left it scaled to zero: "+
-				"complete a restore of it first", p.Seen.Name)
+				"complete a restore of it first", p.Observed.Name)
 		}
-		if p.Seen.Blocked != "" {
-			return p.Seen.Blocked
+		if p.Observed.Blocked != "" {
+			return p.Observed.Blocked
 		}
 	}
 	return ""
@@ -38,10 +38,10 @@ func scaleDown(ctx context.Context, h *handler.Context) error {
 	}
 	var all, waiting error
 	for _, p := range h.ControlPlanes {
-		if !p.Seen.Stopped() {
+		if !p.Observed.Stopped() {
 			all = errors.Join(all, h.Scaler().Stop(ctx, p))
 			waiting = fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep, "waiting until the API servers of %s have stopped: %s",
-				p.Seen.Name, p.Seen.Obstacle())
+				p.Observed.Name, p.Observed.WhyNotStopped())
 		}
 	}
 	if all != nil || waiting == nil {

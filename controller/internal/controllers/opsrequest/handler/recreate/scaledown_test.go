@@ -44,9 +44,9 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 					ObjectMeta: metav1.ObjectMeta{UID: "request"},
 				},
 			}
-			load := func() (planes []*kamaji.Plane) {
+			load := func() (planes []*kamaji.ControlPlane) {
 				for _, name := range []string{"a/kube", "a/other"} {
-					p, err := h.Scaler().Look(t.Context(), name)
+					p, err := h.Scaler().Get(t.Context(), name)
 					require.NoError(t, err)
 					planes = append(planes, p)
 				}
@@ -60,10 +60,10 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 				require.ErrorContains(t, scaleDown(t.Context(), h), "a/kube have stopped", "not before Kamaji is paused")
 				h.ControlPlanes = load()
 				require.NoError(t, scaleDown(t.Context(), h))
-				require.True(t, h.ControlPlanes[0].Seen.Paused && h.ControlPlanes[1].Seen.Paused)
+				require.True(t, h.ControlPlanes[0].Observed.Paused && h.ControlPlanes[1].Observed.Paused)
 				require.NoError(t, h.ScaleUp(t.Context()))
-				require.Equal(t, []bool{true, false}, []bool{load()[0].Seen.Wanted, load()[1].Seen.Wanted})
-				require.False(t, load()[0].Seen.Paused || load()[1].Seen.Paused)
+				require.Equal(t, []bool{true, false}, []bool{load()[0].Observed.WantsServers, load()[1].Observed.WantsServers})
+				require.False(t, load()[0].Observed.Paused || load()[1].Observed.Paused)
 			}
 		})
 	}

@@ -78,7 +78,7 @@ func withDeadline(h *handler.Context, err error) error {
 func sourceMember(h *handler.Context) *handler.Member {
 	var best *handler.Member
 	for _, m := range h.Members {
-		if m.Answer.HasLeader && h.Problem(m) == "" && (best == nil || m.Answer.Leads) {
+		if m.Answer.HasLeader && h.Problem(m) == "" && (best == nil || m.Answer.IsLeader) {
 			best = m
 		}
 	}

@@ -1,5 +1,5 @@
-// Package prepare builds the objects of a restore's safety snapshot. It is separate so that package writes can use it.
-package prepare
+// Package safetysnapshot builds the objects of a restore's safety snapshot. It is separate so that package writes can use it.
+package safetysnapshot
 
 import (
 	"path"
@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// SafetySnapshot returns the EtcdSnapshot that a restore requests before it changes any data.
-func SafetySnapshot(
+// NewSnapshot returns the EtcdSnapshot that a restore requests before it changes any data.
+func NewSnapshot(
 	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, facts backupstrategy.Facts,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
@@ -29,8 +29,8 @@ func SafetySnapshot(
 	return snapshot, nil
 }
 
-// SafetyBackup returns the request for the Backup of a complete safety snapshot.
-func SafetyBackup(
+// NewBackupRequest returns the request for the Backup of a complete safety snapshot.
+func NewBackupRequest(
 	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, snapshot *etcdv1alpha2.EtcdSnapshot,
 ) (backupstrategy.BackupRequest, error) {
 	group := backupsv1alpha1.DefaultApplicationGroup
