@@ -713,8 +713,8 @@ spec:
                     x-kubernetes-validations:
                     - message: tls.client takes either serverSecretRef or certManager
                       rule: has(self.serverSecretRef) != has(self.certManager)
-                    - message: tls.client.operatorClientSecretRef does not go with
-                        certManager
+                    - message: tls.client.operatorClientSecretRef cannot be combined
+                        with certManager
                       rule: '!(has(self.certManager) && has(self.operatorClientSecretRef))'
                   peer:
                     properties:
@@ -810,32 +810,30 @@ spec:
             - version
             type: object
             x-kubernetes-validations:
-            - message: spec.tls can neither be added to nor taken from a cluster that
-                exists
+            - message: spec.tls cannot be added to or removed from an existing cluster
               rule: has(self.tls) == has(oldSelf.tls)
             - message: 'spec.tls cannot be changed: recreate the cluster'
               rule: '!(has(self.tls) && has(oldSelf.tls)) || self.tls == oldSelf.tls'
-            - message: spec.auth can neither be added to nor taken from a cluster
-                that exists
+            - message: spec.auth cannot be added to or removed from an existing cluster
               rule: has(self.auth) == has(oldSelf.auth)
             - message: 'spec.auth cannot be changed: recreate the cluster'
               rule: '!(has(self.auth) && has(oldSelf.auth)) || self.auth == oldSelf.auth'
-            - message: spec.bootstrap can neither be added to nor taken from a cluster
-                that exists
+            - message: spec.bootstrap cannot be added to or removed from an existing
+                cluster
               rule: has(self.bootstrap) == has(oldSelf.bootstrap)
             - message: 'spec.bootstrap cannot be changed: it is read at the first
                 start only'
               rule: '!(has(self.bootstrap) && has(oldSelf.bootstrap)) || self.bootstrap
                 == oldSelf.bootstrap'
-            - message: spec.storage.storageClassName can neither be added to nor taken
-                from a cluster that exists
+            - message: spec.storage.storageClassName cannot be added to or removed
+                from an existing cluster
               rule: has(self.storage.storageClassName) == has(oldSelf.storage.storageClassName)
             - message: 'spec.storage.storageClassName cannot be changed: recreate
                 the cluster'
               rule: '!(has(self.storage.storageClassName) && has(oldSelf.storage.storageClassName))
                 || self.storage.storageClassName == oldSelf.storage.storageClassName'
-            - message: a cluster with spec.storage.medium Memory cannot be parked
-                with spec.replicas 0
+            - message: a cluster with spec.storage.medium Memory cannot be scaled
+                to spec.replicas 0
               rule: '!(has(self.storage) && has(self.storage.medium) && self.storage.medium
                 == ''Memory'' && has(self.replicas) && self.replicas == 0)'
             - message: spec.storage.size must be above 0 with spec.storage.medium
@@ -846,8 +844,8 @@ spec:
                 Memory
               rule: '!(has(self.storage) && has(self.storage.medium) && self.storage.medium
                 == ''Memory'' && has(self.bootstrap) && has(self.bootstrap.restore))'
-            - message: spec.auth.enabled needs spec.tls.client, as passwords must
-                not travel in the clear
+            - message: spec.auth.enabled needs spec.tls.client, so that passwords
+                are not sent in plain text
               rule: '!(has(self.auth) && self.auth.enabled) || (has(self.tls) && has(self.tls.client))'
             - message: spec.auth.enabled needs spec.auth.rootCredentialsSecretRef
               rule: '!(has(self.auth) && self.auth.enabled) || has(self.auth.rootCredentialsSecretRef)'

@@ -168,8 +168,7 @@ spec:
                     - name
                     type: object
                     x-kubernetes-validations:
-                    - message: retryInterval goes with the strategy RetryOnFailure
-                        only
+                    - message: retryInterval is only allowed for strategy RetryOnFailure
                       rule: '!has(self.retryInterval) || self.name == ''RetryOnFailure'''
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -261,8 +260,7 @@ spec:
                     - name
                     type: object
                     x-kubernetes-validations:
-                    - message: retryInterval goes with the strategy RetryOnFailure
-                        only
+                    - message: retryInterval is only allowed for strategy RetryOnFailure
                       rule: '!has(self.retryInterval) || self.name == ''RetryOnFailure'''
                 type: object
                 x-kubernetes-preserve-unknown-fields: true

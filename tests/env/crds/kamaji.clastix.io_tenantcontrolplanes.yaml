@@ -121,13 +121,13 @@ spec:
             type: object
             x-kubernetes-preserve-unknown-fields: true
             x-kubernetes-validations:
-            - message: dataStore cannot be taken away
+            - message: dataStore cannot be removed
               rule: '!has(oldSelf.dataStore) || has(self.dataStore)'
-            - message: dataStoreSchema cannot be taken away
+            - message: dataStoreSchema cannot be removed
               rule: '!has(oldSelf.dataStoreSchema) || has(self.dataStoreSchema)'
-            - message: dataStoreUsername cannot be taken away
+            - message: dataStoreUsername cannot be removed
               rule: '!has(oldSelf.dataStoreUsername) || has(self.dataStoreUsername)'
-            - message: 'networkProfile must be set: Kamaji''s own rules look into
+            - message: 'networkProfile must be set: Kamaji''s validation rules read
                 it'
               rule: has(self.networkProfile)
           status:

@@ -30,8 +30,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          BackupClass is the administrator's answer to "how is a kind of application backed up here?". Tenants name it in
-          their jobs and plans.
+          BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it in their BackupJobs
+          and Plans.
         properties:
           apiVersion:
             description: |-
@@ -51,25 +51,26 @@ spec:
           metadata:
             type: object
           spec:
-            description: BackupClassSpec maps kinds of applications to strategies.
+            description: Spec maps kinds of applications to strategies.
             properties:
               strategies:
                 description: |-
-                  Strategies are tried from the first to the last; the first whose application matches is taken. An application
-                  that matches none cannot be backed up with this class.
+                  Strategies lists the entries of the class. The first entry that matches an application is used. An application that matches no entry
+                  cannot be backed up with this class.
                 items:
-                  description: BackupClassStrategy is one row of the class.
+                  description: BackupClassStrategy is one entry of a BackupClass.
                   properties:
                     application:
-                      description: Application tells which kind of application the
-                        row is for.
+                      description: Application selects the kind of application to
+                        which the entry applies.
                       properties:
                         apiGroup:
-                          description: APIGroup of the application; apps.cozystack.io
-                            when it is not given.
+                          description: APIGroup is the API group of the application.
+                            Defaults to apps.cozystack.io.
                           type: string
                         kind:
-                          description: Kind of the application, such as Etcd.
+                          description: Kind is the kind of the application, such as
+                            Etcd.
                           type: string
                       required:
                       - kind
@@ -78,12 +79,13 @@ spec:
                       additionalProperties:
                         type: string
                       description: |-
-                        Parameters are handed to the strategy's templates as .Parameters. They are copied into the status of each
-                        Backup, which tenants can read, so they must hold no secrets.
+                        Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling, verification and
+                        restores, for example retention.maxCount: "14". They are copied into the status of each Backup, which tenants can read, so they must not
+                        contain secrets.
                       type: object
                     strategyRef:
-                      description: StrategyRef names the cluster-scoped strategy object
-                        that does the work.
+                      description: StrategyRef refers to the cluster-scoped strategy
+                        that performs the backup.
                       properties:
                         apiGroup:
                           description: |-
@@ -111,10 +113,10 @@ spec:
             - strategies
             type: object
           status:
-            description: BackupClassStatus is what is known about a class.
+            description: Status is the observed state of the class.
             properties:
               conditions:
-                description: Conditions of the class.
+                description: Conditions report the state of the class.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

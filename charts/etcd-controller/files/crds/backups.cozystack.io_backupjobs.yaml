@@ -48,8 +48,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: BackupJob is one run of a backup. It ends as Succeeded with a
-          Backup, or as Failed with the reason.
+        description: BackupJob takes one backup of an application. It either succeeds
+          and creates a Backup, or fails with a reason.
         properties:
           apiVersion:
             description: |-
@@ -69,11 +69,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: BackupJobSpec says what to back up and how.
+            description: Spec defines what to back up and with which class.
             properties:
               applicationRef:
-                description: ApplicationRef is the application in the job's namespace.
-                  Its group defaults to apps.cozystack.io.
+                description: |-
+                  ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to apps.cozystack.io. For
+                  example: {kind: Etcd, name: etcd}.
                 properties:
                   apiGroup:
                     description: |-
@@ -93,16 +94,16 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               backupClassName:
-                description: BackupClassName is the class that decides the strategy.
-                  It cannot be changed.
+                description: BackupClassName is the name of the BackupClass that selects
+                  the strategy. It is immutable.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: 'backupClassName cannot be changed: create another BackupJob'
                   rule: self == oldSelf
               planRef:
-                description: PlanRef names the Plan that made this job; absent for
-                  a job made by hand.
+                description: PlanRef refers to the Plan that created this job. It
+                  is unset for a job that was created manually.
                 properties:
                   name:
                     default: ""
@@ -120,11 +121,11 @@ spec:
             - backupClassName
             type: object
           status:
-            description: BackupJobStatus is how far the run has come.
+            description: Status reports the progress and the result of the job.
             properties:
               backupRef:
-                description: BackupRef names the Backup that the run left, in the
-                  same namespace.
+                description: BackupRef refers to the Backup that the job created,
+                  in the same namespace.
                 properties:
                   name:
                     default: ""
@@ -138,11 +139,13 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               completedAt:
-                description: CompletedAt is when the run reached its final phase.
+                description: CompletedAt is the time at which the job succeeded or
+                  failed.
                 format: date-time
                 type: string
               conditions:
-                description: Conditions of the run, Ready among them.
+                description: Conditions report the state of the job. Ready holds the
+                  result.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -199,14 +202,15 @@ spec:
                   type: object
                 type: array
               message:
-                description: Message is the Ready condition's message.
+                description: Message is the message of the Ready condition.
                 type: string
               phase:
-                description: Phase is a summary for people; the conditions decide.
+                description: Phase summarizes the conditions as Pending, Running,
+                  Succeeded or Failed.
                 type: string
               startedAt:
-                description: StartedAt is when the run began; its deadline counts
-                  from here.
+                description: StartedAt is the time at which the job started. The deadline
+                  is measured from it.
                 format: date-time
                 type: string
             type: object

@@ -53,10 +53,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Backup describes one stored copy of an application's data. Nobody owns it: deleting the job or the plan that made
-          it leaves it alone.
+          Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan does not delete it.
 
-          The kind has no status subresource: status is written together with the object.
+          The kind has no status subresource: the status is written together with the object.
         properties:
           apiVersion:
             description: |-
@@ -76,10 +75,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: BackupSpec says what was copied, when, and how.
+            description: Spec describes what was backed up, when, and with which strategy.
             properties:
               applicationRef:
-                description: ApplicationRef is the application whose data was copied.
+                description: ApplicationRef refers to the application that was backed
+                  up.
                 properties:
                   apiGroup:
                     description: |-
@@ -101,11 +101,13 @@ spec:
               driverMetadata:
                 additionalProperties:
                   type: string
-                description: DriverMetadata is what the strategy needs to find and
-                  read the copy. It holds no secrets.
+                description: |-
+                  DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd version. It contains no
+                  secrets.
                 type: object
               planRef:
-                description: PlanRef names the Plan behind the run, if there was one.
+                description: PlanRef refers to the Plan that scheduled the backup,
+                  if any.
                 properties:
                   name:
                     default: ""
@@ -119,8 +121,8 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               strategyRef:
-                description: StrategyRef is the strategy that made the copy and can
-                  read it again.
+                description: StrategyRef refers to the strategy that created the Backup
+                  and can restore it.
                 properties:
                   apiGroup:
                     description: |-
@@ -140,7 +142,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               takenAt:
-                description: TakenAt is the moment whose data the copy holds.
+                description: TakenAt is the time at which the snapshot was taken.
                 format: date-time
                 type: string
             required:
@@ -149,27 +151,29 @@ spec:
             - takenAt
             type: object
           status:
-            description: BackupStatus is the state of the stored copy.
+            description: Status describes the stored object and the results of its
+              verification.
             properties:
               artifact:
-                description: Artifact is the stored object.
+                description: Artifact describes the stored object.
                 properties:
                   checksum:
-                    description: 'Checksum over the whole object: the algorithm, a
-                      colon, the digest in hex, such as sha256:….'
+                    description: Checksum is the digest of the entire object in the
+                      form ALGORITHM:HEX, such as sha256:9f86d0….
                     type: string
                   sizeBytes:
-                    description: SizeBytes of the object.
+                    description: SizeBytes is the size of the object in bytes.
                     format: int64
                     type: integer
                   uri:
-                    description: URI of the object, such as s3://bucket/key.
+                    description: URI is the location of the object, such as s3://bucket/key.
                     type: string
                 required:
                 - uri
                 type: object
               conditions:
-                description: Conditions of the copy.
+                description: Conditions report the state of the Backup, such as Ready,
+                  Stored, Verified and Restorable.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -226,12 +230,12 @@ spec:
                   type: object
                 type: array
               phase:
-                description: Phase is a summary for people.
+                description: Phase is Pending, Ready or Failed.
                 type: string
               underlyingResources:
                 description: |-
-                  UnderlyingResources is a document of the strategy's own, told apart by its kind and apiVersion; see
-                  UnderlyingSnapshot for the one of the Etcd strategy.
+                  UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy writes an
+                  EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             type: object

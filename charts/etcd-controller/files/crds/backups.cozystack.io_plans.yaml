@@ -42,7 +42,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Plan makes a BackupJob at each tick of its schedule.
+        description: Plan creates BackupJobs on a schedule.
         properties:
           apiVersion:
             description: |-
@@ -62,11 +62,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: PlanSpec says what to back up, how and when.
+            description: Spec defines what to back up, with which class, and when.
             properties:
               applicationRef:
-                description: ApplicationRef is the application in the plan's namespace.
-                  Its group defaults to apps.cozystack.io.
+                description: |-
+                  ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to apps.cozystack.io. For
+                  example: {kind: Etcd, name: etcd}.
                 properties:
                   apiGroup:
                     description: |-
@@ -86,17 +87,20 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               backupClassName:
-                description: BackupClassName is handed to each job.
+                description: BackupClassName is the name of the BackupClass that each
+                  BackupJob uses.
                 type: string
               schedule:
-                description: Schedule is when jobs are made.
+                description: Schedule defines when BackupJobs are created.
                 properties:
                   cron:
-                    description: Cron is a five-field expression, read in UTC, or
-                      in the zone of CRON_TZ=ZONE before it.
+                    description: |-
+                      Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time zone, as in
+                      "CRON_TZ=Europe/Berlin 0 3 * * *".
                     type: string
                   type:
-                    description: Type of the schedule; cron, also when it is not given.
+                    description: Type is the format of the schedule. Defaults to cron,
+                      the only supported value.
                     type: string
                 type: object
             required:
@@ -105,10 +109,11 @@ spec:
             - schedule
             type: object
           status:
-            description: PlanStatus is how the plan fares.
+            description: Status reports the state of the schedule and of retention.
             properties:
               conditions:
-                description: Conditions of the plan.
+                description: Conditions report the state of the Plan, such as Ready
+                  and Retention.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -48,8 +48,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: RestoreJob is one run that puts a Backup's data back in place
-          of an application's present data.
+        description: RestoreJob replaces the current data of an application with the
+          data of a Backup. It runs once.
         properties:
           apiVersion:
             description: |-
@@ -69,10 +69,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: RestoreJobSpec says which copy goes where.
+            description: Spec defines which Backup to restore, and how.
             properties:
               backupRef:
-                description: BackupRef names the Backup, in the job's namespace.
+                description: BackupRef refers to the Backup to restore, in the namespace
+                  of the job.
                 properties:
                   name:
                     default: ""
@@ -86,13 +87,15 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               options:
-                description: Options are read by the strategy that made the Backup.
+                description: |-
+                  Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true} runs all checks and
+                  changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               targetApplicationRef:
                 description: |-
-                  TargetApplicationRef is the application to restore. Absent means the Backup's own; the Etcd strategy accepts no
-                  other.
+                  TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is the only target that the
+                  Etcd strategy supports.
                 properties:
                   apiGroup:
                     description: |-
@@ -115,14 +118,16 @@ spec:
             - backupRef
             type: object
           status:
-            description: RestoreJobStatus is how far the run has come.
+            description: Status reports the progress and the result of the restore.
             properties:
               completedAt:
-                description: CompletedAt is when the run reached its final phase.
+                description: CompletedAt is the time at which the restore succeeded
+                  or failed.
                 format: date-time
                 type: string
               conditions:
-                description: Conditions of the run, Ready among them.
+                description: Conditions report the state of each step of the restore.
+                  Ready holds the result.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -179,14 +184,15 @@ spec:
                   type: object
                 type: array
               message:
-                description: Message is the Ready condition's message.
+                description: Message is the message of the Ready condition.
                 type: string
               phase:
-                description: Phase is a summary for people; the conditions decide.
+                description: Phase summarizes the conditions as Pending, Running,
+                  Succeeded or Failed.
                 type: string
               startedAt:
-                description: StartedAt is when the run began; its deadline counts
-                  from here.
+                description: StartedAt is the time at which the restore started. The
+                  deadline is measured from it.
                 format: date-time
                 type: string
             type: object

@@ -40,8 +40,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Etcd is the wish for an EtcdCluster of the same name, as it is kept in Git. Its spec is that of the EtcdCluster, to the letter. What reaches running members is brought
-          to them by EtcdOpsRequests, one by one.
+          Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes to the running
+          members with EtcdOpsRequests, one member at a time.
         properties:
           apiVersion:
             description: |-
@@ -61,25 +61,26 @@ spec:
           metadata:
             type: object
           spec:
-            description: EtcdClusterSpec is the desired cluster. Of all its fields
-              only Replicas reaches members that run already.
+            description: Spec is the desired spec of the EtcdCluster. It has exactly
+              the same fields.
             properties:
               additionalMetadata:
-                description: AdditionalMetadata is put on what the operator makes.
+                description: AdditionalMetadata holds labels and annotations for the
+                  objects that the operator creates.
                 properties:
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Annotations to add.
+                    description: Annotations are added to each object.
                     type: object
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels to add.
+                    description: Labels are added to each object.
                     type: object
                 type: object
               affinity:
-                description: Affinity of member Pods.
+                description: Affinity is the scheduling affinity of the member Pods.
                 properties:
                   nodeAffinity:
                     description: Describes node affinity scheduling rules for the
@@ -991,14 +992,15 @@ spec:
                     type: object
                 type: object
               auth:
-                description: Auth is etcd's own authentication. Immutable.
+                description: Auth configures etcd authentication. It is immutable.
                 properties:
                   enabled:
-                    description: Enabled tells whether it is on.
+                    description: Enabled turns authentication on. It requires tls.client
+                      and rootCredentialsSecretRef. Defaults to false.
                     type: boolean
                   rootCredentialsSecretRef:
-                    description: RootCredentialsSecretRef names root's user name and
-                      password.
+                    description: RootCredentialsSecretRef refers to the Secret with
+                      the user name and password of the root user.
                     properties:
                       name:
                         default: ""
@@ -1013,34 +1015,35 @@ spec:
                     x-kubernetes-map-type: atomic
                 type: object
               bootstrap:
-                description: Bootstrap says where the first member's data come from.
-                  Immutable.
+                description: Bootstrap defines the initial data of the cluster. It
+                  is immutable.
                 properties:
                   restore:
-                    description: Restore starts from a snapshot instead of empty.
+                    description: Restore starts the cluster from a snapshot instead
+                      of an empty database.
                     properties:
                       source:
-                        description: Source of the data.
+                        description: Source is the location of the snapshot.
                         properties:
                           pvc:
-                            description: PVC place.
+                            description: PVC is a location on a PersistentVolumeClaim.
                             properties:
                               claimName:
-                                description: ClaimName of the volume.
+                                description: ClaimName is the name of the PersistentVolumeClaim.
                                 minLength: 1
                                 type: string
                               subPath:
-                                description: SubPath is a directory for a snapshot,
-                                  a file for a restore.
+                                description: SubPath is the file to restore, or the
+                                  directory of a new snapshot.
                                 type: string
                             required:
                             - claimName
                             type: object
                           s3:
-                            description: S3 place.
+                            description: S3 is a location in an S3 bucket.
                             properties:
                               bucket:
-                                description: Bucket to use.
+                                description: Bucket is the name of the bucket.
                                 minLength: 1
                                 type: string
                               credentialsSecretRef:
@@ -1059,19 +1062,20 @@ spec:
                                 type: object
                                 x-kubernetes-map-type: atomic
                               endpoint:
-                                description: Endpoint is the store's URL.
+                                description: Endpoint is the URL of the object store.
                                 minLength: 1
                                 type: string
                               forcePathStyle:
-                                description: ForcePathStyle puts the bucket into the
-                                  path.
+                                description: ForcePathStyle puts the bucket name in
+                                  the URL path instead of the host name. Defaults
+                                  to false.
                                 type: boolean
                               key:
-                                description: Key is a prefix for a snapshot, an object's
-                                  key for a restore.
+                                description: Key is the key of the object to restore,
+                                  or the key prefix of a new snapshot.
                                 type: string
                               region:
-                                description: Region of the bucket.
+                                description: Region is the region of the bucket.
                                 type: string
                             required:
                             - bucket
@@ -1095,7 +1099,8 @@ spec:
                         && size(self.source.pvc.subPath) > 0)'
                 type: object
               imagePullSecrets:
-                description: ImagePullSecrets of member Pods.
+                description: ImagePullSecrets refer to the Secrets for pulling the
+                  images of the member Pods.
                 items:
                   description: |-
                     LocalObjectReference contains enough information to let you locate the
@@ -1114,22 +1119,23 @@ spec:
                   x-kubernetes-map-type: atomic
                 type: array
               options:
-                description: Options tune etcd.
+                description: Options configure the etcd server.
                 properties:
                   autoCompactionMode:
-                    description: AutoCompactionMode tells how AutoCompactionRetention
-                      is read.
+                    description: AutoCompactionMode is periodic or revision. It defines
+                      how autoCompactionRetention is interpreted.
                     enum:
                     - periodic
                     - revision
                     type: string
                   autoCompactionRetention:
-                    description: AutoCompactionRetention is a duration or a number
-                      of revisions.
+                    description: 'AutoCompactionRetention is how much history to keep:
+                      a duration such as 5m, or a number of revisions.'
                     pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$|^[0-9]+$
                     type: string
                   quotaBackendBytes:
-                    description: QuotaBackendBytes limits the database.
+                    description: QuotaBackendBytes is the maximum size of the database
+                      in bytes (--quota-backend-bytes).
                     format: int64
                     minimum: 0
                     type: integer
@@ -1143,19 +1149,21 @@ spec:
               progressDeadlineSeconds:
                 default: 600
                 description: |-
-                  ProgressDeadlineSeconds is how long a change may take, the first start included. A seed that is not discovered in
-                  time is given up for good.
+                  ProgressDeadlineSeconds is how long a change, including the first start, may take. If the first member is not discovered in time, the
+                  operator gives up permanently. Defaults to 600.
                 format: int32
                 minimum: 1
                 type: integer
               replicas:
                 default: 3
-                description: Replicas is the number of members; 0 parks the cluster.
+                description: Replicas is the number of members. Defaults to 3. Set
+                  it to 0 to stop the cluster and keep its data.
                 format: int32
                 minimum: 0
                 type: integer
               resources:
-                description: Resources of each member's etcd container.
+                description: Resources are the compute resources of each member's
+                  etcd container.
                 properties:
                   claims:
                     description: |-
@@ -1217,11 +1225,12 @@ spec:
                 default:
                   medium: ""
                   size: 1Gi
-                description: Storage of each member.
+                description: Storage configures the volume of each member.
                 properties:
                   medium:
                     default: ""
-                    description: Medium is disk when empty. Immutable.
+                    description: Medium is empty for a persistent volume, which is
+                      the default, or Memory. It is immutable.
                     enum:
                     - ""
                     - Memory
@@ -1231,54 +1240,61 @@ spec:
                     - type: integer
                     - type: string
                     default: 1Gi
-                    description: Size of the volume. It never shrinks.
+                    description: Size is the size of the volume. Defaults to 1Gi.
+                      It cannot be reduced.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageClassName:
-                    description: StorageClassName of the volume; the cluster's default
-                      class when absent. Immutable.
+                    description: StorageClassName is the StorageClass of the volume.
+                      Defaults to the default StorageClass. Changing it requires recreating
+                      the cluster.
                     type: string
                 type: object
               tls:
-                description: TLS of clients and peers. Immutable.
+                description: TLS configures TLS for client and peer connections. Changing
+                  it requires recreating the cluster.
                 properties:
                   client:
-                    description: 'Client plane: members as servers, and the operator
-                      as a client.'
+                    description: Client configures TLS between clients, including
+                      the operator, and members.
                     properties:
                       certManager:
-                        description: CertManager lets the operator ask cert-manager.
+                        description: CertManager makes the operator request the certificates
+                          from cert-manager.
                         properties:
                           operatorClientIssuerRef:
-                            description: OperatorClientIssuerRef signs the operator's
-                              certificate.
+                            description: OperatorClientIssuerRef refers to the issuer
+                              of the operator's client certificate.
                             properties:
                               kind:
                                 default: Issuer
-                                description: Kind of the issuer.
+                                description: Kind is Issuer or ClusterIssuer. Defaults
+                                  to Issuer.
                                 enum:
                                 - Issuer
                                 - ClusterIssuer
                                 type: string
                               name:
-                                description: Name of the issuer.
+                                description: Name is the name of the issuer.
                                 minLength: 1
                                 type: string
                             required:
                             - name
                             type: object
                           serverIssuerRef:
-                            description: ServerIssuerRef signs the members' certificates.
+                            description: ServerIssuerRef refers to the issuer of the
+                              members' server certificates.
                             properties:
                               kind:
                                 default: Issuer
-                                description: Kind of the issuer.
+                                description: Kind is Issuer or ClusterIssuer. Defaults
+                                  to Issuer.
                                 enum:
                                 - Issuer
                                 - ClusterIssuer
                                 type: string
                               name:
-                                description: Name of the issuer.
+                                description: Name is the name of the issuer.
                                 minLength: 1
                                 type: string
                             required:
@@ -1288,9 +1304,9 @@ spec:
                         - serverIssuerRef
                         type: object
                       operatorClientSecretRef:
-                        description: OperatorClientSecretRef names the operator's
-                          own certificate. Its presence makes members demand one from
-                          clients.
+                        description: |-
+                          OperatorClientSecretRef refers to the Secret with the operator's client certificate. If it is set, members require a certificate from
+                          every client.
                         properties:
                           name:
                             default: ""
@@ -1304,8 +1320,9 @@ spec:
                         type: object
                         x-kubernetes-map-type: atomic
                       serverSecretRef:
-                        description: ServerSecretRef names the members' certificate;
-                          its ca.crt is the clients' trust too.
+                        description: ServerSecretRef refers to the Secret with the
+                          members' server certificate. Its ca.crt is also used to
+                          verify clients.
                         properties:
                           name:
                             default: ""
@@ -1322,27 +1339,30 @@ spec:
                     x-kubernetes-validations:
                     - message: tls.client takes either serverSecretRef or certManager
                       rule: has(self.serverSecretRef) != has(self.certManager)
-                    - message: tls.client.operatorClientSecretRef does not go with
-                        certManager
+                    - message: tls.client.operatorClientSecretRef cannot be combined
+                        with certManager
                       rule: '!(has(self.certManager) && has(self.operatorClientSecretRef))'
                   peer:
-                    description: 'Peer plane: members among themselves.'
+                    description: Peer configures TLS between members.
                     properties:
                       certManager:
-                        description: CertManager lets the operator ask cert-manager.
+                        description: CertManager makes the operator request the certificate
+                          from cert-manager.
                         properties:
                           issuerRef:
-                            description: IssuerRef signs the members' peer certificates.
+                            description: IssuerRef refers to the issuer of the members'
+                              peer certificates.
                             properties:
                               kind:
                                 default: Issuer
-                                description: Kind of the issuer.
+                                description: Kind is Issuer or ClusterIssuer. Defaults
+                                  to Issuer.
                                 enum:
                                 - Issuer
                                 - ClusterIssuer
                                 type: string
                               name:
-                                description: Name of the issuer.
+                                description: Name is the name of the issuer.
                                 minLength: 1
                                 type: string
                             required:
@@ -1352,7 +1372,8 @@ spec:
                         - issuerRef
                         type: object
                       secretRef:
-                        description: SecretRef names the members' peer certificate.
+                        description: SecretRef refers to the Secret with the members'
+                          peer certificate.
                         properties:
                           name:
                             default: ""
@@ -1371,7 +1392,8 @@ spec:
                       rule: has(self.secretRef) != has(self.certManager)
                 type: object
               topologySpreadConstraints:
-                description: TopologySpreadConstraints of member Pods.
+                description: TopologySpreadConstraints define how the member Pods
+                  are spread across nodes or zones.
                 items:
                   description: TopologySpreadConstraint specifies how to spread matching
                     pods among the given topology.
@@ -1545,15 +1567,16 @@ spec:
                   type: object
                 type: array
               version:
-                description: Version of etcd, three numbers.
+                description: Version is the etcd version in the form MAJOR.MINOR.PATCH,
+                  such as 3.6.11.
                 pattern: ^\d+\.\d+\.\d+$
                 type: string
             required:
             - version
             type: object
             x-kubernetes-validations:
-            - message: a cluster with spec.storage.medium Memory cannot be parked
-                with spec.replicas 0
+            - message: a cluster with spec.storage.medium Memory cannot be scaled
+                to spec.replicas 0
               rule: '!(has(self.storage) && has(self.storage.medium) && self.storage.medium
                 == ''Memory'' && has(self.replicas) && self.replicas == 0)'
             - message: spec.storage.size must be above 0 with spec.storage.medium
@@ -1564,32 +1587,35 @@ spec:
                 Memory
               rule: '!(has(self.storage) && has(self.storage.medium) && self.storage.medium
                 == ''Memory'' && has(self.bootstrap) && has(self.bootstrap.restore))'
-            - message: spec.auth.enabled needs spec.tls.client, as passwords must
-                not travel in the clear
+            - message: spec.auth.enabled needs spec.tls.client, so that passwords
+                are not sent in plain text
               rule: '!(has(self.auth) && self.auth.enabled) || (has(self.tls) && has(self.tls.client))'
             - message: spec.auth.enabled needs spec.auth.rootCredentialsSecretRef
               rule: '!(has(self.auth) && self.auth.enabled) || has(self.auth.rootCredentialsSecretRef)'
           status:
-            description: EtcdStatus is the status of the EtcdCluster, and how far
-              the spec has come. Its conditions are those of the EtcdCluster, and
-              Ready, Reconciling and Stalled of the spec.
+            description: Status is the status of the EtcdCluster plus the rollout
+              of the spec.
             properties:
               authEnabled:
-                description: AuthEnabled tells that authentication was turned on.
+                description: AuthEnabled is true once authentication has been turned
+                  on.
                 type: boolean
               brokenMembers:
-                description: BrokenMembers is how many members the operator gave up.
+                description: BrokenMembers is the number of members that the operator
+                  considers broken.
                 format: int32
                 type: integer
               clusterID:
-                description: ClusterID is etcd's, in hex, set once the seed is discovered.
+                description: ClusterID is the etcd cluster ID in hex. It is set once
+                  the first member is discovered.
                 type: string
               clusterToken:
-                description: ClusterToken keeps the members of different clusters
-                  apart.
+                description: ClusterToken is the initial cluster token, which prevents
+                  members from joining another cluster.
                 type: string
               conditions:
-                description: Conditions Available, Progressing and Degraded.
+                description: Conditions report the state of the cluster, such as Available,
+                  Progressing and Degraded.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1646,11 +1672,11 @@ spec:
                   type: object
                 type: array
               gitops:
-                description: GitOps tells how far the spec has come.
+                description: GitOps reports the rollout of the spec.
                 properties:
                   changeRequestStatus:
-                    description: ChangeRequestStatus sums it up for the generation
-                      that was observed last.
+                    description: ChangeRequestStatus summarizes the rollout of the
+                      last observed generation.
                     enum:
                     - Pending
                     - InProgress
@@ -1658,42 +1684,43 @@ spec:
                     - Failed
                     type: string
                   clusterUID:
-                    description: ClusterUID is the EtcdCluster that was seen last.
+                    description: ClusterUID is the UID of the last observed EtcdCluster.
                     type: string
                   generations:
-                    description: Generations that led to requests, the latest first,
-                      ten at most.
+                    description: Generations lists the last ten generations for which
+                      requests were created, newest first.
                     items:
-                      description: Generation is what became of one generation of
-                        the spec.
+                      description: Generation lists the requests that were created
+                        for one generation of the spec.
                       properties:
                         generation:
                           description: Generation is metadata.generation of the spec.
                           format: int64
                           type: integer
                         requests:
-                          description: Requests that it led to, in the order in which
-                            they were made.
+                          description: Requests lists the requests in the order of
+                            their creation.
                           items:
-                            description: ChangeRequest is an EtcdOpsRequest that a
-                              change of the spec has led to.
+                            description: ChangeRequest describes an EtcdOpsRequest
+                              that was created for a change of the spec.
                             properties:
                               message:
-                                description: Message says why the request failed,
+                                description: Message explains why the request failed
                                   or was denied.
                                 type: string
                               name:
-                                description: Name of the EtcdOpsRequest.
+                                description: Name is the name of the EtcdOpsRequest.
                                 type: string
                               phase:
-                                description: Phase is how far it is.
+                                description: Phase is the phase of the request.
                                 type: string
                               reason:
                                 description: Reason is the reason of the request's
                                   Ready condition, if it failed or was denied.
                                 type: string
                               type:
-                                description: Type is what it brings to the members.
+                                description: Type is the type of the request, such
+                                  as UpdateVersion.
                                 enum:
                                 - Restart
                                 - VerticalScaling
@@ -1727,24 +1754,26 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               observed:
-                description: Observed is the latched target.
+                description: Observed is the part of the spec that the operator is
+                  currently applying.
                 properties:
                   additionalMetadata:
-                    description: AdditionalMetadata of new members.
+                    description: AdditionalMetadata holds the extra labels and annotations
+                      of new members.
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: Annotations to add.
+                        description: Annotations are added to each object.
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: Labels to add.
+                        description: Labels are added to each object.
                         type: object
                     type: object
                   affinity:
-                    description: Affinity of new members.
+                    description: Affinity is the scheduling affinity of new members.
                     properties:
                       nodeAffinity:
                         description: Describes node affinity scheduling rules for
@@ -2663,7 +2692,8 @@ spec:
                         type: object
                     type: object
                   imagePullSecrets:
-                    description: ImagePullSecrets of new members.
+                    description: ImagePullSecrets are the image pull Secrets of new
+                      members.
                     items:
                       description: |-
                         LocalObjectReference contains enough information to let you locate the
@@ -2682,22 +2712,23 @@ spec:
                       x-kubernetes-map-type: atomic
                     type: array
                   options:
-                    description: Options of new members.
+                    description: Options are the etcd options of new members.
                     properties:
                       autoCompactionMode:
-                        description: AutoCompactionMode tells how AutoCompactionRetention
-                          is read.
+                        description: AutoCompactionMode is periodic or revision. It
+                          defines how autoCompactionRetention is interpreted.
                         enum:
                         - periodic
                         - revision
                         type: string
                       autoCompactionRetention:
-                        description: AutoCompactionRetention is a duration or a number
-                          of revisions.
+                        description: 'AutoCompactionRetention is how much history
+                          to keep: a duration such as 5m, or a number of revisions.'
                         pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$|^[0-9]+$
                         type: string
                       quotaBackendBytes:
-                        description: QuotaBackendBytes limits the database.
+                        description: QuotaBackendBytes is the maximum size of the
+                          database in bytes (--quota-backend-bytes).
                         format: int64
                         minimum: 0
                         type: integer
@@ -2709,11 +2740,11 @@ spec:
                         type: integer
                     type: object
                   replicas:
-                    description: Replicas wanted.
+                    description: Replicas is the desired number of members.
                     format: int32
                     type: integer
                   resources:
-                    description: Resources of new members.
+                    description: Resources are the compute resources of new members.
                     properties:
                       claims:
                         description: |-
@@ -2772,11 +2803,12 @@ spec:
                         type: object
                     type: object
                   storage:
-                    description: Storage of new members.
+                    description: Storage is the volume configuration of new members.
                     properties:
                       medium:
                         default: ""
-                        description: Medium is disk when empty. Immutable.
+                        description: Medium is empty for a persistent volume, which
+                          is the default, or Memory. It is immutable.
                         enum:
                         - ""
                         - Memory
@@ -2786,16 +2818,19 @@ spec:
                         - type: integer
                         - type: string
                         default: 1Gi
-                        description: Size of the volume. It never shrinks.
+                        description: Size is the size of the volume. Defaults to 1Gi.
+                          It cannot be reduced.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
                       storageClassName:
-                        description: StorageClassName of the volume; the cluster's
-                          default class when absent. Immutable.
+                        description: StorageClassName is the StorageClass of the volume.
+                          Defaults to the default StorageClass. Changing it requires
+                          recreating the cluster.
                         type: string
                     type: object
                   topologySpreadConstraints:
-                    description: TopologySpreadConstraints of new members.
+                    description: TopologySpreadConstraints are the spread constraints
+                      of new members.
                     items:
                       description: TopologySpreadConstraint specifies how to spread
                         matching pods among the given topology.
@@ -2969,7 +3004,7 @@ spec:
                       type: object
                     type: array
                   version:
-                    description: Version of etcd.
+                    description: Version is the etcd version.
                     type: string
                 required:
                 - replicas
@@ -2978,20 +3013,22 @@ spec:
                 type: object
               observedGeneration:
                 description: ObservedGeneration is the generation of the spec that
-                  the rest is about.
+                  this status describes.
                 format: int64
                 type: integer
               progressDeadline:
-                description: ProgressDeadline is when the operator gives up.
+                description: ProgressDeadline is the time at which the operator gives
+                  up on the current change.
                 format: date-time
                 type: string
               readyMembers:
-                description: ReadyMembers is not refreshed while a member is being
-                  added.
+                description: ReadyMembers is the number of ready members. It is not
+                  updated while a member is being added.
                 format: int32
                 type: integer
               selector:
-                description: Selector of the members' Pods, for the scale subresource.
+                description: Selector is the label selector of the member Pods, for
+                  the scale subresource.
                 type: string
             type: object
         required:

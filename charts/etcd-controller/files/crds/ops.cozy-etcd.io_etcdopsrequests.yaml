@@ -39,8 +39,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: EtcdOpsRequest is one change that reaches the running members
-          of an etcd, one by one, with quorum kept.
+        description: |-
+          EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a time and preserves
+          quorum, except for the types that recreate the cluster.
         properties:
           apiVersion:
             description: |-
@@ -60,31 +61,32 @@ spec:
           metadata:
             type: object
           spec:
-            description: EtcdOpsRequestSpec says what is to be done, once.
+            description: Spec defines the operation.
             properties:
               allowDowntime:
                 description: |-
-                  AllowDowntime lets an etcd of a single member be away while that restarts.
-                  The annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
+                  AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
+                  cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
                 type: boolean
               apply:
                 default: IfReady
                 description: |-
-                  Apply tells whether the request begins while a member is not healthy. IfReady waits until all are, or crash: those come first then. Always begins where the
-                  quorum can do without the next member. The quorum is kept in both cases.
+                  Apply defines whether the request starts while a member is unhealthy. IfReady, the default, waits until every member is either healthy
+                  or crashing, and changes the crashing members first. Always starts as soon as the cluster keeps quorum without the next member. Quorum
+                  is preserved in both cases.
                 enum:
                 - IfReady
                 - Always
                 type: string
               backupClassName:
-                description: BackupClassName says where RecoverFromQuorumLoss keeps
-                  a copy of what is left, as for a BackupJob; and StorageMigration
-                  and ReconfigureTLS one of all data.
+                description: |-
+                  BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for RecoverFromQuorumLoss,
+                  StorageMigration and ReconfigureTLS, and not allowed for other types.
                 minLength: 1
                 type: string
               clusterRef:
-                description: ClusterRef names the EtcdCluster, in the namespace of
-                  the request.
+                description: ClusterRef refers to the EtcdCluster, in the namespace
+                  of the request.
                 properties:
                   name:
                     default: ""
@@ -102,82 +104,85 @@ spec:
                     of the request, such as etcd, without a namespace or kind
                   rule: has(self.name) && size(self.name) <= 253 && self.name.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               confirm:
-                description: Confirm is namespace/name of the EtcdCluster. StorageMigration
-                  and ReconfigureTLS tell in their message for how long etcd is away,
-                  and do nothing before this is written.
+                description: |-
+                  Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as tenant-a/etcd. Until then,
+                  the request reports the estimated downtime in status.message and changes nothing.
                 maxLength: 512
                 minLength: 1
                 type: string
               horizontalScaling:
-                description: HorizontalScaling says how many members there are to
-                  be.
+                description: HorizontalScaling sets the number of members. Required
+                  for type HorizontalScaling.
                 properties:
                   replicas:
-                    description: 'Replicas is the number of members in the end: 1,
-                      3, 5 or 7.'
+                    description: 'Replicas is the desired number of members: 1, 3,
+                      5 or 7.'
                     format: int32
                     type: integer
                 required:
                 - replicas
                 type: object
               maxRetries:
-                description: MaxRetries is how often it is tried again with members
-                  that did not come back.
+                description: MaxRetries is the number of retries for members that
+                  do not become healthy again. Defaults to 0.
                 format: int32
                 maximum: 10
                 minimum: 0
                 type: integer
               member:
                 description: |-
-                  Member is the EtcdMember that ReplaceMember replaces, or that leads after MoveLeader. RecoverFromQuorumLoss names one in its message, and does nothing before that name is
-                  written here.
+                  Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader. RecoverFromQuorumLoss
+                  proposes a member in status.message, and changes nothing until that name is set here.
                 minLength: 1
                 type: string
               reconfigureTLS:
-                description: ReconfigureTLS says what spec.tls of the EtcdCluster
-                  is then.
+                description: ReconfigureTLS defines the new spec.tls of the EtcdCluster.
+                  Required for type ReconfigureTLS.
                 properties:
                   tls:
-                    description: TLS takes the place of spec.tls of the EtcdCluster
-                      as a whole.
+                    description: TLS replaces the entire spec.tls of the EtcdCluster.
                     properties:
                       client:
-                        description: 'Client plane: members as servers, and the operator
-                          as a client.'
+                        description: Client configures TLS between clients, including
+                          the operator, and members.
                         properties:
                           certManager:
-                            description: CertManager lets the operator ask cert-manager.
+                            description: CertManager makes the operator request the
+                              certificates from cert-manager.
                             properties:
                               operatorClientIssuerRef:
-                                description: OperatorClientIssuerRef signs the operator's
-                                  certificate.
+                                description: OperatorClientIssuerRef refers to the
+                                  issuer of the operator's client certificate.
                                 properties:
                                   kind:
                                     default: Issuer
-                                    description: Kind of the issuer.
+                                    description: Kind is Issuer or ClusterIssuer.
+                                      Defaults to Issuer.
                                     enum:
                                     - Issuer
                                     - ClusterIssuer
                                     type: string
                                   name:
-                                    description: Name of the issuer.
+                                    description: Name is the name of the issuer.
                                     minLength: 1
                                     type: string
                                 required:
                                 - name
                                 type: object
                               serverIssuerRef:
-                                description: ServerIssuerRef signs the members' certificates.
+                                description: ServerIssuerRef refers to the issuer
+                                  of the members' server certificates.
                                 properties:
                                   kind:
                                     default: Issuer
-                                    description: Kind of the issuer.
+                                    description: Kind is Issuer or ClusterIssuer.
+                                      Defaults to Issuer.
                                     enum:
                                     - Issuer
                                     - ClusterIssuer
                                     type: string
                                   name:
-                                    description: Name of the issuer.
+                                    description: Name is the name of the issuer.
                                     minLength: 1
                                     type: string
                                 required:
@@ -187,9 +192,9 @@ spec:
                             - serverIssuerRef
                             type: object
                           operatorClientSecretRef:
-                            description: OperatorClientSecretRef names the operator's
-                              own certificate. Its presence makes members demand one
-                              from clients.
+                            description: |-
+                              OperatorClientSecretRef refers to the Secret with the operator's client certificate. If it is set, members require a certificate from
+                              every client.
                             properties:
                               name:
                                 default: ""
@@ -203,8 +208,9 @@ spec:
                             type: object
                             x-kubernetes-map-type: atomic
                           serverSecretRef:
-                            description: ServerSecretRef names the members' certificate;
-                              its ca.crt is the clients' trust too.
+                            description: ServerSecretRef refers to the Secret with
+                              the members' server certificate. Its ca.crt is also
+                              used to verify clients.
                             properties:
                               name:
                                 default: ""
@@ -221,27 +227,30 @@ spec:
                         x-kubernetes-validations:
                         - message: tls.client takes either serverSecretRef or certManager
                           rule: has(self.serverSecretRef) != has(self.certManager)
-                        - message: tls.client.operatorClientSecretRef does not go
+                        - message: tls.client.operatorClientSecretRef cannot be combined
                             with certManager
                           rule: '!(has(self.certManager) && has(self.operatorClientSecretRef))'
                       peer:
-                        description: 'Peer plane: members among themselves.'
+                        description: Peer configures TLS between members.
                         properties:
                           certManager:
-                            description: CertManager lets the operator ask cert-manager.
+                            description: CertManager makes the operator request the
+                              certificate from cert-manager.
                             properties:
                               issuerRef:
-                                description: IssuerRef signs the members' peer certificates.
+                                description: IssuerRef refers to the issuer of the
+                                  members' peer certificates.
                                 properties:
                                   kind:
                                     default: Issuer
-                                    description: Kind of the issuer.
+                                    description: Kind is Issuer or ClusterIssuer.
+                                      Defaults to Issuer.
                                     enum:
                                     - Issuer
                                     - ClusterIssuer
                                     type: string
                                   name:
-                                    description: Name of the issuer.
+                                    description: Name is the name of the issuer.
                                     minLength: 1
                                     type: string
                                 required:
@@ -251,7 +260,8 @@ spec:
                             - issuerRef
                             type: object
                           secretRef:
-                            description: SecretRef names the members' peer certificate.
+                            description: SecretRef refers to the Secret with the members'
+                              peer certificate.
                             properties:
                               name:
                                 default: ""
@@ -273,28 +283,28 @@ spec:
                 - tls
                 type: object
                 x-kubernetes-validations:
-                - message: 'a request is made once: delete this one and create another'
+                - message: 'spec is immutable: delete this request and create another'
                   rule: self == oldSelf
               revision:
-                description: Revision is the one that Compact compacts to; by default
-                  that at its start.
+                description: Revision is the revision up to which Compact discards
+                  history. Defaults to the current revision when the request starts.
                 format: int64
                 minimum: 1
                 type: integer
               storageMigration:
-                description: StorageMigration says which volumes the members have
-                  then.
+                description: StorageMigration defines the new volumes. Required for
+                  type StorageMigration.
                 properties:
                   size:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: Size of the new volumes, which may be smaller than
-                      the present ones; by default the same.
+                    description: Size is the size of the new volumes, such as 8Gi.
+                      It may be smaller than the current size, which is the default.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageClassName:
-                    description: StorageClassName of the new volumes.
+                    description: StorageClassName is the StorageClass of the new volumes.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -302,24 +312,33 @@ spec:
                 - storageClassName
                 type: object
                 x-kubernetes-validations:
-                - message: 'a request is made once: delete this one and create another'
+                - message: 'spec is immutable: delete this request and create another'
                   rule: self == oldSelf
               timeout:
                 default: 10m
-                description: Timeout is how long one member may take to be back. It
-                  then gets its former values again, and the others are left alone.
+                description: |-
+                  Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is rolled back, and the
+                  remaining members are not changed. Defaults to 10m.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - messageExpression: '''"'' + self + ''" is no time to wait: write
-                    one such as 90s, 10m or 1h30m'''
+                - messageExpression: '''"'' + self + ''" is not a valid timeout: use
+                    a positive duration such as 90s, 10m or 1h30m'''
                   rule: self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self)
                     > duration('0s')
               type:
                 description: |-
-                  Type is what is done to each member. VerticalScaling brings what spec.resources of the EtcdCluster says by now, Reconfigure spec.options, UpdateVersion
-                  spec.version, VolumeExpansion spec.storage.size. Restart brings spec.affinity, topologySpreadConstraints and imagePullSecrets.
-                  Defragment restarts nobody: it gives the free pages of the database file back.
+                  Type is the operation to perform.
+
+                  These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure (spec.options), UpdateVersion
+                  (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity, spec.topologySpreadConstraints and
+                  spec.imagePullSecrets).
+
+                  HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume. MoveLeader transfers
+                  leadership. Compact discards old revisions. Defragment releases free pages of the database files without a restart. RotateAuth changes
+                  the root password.
+
+                  RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
                 enum:
                 - Restart
                 - VerticalScaling
@@ -341,38 +360,38 @@ spec:
             - type
             type: object
             x-kubernetes-validations:
-            - message: 'a request is made once: delete this one and create another'
+            - message: 'spec is immutable: delete this request and create another'
               rule: self == oldSelf || (oldSelf.type == 'RecoverFromQuorumLoss' &&
                 !has(oldSelf.member) && self.type == oldSelf.type && self.clusterRef
                 == oldSelf.clusterRef) || (has(self.confirm) && !has(oldSelf.confirm)
                 && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef)
-            - message: member goes with the types ReplaceMember and MoveLeader, which
-                need it, with RecoverFromQuorumLoss, and with no other
+            - message: member is required for types ReplaceMember and MoveLeader,
+                optional for RecoverFromQuorumLoss, and not allowed for other types
               rule: self.type == 'RecoverFromQuorumLoss' || (self.type in ['ReplaceMember',
                 'MoveLeader']) == has(self.member)
-            - message: backupClassName goes with the types RecoverFromQuorumLoss,
-                StorageMigration and ReconfigureTLS, which need it, and with no other
+            - message: backupClassName is required for types RecoverFromQuorumLoss,
+                StorageMigration and ReconfigureTLS, and not allowed for other types
               rule: (self.type in ['RecoverFromQuorumLoss', 'StorageMigration', 'ReconfigureTLS'])
                 == has(self.backupClassName)
-            - message: storageMigration.storageClassName goes with type StorageMigration,
-                which needs it, and with no other
+            - message: storageMigration.storageClassName is required for type StorageMigration,
+                and not allowed for other types
               rule: (self.type == 'StorageMigration') == has(self.storageMigration)
-            - message: reconfigureTLS.tls goes with type ReconfigureTLS, which needs
-                it, and with no other
+            - message: reconfigureTLS.tls is required for type ReconfigureTLS, and
+                not allowed for other types
               rule: (self.type == 'ReconfigureTLS') == has(self.reconfigureTLS)
-            - message: confirm goes with the types StorageMigration and ReconfigureTLS
-                only
+            - message: confirm is only allowed for types StorageMigration and ReconfigureTLS
               rule: '!has(self.confirm) || self.type in [''StorageMigration'', ''ReconfigureTLS'']'
-            - message: horizontalScaling.replicas goes with type HorizontalScaling,
-                which needs it, and with no other
+            - message: horizontalScaling.replicas is required for type HorizontalScaling,
+                and not allowed for other types
               rule: (self.type == 'HorizontalScaling') == has(self.horizontalScaling)
-            - message: revision goes with type Compact only
+            - message: revision is only allowed for type Compact
               rule: '!has(self.revision) || self.type == ''Compact'''
           status:
-            description: EtcdOpsRequestStatus is how far a request is.
+            description: Status reports the progress and the result of the operation.
             properties:
               completedAt:
-                description: CompletedAt is when the request ended.
+                description: CompletedAt is the time at which the request reached
+                  a final phase.
                 format: date-time
                 type: string
               conditions:
@@ -436,16 +455,17 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               done:
-                description: Done says how many members are current, such as 2/3.
+                description: Done is the number of updated members and the total,
+                  such as 2/3.
                 type: string
               members:
-                description: Members are those of the cluster.
+                description: Members reports the progress of each member of the cluster.
                 items:
-                  description: MemberStatus is how far one member is.
+                  description: MemberStatus is the progress of a request on one member.
                   properties:
                     current:
-                      description: Current tells that the member has what the request
-                        brings.
+                      description: Current is true if the change has been applied
+                        to the member.
                       type: boolean
                     dbSizeBefore:
                       description: DBSizeBefore is the size of the member's database
@@ -453,14 +473,14 @@ spec:
                       format: int64
                       type: integer
                     message:
-                      description: Message says what is not well with the member;
-                        empty otherwise.
+                      description: Message describes a problem with the member, if
+                        there is one.
                       type: string
                     name:
-                      description: Name of the EtcdMember.
+                      description: Name is the name of the EtcdMember.
                       type: string
                     since:
-                      description: Since is when Current changed last.
+                      description: Since is the time at which Current last changed.
                       format: date-time
                       type: string
                   required:
@@ -472,37 +492,41 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               message:
-                description: Message says what is going on, or how it ended.
+                description: Message describes the current step or the result.
                 type: string
               phase:
-                description: Phase sums the request up.
+                description: |-
+                  Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
+                  (superseded by a newer request). The last four are final.
                 type: string
               replicas:
-                description: Replicas is what spec.replicas of the EtcdCluster was
-                  when a HorizontalScaling looked last. If somebody else changes it,
-                  the request ends.
+                description: |-
+                  Replicas is the spec.replicas of the EtcdCluster that a HorizontalScaling last observed. If another client changes that field, the
+                  request ends.
                 format: int32
                 type: integer
               restoreJob:
-                description: RestoreJob is the one that a RecoverFromQuorumLoss, StorageMigration
-                  or ReconfigureTLS has left the rest to. It restores the Backup of
-                  the same name.
+                description: |-
+                  RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS. It
+                  restores the Backup of the same name.
                 type: string
               retries:
-                description: Retries is how often a member that did not come back
-                  was tried again.
+                description: Retries counts the retries of members that did not become
+                  healthy again.
                 format: int32
                 type: integer
               revision:
-                description: Revision is the one that a Compact compacts to.
+                description: Revision is the target revision of a Compact.
                 format: int64
                 type: integer
               startedAt:
-                description: StartedAt is when the first change was made ready.
+                description: StartedAt is the time at which the request started, just
+                  before its first change.
                 format: date-time
                 type: string
               waitingSince:
-                description: WaitingSince is since when the request gets no further.
+                description: WaitingSince is the time since which the request has
+                  made no progress.
                 format: date-time
                 type: string
             type: object

@@ -39,8 +39,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Etcd is the strategy that stores etcd snapshots in S3 and restores
-          from them.
+        description: Etcd is the backup strategy that stores etcd snapshots in S3
+          and restores them.
         properties:
           apiVersion:
             description: |-
@@ -60,49 +60,53 @@ spec:
           metadata:
             type: object
           spec:
-            description: EtcdSpec is what the administrator decides.
+            description: Spec defines where snapshots are stored.
             properties:
               template:
-                description: Template is rendered for each job.
+                description: |-
+                  Template is rendered for each job. Every string in it is a Go template with the variables .Application (the application object) and
+                  .Parameters (the parameters of the BackupClass entry). A missing key is an error.
                 properties:
                   destination:
                     description: Destination is where snapshots are stored.
                     properties:
                       s3:
-                        description: S3 is a bucket and a place in it.
+                        description: S3 is a location in an S3-compatible object store.
                         properties:
                           bucket:
-                            description: Bucket that holds the snapshots.
+                            description: Bucket is the name of the bucket.
                             minLength: 1
                             type: string
                           credentialsSecretRef:
-                            description: |-
-                              CredentialsSecretRef names a Secret in the application's namespace with AWS_ACCESS_KEY_ID and
-                              AWS_SECRET_ACCESS_KEY.
+                            description: CredentialsSecretRef refers to a Secret in
+                              the application's namespace with the keys AWS_ACCESS_KEY_ID
+                              and AWS_SECRET_ACCESS_KEY.
                             properties:
                               name:
-                                description: Name of the Secret.
+                                description: Name is the name of the Secret. It can
+                                  be a template.
                                 minLength: 1
                                 type: string
                             required:
                             - name
                             type: object
                           endpoint:
-                            description: Endpoint is the URL of the store, with http
-                              or https.
+                            description: Endpoint is the http or https URL of the
+                              object store, such as https://s3.example.com.
                             minLength: 1
                             type: string
                           forcePathStyle:
-                            description: ForcePathStyle puts the bucket into the path
-                              instead of the host name.
+                            description: ForcePathStyle puts the bucket name in the
+                              URL path instead of the host name. Defaults to false.
                             type: boolean
                           key:
                             description: |-
-                              Key is the prefix of the objects' keys. Each snapshot adds a slash, if the prefix ends in none, and a name of its
-                              own.
+                              Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/". The name of
+                              each snapshot is appended to it, after a slash if the prefix does not end with one.
                             type: string
                           region:
-                            description: Region of the bucket, where the store cares.
+                            description: Region is the region of the bucket, if the
+                              object store requires one.
                             type: string
                         required:
                         - bucket
@@ -113,8 +117,8 @@ spec:
                     - s3
                     type: object
                     x-kubernetes-validations:
-                    - message: 'destination.s3 must be set: it is the only store that
-                        the Etcd strategy knows'
+                    - message: 'destination.s3 must be set: the Etcd strategy supports
+                        only S3'
                       rule: has(self.s3)
                 required:
                 - destination
@@ -123,10 +127,11 @@ spec:
             - template
             type: object
           status:
-            description: EtcdStatus is what is known about the strategy.
+            description: Status reports whether the strategy is valid.
             properties:
               conditions:
-                description: Conditions of the strategy.
+                description: 'Conditions report the state of the strategy: Ready and
+                  KeysSealed.'
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
