@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// artifacts is a tenant with one good Backup, which each case spoils in its own way.
+// artifacts is a tenant with one valid Backup, which each test case breaks in its own way.
 type artifacts struct {
 	t      *testing.T
 	tenant *harness.Tenant
@@ -78,37 +78,42 @@ func (a *artifacts) cluster() *etcdv1alpha2.EtcdCluster {
 	return c
 }
 
-// state is what a refused restore must leave exactly as it was: the live cluster, and whatever we make or mark. Besides the job it leaves its finalizer on
-// nothing, and the lock free; the lock's Lease itself is there since the first job of the application.
+// state describes what a refused restore must not change: the live cluster, and every object that the controller creates or annotates. The
+// restore must leave no finalizer except on the job, and must release the lock. The lock's Lease itself exists since the application's
+// first job.
 func (a *artifacts) state() string {
 	a.t.Helper()
 	cluster, release := a.cluster(), &fluxv2.HelmRelease{}
 	a.get(harness.ReleaseName, release)
 	revisions, err := a.tenant.Revisions(a.t.Context())
 	require.NoError(a.t, err)
-	records := &corev1.ConfigMapList{}
-	require.NoError(a.t, platform.Client.List(a.t.Context(), records, client.InNamespace(harness.SystemNamespace), client.MatchingLabels{"cozy-etcd.io/namespace": a.tenant.Namespace}))
-	return fmt.Sprintf("cluster %s generation %d finalizers %v annotations %v, release generation %d finalizers %v annotations %v, revisions %v, %d records, %s", cluster.UID,
-		cluster.Generation, cluster.Finalizers, cluster.Annotations, release.Generation, release.Finalizers, release.Annotations, revisions, len(records.Items), a.ours())
+	checkpoints := &corev1.ConfigMapList{}
+	require.NoError(a.t, platform.Client.List(a.t.Context(), checkpoints, client.InNamespace(harness.SystemNamespace),
+		client.MatchingLabels{"cozy-etcd.io/namespace": a.tenant.Namespace}))
+	return fmt.Sprintf("cluster %s generation %d finalizers %v annotations %v, "+
+		"release generation %d finalizers %v annotations %v, revisions %v, %d checkpoints, %s",
+		cluster.UID, cluster.Generation, cluster.Finalizers, cluster.Annotations,
+		release.Generation, release.Finalizers, release.Annotations, revisions, len(checkpoints.Items), a.managedObjects())
 }
 
-// ours are the objects of the kinds that a restore makes or marks, with the marks.
-func (a *artifacts) ours() string {
+// managedObjects lists the objects of the kinds that a restore creates or annotates, with their finalizers and lock state.
+func (a *artifacts) managedObjects() string {
 	a.t.Helper()
 	var found []string
 	for _, list := range []client.ObjectList{
-		&etcdv1alpha2.EtcdSnapshotList{}, &backupsv1alpha1.BackupList{}, &corev1.ConfigMapList{}, &corev1.PersistentVolumeClaimList{}, &coordinationv1.LeaseList{},
+		&etcdv1alpha2.EtcdSnapshotList{}, &backupsv1alpha1.BackupList{}, &corev1.ConfigMapList{}, &corev1.PersistentVolumeClaimList{},
+		&coordinationv1.LeaseList{},
 	} {
 		require.NoError(a.t, platform.Client.List(a.t.Context(), list, client.InNamespace(a.tenant.Namespace)))
 		require.NoError(a.t, meta.EachListItem(list, func(item runtime.Object) error {
 			o := item.(client.Object)
-			// The report of a restore that fails after its proof is a part of the job, too long for its status, and goes with it.
+			// The report of a restore that fails after verification belongs to the job: it is too long for the status, and is deleted with the job.
 			if owner := metav1.GetControllerOf(o); owner != nil && owner.Kind == "RestoreJob" && o.GetName() == owner.Name+"-report" {
 				return nil
 			}
 			text := fmt.Sprintf("%T %s finalizers %v", o, o.GetName(), o.GetFinalizers())
 			if lease, ok := o.(*coordinationv1.Lease); ok {
-				// The name of a BackupJob that has ended stays on the lock until the next one takes it.
+				// A finished BackupJob remains the lock's holder until the next job acquires it.
 				held := strings.HasPrefix(ptr.Deref(lease.Spec.HolderIdentity, ""), "RestoreJob/")
 				text += fmt.Sprintf(" held by a restore: %v, labels %v", held, lease.Labels)
 			}
@@ -119,8 +124,8 @@ func (a *artifacts) ours() string {
 	return strings.Join(found, ", ")
 }
 
-// refused runs a restore to its end.
-func (a *artifacts) refused(reason string, says ...string) {
+// requireRefused runs a restore and checks that it fails with the given reason and changes nothing.
+func (a *artifacts) requireRefused(reason string, messages ...string) {
 	a.t.Helper()
 	before := a.state()
 	a.runs++
@@ -128,26 +133,27 @@ func (a *artifacts) refused(reason string, says ...string) {
 	_, err := a.tenant.Restore(a.t.Context(), name, "b1", nil)
 	require.NoError(a.t, err)
 	job, err := a.tenant.AwaitRestore(a.t.Context(), name, time.Minute)
-	require.Error(a.t, err, "it must be refused")
+	require.Error(a.t, err, "the restore must be refused")
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 	require.NotNil(a.t, ready, "%+v", job.Status)
 	require.Equal(a.t, reason, ready.Reason, ready.Message)
-	for _, s := range says {
+	for _, s := range messages {
 		require.Contains(a.t, ready.Message, s)
 	}
 	require.Nil(a.t, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted))
 	require.Contains(a.t, before, "held by a restore: false")
-	require.NotContains(a.t, before, "cozy-etcd.io/fence", "and nothing is fenced")
-	require.Eventually(a.t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before, a.state())
+	require.NotContains(a.t, before, "cozy-etcd.io/fence", "no fence is set")
+	require.Eventually(a.t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before,
+		a.state())
 	stored, err := platform.S3.List(a.t.Context(), "example/"+a.tenant.Namespace+"/")
 	require.NoError(a.t, err)
 	for _, key := range stored {
-		require.Equal(a.t, a.key, strings.TrimSuffix(key, backupstrategy.ManifestSuffix), "nothing of ours stays in the bucket")
+		require.Equal(a.t, a.key, strings.TrimSuffix(key, backupstrategy.ManifestSuffix), "the restore leaves nothing in the bucket")
 	}
 }
 
-// C29: a Backup whose object cannot be restored never costs the live cluster anything.
-func TestBadArtifactsLeaveTheClusterAlone(t *testing.T) {
+// Restoring a Backup whose object is unusable does not affect the live cluster.
+func TestBadArtifactsDoNotAffectTheCluster(t *testing.T) {
 	ctx := t.Context()
 	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "bad-artifacts", time.Hour, harness.Quick(1))
@@ -156,70 +162,80 @@ func TestBadArtifactsLeaveTheClusterAlone(t *testing.T) {
 	stage.Backup(t, tenant, "b1")
 	a := artifactsOf(t, tenant)
 
-	a.spoiledRuns(t, a.cases(a.backup().Status.Artifact))
-	misfit := of35(t)
-	misfit.spoiledRuns(t, operatorCannot())
-	t.Run("no room in the scratch folder", func(t *testing.T) {
+	a.runCases(t, a.cases(a.backup().Status.Artifact))
+	old35 := etcd35Artifacts(t)
+	old35.runCases(t, unsupportedVersionCases())
+	t.Run("not enough scratch space", func(t *testing.T) {
 		a.t = t
 		controller.Stop(10 * time.Second)
 		controller = stage.Controller(t, platform, "--scratch-limit=1Mi")
-		a.refused(backupsv1alpha1.ReasonScratchTooSmall, "the limit is 1048576")
+		a.requireRefused(backupsv1alpha1.ReasonScratchTooSmall, "the limit is 1048576")
 		controller.Stop(10 * time.Second)
 	})
 	stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6")
 	t.Run("an operator that can restore 3.5", func(t *testing.T) {
 		platform.Operator.SetMode(etcdoperator.Later)
 		defer platform.Operator.SetMode(etcdoperator.V054)
-		misfit.t = t
-		misfit.restored(t)
+		old35.t = t
+		old35.requireRestores(t)
 	})
-	misfit.withAuthOn(t)
-	misfit.spoiledRuns(t, misfit.misfitCases(a.good))
+	old35.recreateWithAuth(t)
+	old35.runCases(t, old35.incompatibleCases(a.good))
 }
 
-type spoiled struct {
-	name, reason string
-	says         []string
-	spoil, mend  func()
+type refusalCase struct {
+	name, reason    string
+	messages        []string
+	setUp, tearDown func()
 }
 
-func (a *artifacts) cases(recorded *backupsv1alpha1.BackupArtifact) []spoiled {
+func (a *artifacts) cases(recorded *backupsv1alpha1.BackupArtifact) []refusalCase {
 	restore := func() { a.put(a.good) }
-	cases := []spoiled{
-		{"missing", backupsv1alpha1.ReasonObjectNotFound, []string{a.key}, func() { require.NoError(a.t, platform.S3.Delete(a.t.Context(), a.key)) }, restore},
-		{"a bit of a value", backupsv1alpha1.ReasonArtifactChecksumMismatch, []string{recorded.Checksum[len("sha256:"):]}, func() { a.put(a.flipped()) }, restore},
+	cases := []refusalCase{
+		{"missing", backupsv1alpha1.ReasonObjectNotFound, []string{a.key}, func() {
+			require.NoError(a.t, platform.S3.Delete(a.t.Context(), a.key))
+		}, restore},
+		{"flipped bit", backupsv1alpha1.ReasonArtifactChecksumMismatch, []string{recorded.Checksum[len("sha256:"):]}, func() {
+			a.put(a.flipped())
+		}, restore},
 		{"wrong checksum recorded", backupsv1alpha1.ReasonArtifactChecksumMismatch, []string{"0000000000"}, func() {
 			a.patch(a.backup(), `{"status":{"artifact":{"checksum":"sha256:%064d"}}}`, 0)
 		}, func() { a.patch(a.backup(), `{"status":{"artifact":{"checksum":%q}}}`, recorded.Checksum) }},
-		{"a bit of a value, and no checksum recorded", backupsv1alpha1.ReasonArtifactHashMismatch, []string{fmt.Sprintf("at byte %d", len(a.good)-32)}, func() {
-			a.put(a.flipped())
-			a.patch(a.backup(), `{"status":{"artifact":{"checksum":null}}}`)
-		}, func() {
-			restore()
-			a.patch(a.backup(), `{"status":{"artifact":{"checksum":%q}}}`, recorded.Checksum)
-		}},
-		{"credentials wrong", backupsv1alpha1.ReasonCredentialsRejected, []string{`Secret "etcd-backup-credentials"`}, func() { a.patch(a.secret(), `{"stringData":{"AWS_SECRET_ACCESS_KEY":"wrong"}}`) },
+		{"flipped bit and no recorded checksum", backupsv1alpha1.ReasonArtifactHashMismatch, []string{fmt.Sprintf("at byte %d", len(a.good)-32)},
 			func() {
-				a.patch(a.secret(), `{"stringData":{"AWS_SECRET_ACCESS_KEY":%q}}`, platform.S3.SecretKey)
+				a.put(a.flipped())
+				a.patch(a.backup(), `{"status":{"artifact":{"checksum":null}}}`)
+			}, func() {
+				restore()
+				a.patch(a.backup(), `{"status":{"artifact":{"checksum":%q}}}`, recorded.Checksum)
 			}},
-		{"credentials without a key", backupsv1alpha1.ReasonCredentialsSecretInvalid, []string{"AWS_ACCESS_KEY_ID"}, func() { a.patch(a.secret(), `{"stringData":{"AWS_ACCESS_KEY_ID":""}}`) },
-			func() { a.patch(a.secret(), `{"stringData":{"AWS_ACCESS_KEY_ID":%q}}`, platform.S3.AccessKey) }},
-		{"larger than the quota", backupsv1alpha1.ReasonQuotaTooSmall, []string{"the quota is 8192"}, func() { a.patch(a.cluster(), `{"spec":{"options":{"quotaBackendBytes":8192}}}`) },
-			func() { a.patch(a.cluster(), `{"spec":{"options":{"quotaBackendBytes":2147483648}}}`) }},
+		{"credentials wrong", backupsv1alpha1.ReasonCredentialsRejected, []string{`Secret "etcd-backup-credentials"`}, func() {
+			a.patch(a.secret(), `{"stringData":{"AWS_SECRET_ACCESS_KEY":"wrong"}}`)
+		}, func() {
+			a.patch(a.secret(), `{"stringData":{"AWS_SECRET_ACCESS_KEY":%q}}`, platform.S3.SecretKey)
+		}},
+		{"credentials without a key", backupsv1alpha1.ReasonCredentialsSecretInvalid, []string{"AWS_ACCESS_KEY_ID"}, func() {
+			a.patch(a.secret(), `{"stringData":{"AWS_ACCESS_KEY_ID":""}}`)
+		}, func() { a.patch(a.secret(), `{"stringData":{"AWS_ACCESS_KEY_ID":%q}}`, platform.S3.AccessKey) }},
+		{"larger than the quota", backupsv1alpha1.ReasonQuotaTooSmall, []string{"the quota is 8192"}, func() {
+			a.patch(a.cluster(), `{"spec":{"options":{"quotaBackendBytes":8192}}}`)
+		}, func() { a.patch(a.cluster(), `{"spec":{"options":{"quotaBackendBytes":2147483648}}}`) }},
 	}
 	for _, at := range []int{1, 512, 8192} {
-		cases = append(cases, spoiled{fmt.Sprintf("cut at %d bytes", at), backupsv1alpha1.ReasonArtifactTruncated, []string{fmt.Sprintf("at byte %d of %d", at, len(a.good))},
+		cases = append(cases, refusalCase{fmt.Sprintf("truncated at %d bytes", at), backupsv1alpha1.ReasonArtifactTruncated,
+			[]string{fmt.Sprintf("at byte %d of %d", at, len(a.good))},
 			func() { a.put(a.good[:at]) }, restore})
 	}
 	for _, less := range []int{1, 512, 8192} {
 		left := len(a.good) - less
-		cases = append(cases, spoiled{fmt.Sprintf("%d bytes short", less), backupsv1alpha1.ReasonArtifactTruncated, []string{fmt.Sprintf("at byte %d of %d", left, len(a.good))},
-			func() { a.put(a.good[:left]) }, restore})
+		cases = append(cases, refusalCase{fmt.Sprintf("%d bytes short", less), backupsv1alpha1.ReasonArtifactTruncated, []string{
+			fmt.Sprintf("at byte %d of %d", left, len(a.good)),
+		}, func() { a.put(a.good[:left]) }, restore})
 	}
-	return append(cases, a.elsewhere(recorded.URI))
+	return append(cases, a.otherTenantCase(recorded.URI))
 }
 
-// flipped has one bit of a value changed.
+// flipped returns the snapshot with one bit of a value flipped.
 func (a *artifacts) flipped() []byte {
 	bad := bytes.Clone(a.good)
 	at := bytes.Index(bad, []byte("good-00100"))

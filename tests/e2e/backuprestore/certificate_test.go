@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"slices"
@@ -15,8 +15,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Each upgrade of Cozystack's chart takes the name that snapshot Jobs dial off the server certificate. Backups and restores put it back, and wait for the members.
-func TestC17ACertificateWithoutTheNameOfSnapshotJobs(t *testing.T) {
+// Every upgrade of Cozystack's chart removes the host name that snapshot Jobs dial from the server certificate. Backups and restores add
+// it again and wait until the members serve it.
+func TestCertificateWithoutTheSnapshotHostIsRepaired(t *testing.T) {
 	ctx := t.Context()
 	tenant := stage.Tenant(t, platform, "unnamed", time.Hour, harness.Quick(1))
 	named := func() bool {
@@ -27,34 +28,35 @@ func TestC17ACertificateWithoutTheNameOfSnapshotJobs(t *testing.T) {
 	}
 	require.NoError(t, tenant.DropSnapshotHost(ctx))
 
-	telling := stage.Controller(t, platform, "--mend-certificates=false")
-	_, err := tenant.Backup(ctx, "told")
+	reportOnly := stage.Controller(t, platform, "--mend-certificates=false")
+	_, err := tenant.Backup(ctx, "reported")
 	require.NoError(t, err)
-	told, err := tenant.AwaitBackup(ctx, "told", time.Minute)
+	failed, err := tenant.AwaitBackup(ctx, "reported", time.Minute)
 	require.ErrorContains(t, err, backupsv1alpha1.ReasonServerCertificateInvalid+": ")
-	require.Contains(t, told.Status.Message, tenant.SnapshotHost())
+	require.Contains(t, failed.Status.Message, tenant.SnapshotHost())
 	require.False(t, named())
-	telling.Stop(10 * time.Second)
+	reportOnly.Stop(10 * time.Second)
 
 	stage.Controller(t, platform)
 	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
 		p.HoldSecrets = func(namespace, _ string) bool { return namespace == tenant.Namespace }
 	})
 	t.Cleanup(platform.Operator.Faults.Clear)
-	_, err = tenant.Backup(ctx, "mended")
+	_, err = tenant.Backup(ctx, "repaired")
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		job, err := tenant.BackupJob(ctx, "mended")
+		job, err := tenant.BackupJob(ctx, "repaired")
 		require.NoError(t, err)
 		ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
-		return ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForCertificate && strings.Contains(ready.Message, "still serves its former certificate")
+		return ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForCertificate &&
+			strings.Contains(ready.Message, "still serves its previous certificate")
 	}, time.Minute, 100*time.Millisecond)
 	platform.Operator.Faults.Clear()
-	_, err = tenant.AwaitBackup(ctx, "mended", time.Minute)
+	_, err = tenant.AwaitBackup(ctx, "repaired", time.Minute)
 	require.NoError(t, err)
 
 	require.NoError(t, tenant.DropSnapshotHost(ctx))
-	_, err = tenant.Restore(ctx, "r1", "mended", nil)
+	_, err = tenant.Restore(ctx, "r1", "repaired", nil)
 	require.NoError(t, err)
 	restored, err := tenant.AwaitRestore(ctx, "r1", 2*time.Minute)
 	require.NoError(t, err)

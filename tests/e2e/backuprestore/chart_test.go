@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"bytes"
@@ -19,26 +19,27 @@ import (
 
 var chartSecrets = []string{"etcd-ca-tls", "etcd-peer-ca-tls", "etcd-server-tls", "etcd-peer-tls", "etcd-client-tls"}
 
-// C10: whatever an uninstall leaves of the certificates, a client made from the DataStore logs in after the next install, and each install is a new etcd.
-func TestC10ClientsLogInAfterEachInstall(t *testing.T) {
+// Whichever certificates an uninstall leaves behind, a client configured from the DataStore can log in after the next install, and every
+// install starts an empty etcd.
+func TestClientsLogInAfterEachInstall(t *testing.T) {
 	tenant := &harness.Tenant{Platform: platform, Namespace: "reinstall"}
 	require.NoError(t, platform.Env.Namespace(t.Context(), tenant.Namespace))
 	chart := filepath.Join(platform.Root, "charts", "etcd")
 	var first []byte
 	for _, round := range []struct {
-		name        string
-		forget      bool // delete the Secrets of the former install
-		precreate   bool
-		sameAsFirst bool // the authority is still that of the first install
+		name          string
+		deleteSecrets bool // delete the Secrets of the previous install
+		precreate     bool
+		sameAsFirst   bool // the CA is still that of the first install
 	}{
 		{name: "first install", sameAsFirst: true},
 		{name: "Secrets left behind", sameAsFirst: true},
-		{name: "Secrets left behind, pre-created ones asked for", precreate: true, sameAsFirst: true},
-		{name: "Secrets deleted", forget: true},
-		{name: "Secrets deleted and pre-created", forget: true, precreate: true},
+		{name: "Secrets left behind, precreateSecrets set", precreate: true, sameAsFirst: true},
+		{name: "Secrets deleted", deleteSecrets: true},
+		{name: "Secrets deleted and pre-created", deleteSecrets: true, precreate: true},
 	} {
-		if round.forget {
-			forgetSecrets(t, tenant.Namespace)
+		if round.deleteSecrets {
+			deleteChartSecrets(t, tenant.Namespace)
 		}
 		_, err := platform.Helm.Install(t.Context(), tenant.Namespace, harness.ReleaseName, chart, map[string]any{
 			"replicas":     1,
@@ -51,24 +52,24 @@ func TestC10ClientsLogInAfterEachInstall(t *testing.T) {
 		logIn(t, tenant.Namespace, round.name)
 		require.NoError(t, platform.Helm.Uninstall(tenant.Namespace, harness.ReleaseName), round.name)
 		awaitEmpty(t, tenant.Namespace)
-		// Read only now, as cert-manager on a busy machine may issue a new certificate a second time.
-		authority := &corev1.Secret{}
-		require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "etcd-ca-tls"}, authority))
+		// Read the CA only now, because cert-manager may issue a new certificate twice on a busy machine.
+		ca := &corev1.Secret{}
+		require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "etcd-ca-tls"}, ca))
 		if first == nil {
-			first = authority.Data["tls.crt"]
+			first = ca.Data["tls.crt"]
 		}
-		require.Equal(t, round.sameAsFirst, bytes.Equal(first, authority.Data["tls.crt"]), round.name)
+		require.Equal(t, round.sameAsFirst, bytes.Equal(first, ca.Data["tls.crt"]), round.name)
 	}
 }
 
-func forgetSecrets(t *testing.T, namespace string) {
+func deleteChartSecrets(t *testing.T, namespace string) {
 	t.Helper()
 	for _, name := range chartSecrets {
 		require.NoError(t, platform.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}))
 	}
 }
 
-// logIn reads and writes as a tenant of Kamaji would, and finds nothing of an earlier install.
+// logIn reads and writes like a Kamaji tenant, and checks that no data of an earlier install remains.
 func logIn(t *testing.T, namespace, round string) {
 	t.Helper()
 	c, err := kamaji.ClientFromDataStore(t.Context(), platform.Client, namespace, func(string) string { return platform.Front.Addr() })
@@ -81,11 +82,12 @@ func logIn(t *testing.T, namespace, round string) {
 	require.NoError(t, err, round)
 }
 
-// awaitEmpty waits until the operator and the garbage collector have cleared an uninstalled cluster; the Secrets of its certificates stay.
+// awaitEmpty waits until an uninstalled cluster has been cleaned up, and checks that its certificate Secrets remain.
 func awaitEmpty(t *testing.T, namespace string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		for _, list := range []client.ObjectList{&etcdv1alpha2.EtcdClusterList{}, &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}} {
+		for _, list := range []client.ObjectList{&etcdv1alpha2.EtcdClusterList{}, &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{},
+			&corev1.PersistentVolumeClaimList{}} {
 			if err := platform.Client.List(t.Context(), list, client.InNamespace(namespace), client.Limit(1)); err != nil || meta.LenList(list) > 0 {
 				return false
 			}

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"slices"
@@ -17,9 +17,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Where the restored cluster fails and the way back fails too, Flux stays suspended and can bring up nothing empty. What is left has no quorum, and so no
-// safety copy; a new RestoreJob of the former one's safety copy brings the live data back from there, and Flux with it.
-func TestRestoreAndWayBackFailAndANewRestoreMendsIt(t *testing.T) {
+// If both the restore and the rollback fail, Flux stays suspended and cannot create an empty cluster. What remains has no quorum, so no
+// safety snapshot can be taken. A new RestoreJob from the first job's safety snapshot recovers the live data and resumes Flux.
+func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant, _ := backedUp(t, "disaster")
@@ -27,8 +27,8 @@ func TestRestoreAndWayBackFailAndANewRestoreMendsIt(t *testing.T) {
 	require.NoError(t, harness.Write(ctx, c, "/later", "live", 10))
 	live, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
-	ours := func(namespace, _ string) bool { return namespace == tenant.Namespace }
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed, p.GiveUp = ours, ours })
+	inTenant := func(namespace, _ string) bool { return namespace == tenant.Namespace }
+	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed, p.GiveUp = inTenant, inTenant })
 	t.Cleanup(platform.Operator.Faults.Clear)
 
 	_, err = tenant.Restore(ctx, "r1", "b1", nil)
@@ -38,16 +38,18 @@ func TestRestoreAndWayBackFailAndANewRestoreMendsIt(t *testing.T) {
 	stalled := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionStalled)
 	require.NotNil(t, stalled, "%+v", job.Status)
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, stalled.Reason, stalled.Message)
-	require.Contains(t, stalled.Message, `Backup "r1"`, "what remains to do")
+	require.Contains(t, stalled.Message, `Backup "r1"`, "the message names the remedy")
 	hr := &fluxv2.HelmRelease{}
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.True(t, hr.Spec.Suspend)
 	cluster, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
-	require.NotNil(t, cluster.Spec.Bootstrap, "nothing empty has come up")
+	require.NotNil(t, cluster.Spec.Bootstrap, "no empty cluster was created")
 	require.NoError(t, platform.Client.Delete(ctx, cluster))
-	require.Eventually(t, func() bool { return fenced(platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName)) }, time.Minute, 200*time.Millisecond,
-		"an upgrade is refused for as long as there is no cluster")
+	require.Eventually(t, func() bool {
+		return fenced(platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName))
+	}, time.Minute, 200*time.Millisecond,
+		"an upgrade is refused while no cluster exists")
 
 	platform.Operator.Faults.Clear()
 	_, err = tenant.Restore(ctx, "r2", "r1", nil)
@@ -58,12 +60,12 @@ func TestRestoreAndWayBackFailAndANewRestoreMendsIt(t *testing.T) {
 	require.NoError(t, err)
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
-	require.Empty(t, live.Diff(got), "what was live before the first restore")
+	require.Empty(t, live.Diff(got), "the data from before the first restore is back")
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.False(t, hr.Spec.Suspend)
 }
 
-// A cluster whose members are dead is restored without a safety copy, which the RestoreJob says.
+// A cluster whose members are down is restored without a safety snapshot, and the RestoreJob reports that.
 func TestRestoreOfAClusterWithoutQuorum(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
@@ -74,7 +76,7 @@ func TestRestoreOfAClusterWithoutQuorum(t *testing.T) {
 	require.NoError(t, err)
 	stage.Backup(t, tenant, "b1")
 	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 10))
-	kill(t, tenant)
+	killMembers(t, tenant)
 
 	_, err = tenant.Restore(ctx, "r1", "b1", nil)
 	require.NoError(t, err)
@@ -87,8 +89,8 @@ func TestRestoreOfAClusterWithoutQuorum(t *testing.T) {
 	require.Empty(t, want.Diff(got))
 }
 
-// kill ends the cluster's members for good; those of a later cluster have other names.
-func kill(t *testing.T, tenant *harness.Tenant) {
+// killMembers stops the cluster's members permanently. The members of a later cluster have other names and are not affected.
+func killMembers(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	members := &etcdv1alpha2.EtcdMemberList{}
 	require.NoError(t, platform.Client.List(t.Context(), members, client.InNamespace(tenant.Namespace)))

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"context"
@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// report is what others read of report.json.
+// report is the part of report.json that these tests read.
 type report struct {
 	RevisionDistance *int64
 	Snapshot         struct{ Keys int64 }
@@ -40,7 +40,7 @@ type report struct {
 	Consumers     struct{ Restarted int }
 }
 
-// controlPlane makes a TenantControlPlane, in a namespace of its own, and waits for its Pods.
+// controlPlane creates a TenantControlPlane in its own namespace and waits for its Pods.
 func controlPlane(t *testing.T, namespace, name, dataStore string) []types.UID {
 	t.Helper()
 	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
@@ -51,10 +51,13 @@ func controlPlane(t *testing.T, namespace, name, dataStore string) []types.UID {
 	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", &replicas
 	require.NoError(t, platform.Client.Create(t.Context(), tcp))
 	t.Cleanup(func() {
-		require.NoError(t, platform.Client.Delete(context.Background(), tcp), "its DataStore could not go before it")
+		require.NoError(t, platform.Client.Delete(context.Background(), tcp), "the control plane must be deleted before its DataStore")
 	})
 	var uids []types.UID
-	require.Eventually(t, func() bool { uids = readyPods(t, namespace); return len(uids) == 2 }, time.Minute, 100*time.Millisecond, platform.Kamaji.TenantError(namespace, name))
+	require.Eventually(t, func() bool {
+		uids = readyPods(t, namespace)
+		return len(uids) == 2
+	}, time.Minute, 100*time.Millisecond, platform.Kamaji.TenantError(namespace, name))
 	return uids
 }
 
@@ -80,19 +83,21 @@ func reportOf(t *testing.T, tenant *harness.Tenant, job string) (report, string)
 	return r, cm.Data["report.txt"]
 }
 
-// raiseNoSpace raises the alarm that a full etcd raises itself.
+// raiseNoSpace raises the NOSPACE alarm, as a full etcd does.
 func raiseNoSpace(ctx context.Context, c *clientv3.Client) error {
 	s, err := c.Status(ctx, c.Endpoints()[0])
 	if err != nil {
 		return err
 	}
-	_, err = pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: s.Header.MemberId, Alarm: pb.AlarmType_NOSPACE})
+	_, err = pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{
+		Action: pb.AlarmRequest_ACTIVATE, MemberID: s.Header.MemberId, Alarm: pb.AlarmType_NOSPACE,
+	})
 	return err
 }
 
-// A dry run tells exactly what a restore changes, and changes nothing. The restore then does that, lifts the alarm that the snapshot brings along, and restarts
-// the control planes' API servers, wherever they are.
-func TestDryRunThenRestoreWithConsumers(t *testing.T) {
+// A dry run reports exactly what a restore would change, and changes nothing. The restore then makes those changes, disarms the alarm
+// contained in the snapshot, and restarts the tenant API servers in all namespaces.
+func TestDryRunThenRestoreWithControlPlanes(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "look-first", time.Hour, harness.Quick(1))
@@ -104,9 +109,9 @@ func TestDryRunThenRestoreWithConsumers(t *testing.T) {
 	require.NoError(t, err)
 	stage.Backup(t, tenant, "b1")
 	a := artifactsOf(t, tenant)
-	// A full etcd is no longer called ready after a while, and then no backup gets through to it. So this one is taken over a connection that is there already.
+	// A full etcd soon becomes unready, and backups then cannot reach it. So take this snapshot over the existing connection.
 	require.NoError(t, raiseNoSpace(ctx, c))
-	a.hold(snapshotOf(t, c))
+	a.replaceSnapshot(snapshotOf(t, c))
 	_, err = c.AlarmDisarm(ctx, &clientv3.AlarmMember{})
 	require.NoError(t, err)
 
@@ -124,7 +129,8 @@ func TestDryRunThenRestoreWithConsumers(t *testing.T) {
 	job, err := tenant.AwaitRestore(ctx, "what-if", time.Minute)
 	require.NoError(t, err)
 	require.Equal(t, backupsv1alpha1.ReasonDryRun, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady).Reason)
-	require.Eventually(t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before, a.state())
+	require.Eventually(t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before,
+		a.state())
 	after, err := platform.S3.List(ctx, "")
 	require.NoError(t, err)
 	require.Equal(t, stored, after, "no object is added")
@@ -151,12 +157,13 @@ func TestDryRunThenRestoreWithConsumers(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, raised.Alarms)
 	_, err = c.Put(ctx, "/look_first_old_kube/pods/default/more", "x")
-	require.NoError(t, err, "it can be written to")
+	require.NoError(t, err, "etcd accepts writes")
 	reported := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReported)
 	require.Equal(t, backupsv1alpha1.ReasonControlPlanesLost, reported.Reason)
 	gone := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted)
 	require.False(t, gone.LastTransitionTime.Before(&reported.LastTransitionTime), "lost control planes are named before the deletion")
-	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted), "%+v", job.Status.Conditions)
+	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted), "%+v",
+		job.Status.Conditions)
 	for namespace, old := range map[string][]types.UID{"look-first-old": oldPods, "look-first-young": youngPods} {
 		now := readyPods(t, namespace)
 		require.Len(t, now, 2)
@@ -167,18 +174,20 @@ func TestDryRunThenRestoreWithConsumers(t *testing.T) {
 	r, text = reportOf(t, tenant, "r1")
 	t.Log("\n" + text)
 	require.Equal(t, 4, r.Consumers.Restarted)
-	requireKeptWhileUsed(t, tenant)
+	requireDeletionProtected(t, tenant)
 }
 
-// requireKeptWhileUsed sees that nobody but a restore deletes an etcd with control planes on it by accident.
-func requireKeptWhileUsed(t *testing.T, tenant *harness.Tenant) {
+// requireDeletionProtected checks that an etcd with control planes is protected from accidental deletion, but not from a restore.
+func requireDeletionProtected(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
 	err = platform.Client.Delete(t.Context(), cluster, client.DryRunAll)
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, `DataStore "look-first" keeps the data of 2 control planes in this etcd, the first is look-first-old/kube`)
-	require.NoError(t, asStockDriver(t).Delete(t.Context(), cluster, client.DryRunAll), "Cozystack's own driver restores in the same way")
-	require.NoError(t, platform.Client.Patch(t.Context(), cluster, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))))
+	require.NoError(t, asBuiltInDriver(t).Delete(t.Context(), cluster, client.DryRunAll),
+		"Cozystack's built-in driver also deletes the cluster to restore it")
+	require.NoError(t, platform.Client.Patch(t.Context(), cluster,
+		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))))
 	require.NoError(t, platform.Client.Delete(t.Context(), cluster, client.DryRunAll))
 }

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"context"
@@ -26,16 +26,16 @@ import (
 )
 
 const (
-	fencePolicy = "etcd-restore-fence.cozy-etcd.io"
-	lockLease   = "etcd-lock.cozy-etcd.io"
-	holdGone    = "tests.cozy-etcd.io/hold"
+	fencePolicy   = "etcd-restore-fence.cozy-etcd.io"
+	lockLease     = "etcd-lock.cozy-etcd.io"
+	testFinalizer = "tests.cozy-etcd.io/hold"
 )
 
 func fenced(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+fencePolicy+"'")
 }
 
-// backedUp is a tenant of one member with a backup b1, and the cluster as the chart makes it.
+// backedUp returns a single-member tenant with Backup b1, and its cluster as created by the chart.
 func backedUp(t *testing.T, namespace string) (*harness.Tenant, *etcdv1alpha2.EtcdCluster) {
 	t.Helper()
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
@@ -45,62 +45,65 @@ func backedUp(t *testing.T, namespace string) (*harness.Tenant, *etcdv1alpha2.Et
 	return tenant, old
 }
 
-// intruders try to bring up an empty cluster in the three ways there are, and keep count.
-type intruders struct {
+// creators tries to create an empty cluster in all three possible ways, and counts the outcomes.
+type creators struct {
 	tenant *harness.Tenant
 	empty  *etcdv1alpha2.EtcdCluster
 
 	mu                                sync.Mutex
-	created                           int // empty clusters that came to be
-	whileGone, fluxWhileGone, rewrite int // refusals while no cluster was there, and edits that took the suspension off
-	strange                           []string
+	created                           int // empty clusters that were created
+	whileGone, fluxWhileGone, rewrite int // refusals while no cluster existed, and edits that removed the suspension
+	unexpected                        []string
 }
 
-func (i *intruders) note(to *int) { i.mu.Lock(); *to++; i.mu.Unlock() }
+func (i *creators) count(to *int) { i.mu.Lock(); *to++; i.mu.Unlock() }
 
-// refused tells that both a person and Flux were refused while no cluster was there.
-func (i *intruders) refused() bool {
+// refused reports whether both a user and Flux were refused while no cluster existed.
+func (i *creators) refused() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.whileGone > 0 && i.fluxWhileGone > 0
 }
 
-// person creates an empty cluster over and over, for real.
-func (i *intruders) person(ctx context.Context) {
+// createRepeatedly keeps trying to create an empty cluster as a user, without dry run.
+func (i *creators) createRepeatedly(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, missing := i.tenant.Cluster(ctx)
 		err := i.tenant.Client.Create(ctx, i.empty.DeepCopy())
 		switch {
 		case err == nil:
-			i.note(&i.created)
+			i.count(&i.created)
 		case fenced(err) && apierrors.IsForbidden(err):
 			if apierrors.IsNotFound(missing) {
-				i.note(&i.whileGone)
+				i.count(&i.whileGone)
 			}
 		case !apierrors.IsAlreadyExists(err) && ctx.Err() == nil:
 			i.mu.Lock()
-			i.strange = append(i.strange, err.Error())
+			i.unexpected = append(i.unexpected, err.Error())
 			i.mu.Unlock()
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
-// edit rewrites the HelmRelease as Cozystack does on a tenant's edit: suspension, mark and finalizer vanish, and Flux begins an upgrade. Another upgrade is forced.
-func (i *intruders) edit(ctx context.Context) {
-	err := helmcontroller.EditApplication(ctx, i.tenant.Client, i.tenant.Namespace, harness.ReleaseName, helmcontroller.AppEdit{}, func(map[string]any) {})
+// edit rewrites the HelmRelease as Cozystack does when a tenant edits the application: the suspension, annotation and finalizer are lost,
+// and Flux starts an upgrade. It then forces another upgrade.
+func (i *creators) edit(ctx context.Context) {
+	err := helmcontroller.EditApplication(ctx, i.tenant.Client, i.tenant.Namespace, harness.ReleaseName, helmcontroller.AppEdit{},
+		func(map[string]any) {})
 	if err == nil {
-		i.note(&i.rewrite)
+		i.count(&i.rewrite)
 	}
 	_, missing := i.tenant.Cluster(ctx)
 	if err := platform.Flux.ForceReconcile(ctx, i.tenant.Namespace, harness.ReleaseName); fenced(err) && apierrors.IsNotFound(missing) {
-		i.note(&i.fluxWhileGone)
+		i.count(&i.fluxWhileGone)
 	}
 }
 
-// While a restore runs, a Flux that upgrades although it is suspended, a tenant's edit that takes the suspension off, and a person try to create the
-// EtcdCluster. Each is refused at every step, and the restore ends as it should. A volume claim that does not go keeps the cluster away for a while.
-func TestC26NobodyBringsUpAnEmptyClusterDuringARestore(t *testing.T) {
+// During a restore, three actors try to create the EtcdCluster: Flux upgrading despite the suspension, a tenant's edit that removes the
+// suspension, and a user. All are refused at every step, and the restore succeeds. A finalizer on a volume claim prolongs the time without
+// a cluster.
+func TestNoEmptyClusterIsCreatedDuringARestore(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant, old := backedUp(t, "fenced")
@@ -110,15 +113,15 @@ func TestC26NobodyBringsUpAnEmptyClusterDuringARestore(t *testing.T) {
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.NoError(t, harness.Write(ctx, c, "/later", "bad", 5))
-	claim := holdAClaim(t, tenant)
+	claim := blockClaimDeletion(t, tenant)
 
 	empty := &etcdv1alpha2.EtcdCluster{Spec: *old.Spec.DeepCopy()}
 	empty.Namespace, empty.Name, empty.Labels, empty.Annotations = old.Namespace, old.Name, old.Labels, old.Annotations
-	in := &intruders{tenant: tenant, empty: empty}
-	hammering, stop := context.WithCancel(ctx)
-	var person sync.WaitGroup
-	person.Go(func() { in.person(hammering) })
-	defer person.Wait()
+	in := &creators{tenant: tenant, empty: empty}
+	creating, stop := context.WithCancel(ctx)
+	var user sync.WaitGroup
+	user.Go(func() { in.createRepeatedly(creating) })
+	defer user.Wait()
 	defer stop()
 
 	_, err = tenant.Restore(ctx, "r1", "b1", nil)
@@ -128,8 +131,8 @@ func TestC26NobodyBringsUpAnEmptyClusterDuringARestore(t *testing.T) {
 	for range 5 {
 		in.edit(ctx)
 	}
-	require.Eventually(t, in.refused, time.Minute, 20*time.Millisecond, "each has tried while no cluster was there")
-	release(t, claim)
+	require.Eventually(t, in.refused, time.Minute, 20*time.Millisecond, "both were refused while no cluster existed")
+	unblockClaimDeletion(t, claim)
 	require.Eventually(t, func() bool {
 		in.edit(ctx)
 		now, err := tenant.Cluster(ctx)
@@ -138,11 +141,12 @@ func TestC26NobodyBringsUpAnEmptyClusterDuringARestore(t *testing.T) {
 	_, err = tenant.AwaitRestore(ctx, "r1", 2*time.Minute)
 	require.NoError(t, err)
 	stop()
-	person.Wait()
+	user.Wait()
 
-	t.Logf("refused while no cluster was there: %d creations, %d upgrades; %d rewrites of the HelmRelease", in.whileGone, in.fluxWhileGone, in.rewrite)
-	require.Zero(t, in.created, "nobody has brought up an empty cluster")
-	require.Empty(t, in.strange, "all other refusals are the fence's, or that the cluster is there")
+	t.Logf("refused while no cluster existed: %d creations, %d upgrades; %d rewrites of the HelmRelease", in.whileGone, in.fluxWhileGone,
+		in.rewrite)
+	require.Zero(t, in.created, "no empty cluster was created")
+	require.Empty(t, in.unexpected, "every error is a denial by the fence or AlreadyExists")
 	require.Positive(t, in.whileGone)
 	require.Positive(t, in.fluxWhileGone)
 	require.Positive(t, in.rewrite)
@@ -157,25 +161,27 @@ func TestC26NobodyBringsUpAnEmptyClusterDuringARestore(t *testing.T) {
 		hr := &fluxv2.HelmRelease{}
 		require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 		return !hr.Spec.Suspend && meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady) && len(hr.Finalizers) == 1
-	}, time.Minute, 100*time.Millisecond, "Flux is at work again")
+	}, time.Minute, 100*time.Millisecond, "Flux is resumed")
 }
 
-// holdAClaim keeps one of the cluster's claims from going away with it.
-func holdAClaim(t *testing.T, tenant *harness.Tenant) *corev1.PersistentVolumeClaim {
+// blockClaimDeletion adds a finalizer to one of the cluster's claims, so that it outlives the cluster.
+func blockClaimDeletion(t *testing.T, tenant *harness.Tenant) *corev1.PersistentVolumeClaim {
 	t.Helper()
 	claims := &corev1.PersistentVolumeClaimList{}
-	require.NoError(t, platform.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: harness.ReleaseName}))
+	require.NoError(t, platform.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: harness.ReleaseName}))
 	require.NotEmpty(t, claims.Items)
 	claim := &claims.Items[0]
 	before := claim.DeepCopy()
-	claim.Finalizers = append(claim.Finalizers, holdGone)
+	claim.Finalizers = append(claim.Finalizers, testFinalizer)
 	require.NoError(t, platform.Client.Patch(t.Context(), claim, client.MergeFrom(before)))
 	return claim
 }
 
-func release(t *testing.T, claim *corev1.PersistentVolumeClaim) {
+func unblockClaimDeletion(t *testing.T, claim *corev1.PersistentVolumeClaim) {
 	t.Helper()
-	require.NoError(t, platform.Client.Patch(t.Context(), claim, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
+	require.NoError(t,
+		platform.Client.Patch(t.Context(), claim, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
 }
 
 func awaitCondition(t *testing.T, tenant *harness.Tenant, job, kind, reason string) {
@@ -192,24 +198,24 @@ func awaitCondition(t *testing.T, tenant *harness.Tenant, job, kind, reason stri
 	require.True(t, reached(), "%+v", j.Status)
 }
 
-func requireFence(t *testing.T, tenant *harness.Tenant, stands bool) {
+func requireFence(t *testing.T, tenant *harness.Tenant, want bool) {
 	t.Helper()
 	lease := &coordinationv1.Lease{}
 	require.NoError(t, platform.Client.Get(t.Context(), key(tenant.Namespace, lockLease), lease))
-	require.Equal(t, stands, lease.Labels["cozy-etcd.io/fence"] == "on", "%+v", lease)
+	require.Equal(t, want, lease.Labels["cozy-etcd.io/fence"] == "on", "%+v", lease)
 }
 
 func key(namespace, name string) types.NamespacedName {
 	return types.NamespacedName{Namespace: namespace, Name: name}
 }
 
-// Without a policy that denies nothing is deleted; the restore says what is missing, and goes on once it is there.
+// If the fence policy does not deny, nothing is deleted. The restore reports what is missing and continues once it is fixed.
 func TestARestoreWaitsForAMissingFence(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant, old := backedUp(t, "unfenced")
-	act(t, admissionv1.Audit)
-	again := sync.OnceFunc(func() { act(t, admissionv1.Deny) })
+	setFenceAction(t, admissionv1.Audit)
+	again := sync.OnceFunc(func() { setFenceAction(t, admissionv1.Deny) })
 	defer again()
 	awaitNoFence(t, old)
 
@@ -224,8 +230,8 @@ func TestARestoreWaitsForAMissingFence(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// act says what the fence does about an empty cluster.
-func act(t *testing.T, action admissionv1.ValidationAction) {
+// setFenceAction sets the validation action of the fence's policy binding.
+func setFenceAction(t *testing.T, action admissionv1.ValidationAction) {
 	t.Helper()
 	ctx := context.WithoutCancel(t.Context())
 	binding := &admissionv1.ValidatingAdmissionPolicyBinding{}
@@ -234,7 +240,7 @@ func act(t *testing.T, action admissionv1.ValidationAction) {
 	require.NoError(t, platform.Client.Update(ctx, binding))
 }
 
-// awaitNoFence waits until the API server has taken note, by a fence in a namespace of its own.
+// awaitNoFence waits until the API server no longer enforces the fence, which it probes in a separate namespace.
 func awaitNoFence(t *testing.T, like *etcdv1alpha2.EtcdCluster) {
 	t.Helper()
 	require.NoError(t, platform.Env.Namespace(t.Context(), "no-fence"))
@@ -246,7 +252,7 @@ func awaitNoFence(t *testing.T, like *etcdv1alpha2.EtcdCluster) {
 	}, time.Minute, 50*time.Millisecond)
 }
 
-// fenceLease is a lock that nobody holds, with the fence that a failed restore left. The release is given as name/UID.
+// fenceLease returns a free lock with the fence that a failed restore left. The release is given as name/UID.
 func fenceLease(namespace, release string) *coordinationv1.Lease {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
 		Namespace: namespace, Name: lockLease, Labels: map[string]string{"cozy-etcd.io/lock": "application", "cozy-etcd.io/fence": "on"},
@@ -257,8 +263,8 @@ func fenceLease(namespace, release string) *coordinationv1.Lease {
 	}}
 }
 
-// A fence that a failed restore left keeps Flux from making an empty cluster, but not the next install after an uninstall.
-func TestC60AFreshInstallPassesTheFenceOfAnUninstalledRelease(t *testing.T) {
+// A fence left by a failed restore stops Flux from creating an empty cluster, but does not block a new install after an uninstall.
+func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "fence-left", time.Hour, harness.Quick(1))
@@ -274,7 +280,9 @@ func TestC60AFreshInstallPassesTheFenceOfAnUninstalledRelease(t *testing.T) {
 	requireFence(t, tenant, true)
 
 	require.NoError(t, platform.Client.Delete(ctx, hr))
-	require.Eventually(t, func() bool { return eventReason(t, tenant.Namespace, backupsv1alpha1.ReasonFenceLifted) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return hasEvent(t, tenant.Namespace, backupsv1alpha1.ReasonFenceLifted)
+	}, time.Minute, 50*time.Millisecond)
 	requireFence(t, tenant, false)
 	awaitEmpty(t, tenant.Namespace)
 	next := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: hr.Namespace, Name: hr.Name}, Spec: hr.Spec}

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"io"
@@ -16,22 +16,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// Where nothing keeps Cozystack's own driver from etcds, ours must not touch a job, and must say why; when the Lease is deleted it starts by itself.
-func TestStaysOffWhileCozystacksDriverIsAlive(t *testing.T) {
+// If no policy keeps Cozystack's built-in driver away from etcd jobs, the controller must not touch any job and must report why. It starts
+// automatically once the driver's Lease is deleted.
+func TestControllerWaitsWhileTheBuiltInDriverRuns(t *testing.T) {
 	ctx := t.Context()
-	withoutFence(t)
-	const itsOwn = "cozy-backup-controller"
+	removeTakeoverPolicies(t)
+	const driverNamespace = "cozy-backup-controller"
 	require.NoError(t, platform.Env.Namespace(ctx, "guarded"))
-	require.NoError(t, platform.Env.Namespace(ctx, itsOwn))
+	require.NoError(t, platform.Env.Namespace(ctx, driverNamespace))
 	lease := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: itsOwn, Name: "strategy.backups.cozystack.io"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: driverNamespace, Name: "strategy.backups.cozystack.io"},
 		Spec: coordinationv1.LeaseSpec{
 			HolderIdentity: ptr.To("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](15), RenewTime: ptr.To(metav1.NowMicro()),
 		},
 	}
-	tenants := lease.DeepCopy()
-	tenants.Namespace = "guarded"
-	for _, l := range []*coordinationv1.Lease{lease, tenants} {
+	tenantLease := lease.DeepCopy()
+	tenantLease.Namespace = "guarded"
+	for _, l := range []*coordinationv1.Lease{lease, tenantLease} {
 		require.NoError(t, platform.Client.Create(ctx, l))
 		defer func() { _ = platform.Client.Delete(ctx, l) }()
 	}
@@ -42,22 +43,22 @@ func TestStaysOffWhileCozystacksDriverIsAlive(t *testing.T) {
 	tenant := &harness.Tenant{Platform: platform, Namespace: "guarded"}
 	_, err = tenant.Backup(ctx, "held-back")
 	require.NoError(t, err)
-	require.Equal(t, http.StatusInternalServerError, answer(t, c.Health+"/readyz"))
-	require.Eventually(t, func() bool { return eventReason(t, itsOwn, "StockDriverAlive") }, time.Minute, 50*time.Millisecond)
+	require.Equal(t, http.StatusInternalServerError, statusCode(t, c.Health+"/readyz"))
+	require.Eventually(t, func() bool { return hasEvent(t, driverNamespace, "StockDriverAlive") }, time.Minute, 50*time.Millisecond)
 	job, err := tenant.BackupJob(ctx, "held-back")
 	require.NoError(t, err)
-	require.Empty(t, job.Status.Phase, "the job is not ours to touch while the other driver lives")
-	require.NoError(t, platform.Client.Delete(ctx, lease)) // the tenant's stays
+	require.Empty(t, job.Status.Phase, "the job is not touched while the built-in driver runs")
+	require.NoError(t, platform.Client.Delete(ctx, lease)) // the tenant's Lease remains
 
-	require.Eventually(t, func() bool { return answer(t, c.Health+"/readyz") == http.StatusOK }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return statusCode(t, c.Health+"/readyz") == http.StatusOK }, time.Minute, 100*time.Millisecond)
 	require.Eventually(t, func() bool {
 		job, err := tenant.BackupJob(ctx, "held-back")
 		return err == nil && job.Status.Phase != ""
 	}, time.Minute, 100*time.Millisecond)
-	require.Contains(t, c.LogTail(1<<16), itsOwn+"/backupstrategy-controller-0", "the log names the holder")
+	require.Contains(t, c.LogTail(1<<16), driverNamespace+"/backupstrategy-controller-0", "the log names the holder")
 }
 
-func answer(t *testing.T, url string) int {
+func statusCode(t *testing.T, url string) int {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	require.NoError(t, err)
@@ -68,7 +69,7 @@ func answer(t *testing.T, url string) int {
 	return resp.StatusCode
 }
 
-func eventReason(t *testing.T, namespace, reason string) bool {
+func hasEvent(t *testing.T, namespace, reason string) bool {
 	t.Helper()
 	var list eventsv1.EventList
 	require.NoError(t, platform.Client.List(t.Context(), &list, client.InNamespace(namespace)))

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"context"
@@ -26,17 +26,17 @@ import (
 )
 
 const (
-	// converges is how long an informer may take to see the restored set, of which most is the API server's own pause before it dials etcd again: the longer etcd
-	// was away, the longer that is.
-	converges = 2 * time.Minute
-	// staysStale is how long the controls wait before they call it stale: 4 to 9 s is what those that see it were observed to take on a busy machine.
-	staysStale = 15 * time.Second
-	// hangs is how long the controls wait for a watch at an old revision to be refused, which else happens at once.
-	hangs  = 2 * time.Second
-	proven = "proof=informer"
+	// convergeTimeout is how long an informer may take to see the restored set. Most of it is the API server's backoff before it reconnects
+	// to etcd, which grows with the downtime.
+	convergeTimeout = 2 * time.Minute
+	// staleTimeout is how long the control cases wait before they consider an informer stale. Convergence takes 4 to 9 s on a busy machine.
+	staleTimeout = 15 * time.Second
+	// hangTimeout is how long the control cases wait for a watch at an old revision to be refused, which is normally immediate.
+	hangTimeout  = 2 * time.Second
+	testSelector = "test=informer"
 )
 
-// tenantAPI is a tenant's API server with objects in it, and an informer that outlives all restores that are done right.
+// tenantAPI is a tenant API server with test objects, and an informer that keeps running across correct restores.
 type tenantAPI struct {
 	t      *testing.T
 	tenant *harness.Tenant
@@ -47,8 +47,8 @@ type tenantAPI struct {
 	want   map[string]string // what the backup has
 }
 
-// The proof with a real API server: what its clients see after a restore is what was restored. What a snapshot holds is 200 objects; by the time of the
-// restore 200 more were made and 50 deleted, and the informer has seen that.
+// After a restore, clients of a real API server see exactly the restored objects. The snapshot has 200 objects. Before each restore, 200
+// more are created and 50 are deleted, and the informer has observed that.
 func TestInformersEndWithExactlyTheRestoredSet(t *testing.T) {
 	stage.Controller(t, platform)
 	a := startTenantAPI(t, "informers")
@@ -65,29 +65,30 @@ func TestInformersEndWithExactlyTheRestoredSet(t *testing.T) {
 		require.NoError(t, a.server.RestartAPIServer(t.Context()))
 		a.requireRestored(t, old)
 	})
-	// The controls restore by hand, as the product refuses a copy that is not as it should be. The first shows that by hand is as good, given the right copy.
-	t.Run("by hand", func(t *testing.T) {
+	// The control cases restore manually, because the controller refuses an incorrectly staged snapshot. This case shows that a manual
+	// restore is equivalent, given a correct snapshot.
+	t.Run("manual restore", func(t *testing.T) {
 		old := a.diverge(t)
-		a.restoreByHand(t, bumpedAndCompacted(t, backup))
+		a.restoreManually(t, bumpedAndCompacted(t, backup))
 		a.requireRestored(t, old)
 	})
 	for _, control := range []struct {
 		name string
 		copy func(*testing.T, []byte) []byte
 	}{
-		{"control: without the compaction mark", bumpedOnly},
+		{"control: without the compaction marker", bumpedOnly},
 		{"control: without the bump", func(_ *testing.T, b []byte) []byte { return b }},
 	} {
 		t.Run(control.name, func(t *testing.T) {
 			old := a.diverge(t)
-			a.restoreByHand(t, control.copy(t, backup))
-			stale, refused := a.difference(t, staysStale), refusedWithin(t, hangs, a.maps, old)
-			require.NotEmpty(t, stale, "the informer must miss the restore, else the proof proves nothing")
-			require.False(t, refused, "a watch at revision %s must hang, else the proof proves nothing", old)
+			a.restoreManually(t, control.copy(t, backup))
+			stale, refused := a.difference(t, staleTimeout), refusedWithin(t, hangTimeout, a.maps, old)
+			require.NotEmpty(t, stale, "the informer must miss the restore, or the test shows nothing")
+			require.False(t, refused, "a watch at revision %s must hang, or the test shows nothing", old)
 			t.Logf("as expected, the informer is stale: %s", stale)
-			// Nothing heals that informer: bookmarks have told it newer revisions, or it waits for one that is far off.
+			// This informer never recovers: bookmarks gave it newer revisions, or it waits for a revision far in the future.
 			require.NoError(t, a.server.RestartAPIServer(t.Context()))
-			a.inform()
+			a.startInformer()
 		})
 	}
 }
@@ -104,22 +105,22 @@ func startTenantAPI(t *testing.T, namespace string) *tenantAPI {
 	a.client, err = kubernetes.NewForConfig(a.server.Config)
 	require.NoError(t, err)
 	a.maps = a.client.CoreV1().ConfigMaps("default")
-	a.inform()
+	a.startInformer()
 	return a
 }
 
-// inform starts an informer.
-func (a *tenantAPI) inform() {
+// startInformer starts a new informer and waits for its cache to sync.
+func (a *tenantAPI) startInformer() {
 	ctx := a.t.Context()
 	factory := informers.NewSharedInformerFactoryWithOptions(a.client, 0, informers.WithNamespace("default"),
-		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = proven }))
+		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = testSelector }))
 	a.lister = factory.Core().V1().ConfigMaps().Lister()
 	factory.Start(ctx.Done())
 	a.t.Cleanup(factory.Shutdown)
 	factory.WaitForCacheSync(ctx.Done())
 }
 
-// backup makes the first objects and returns the snapshot of them.
+// backup creates the initial objects and returns a snapshot of them.
 func (a *tenantAPI) backup() []byte {
 	a.t.Helper()
 	a.create(a.t, "kept", 200)
@@ -132,8 +133,8 @@ func (a *tenantAPI) backup() []byte {
 
 func name(kind string, i int) string { return fmt.Sprintf("%s-%03d", kind, i) }
 
-// eight does something n times, several at once.
-func eight(n int, do func(i int) error) error {
+// inParallel calls do n times, at most eight at once.
+func inParallel(n int, do func(i int) error) error {
 	var group errgroup.Group
 	group.SetLimit(8)
 	for i := range n {
@@ -144,25 +145,27 @@ func eight(n int, do func(i int) error) error {
 
 func (a *tenantAPI) create(t *testing.T, kind string, n int) {
 	t.Helper()
-	key, value, _ := strings.Cut(proven, "=")
-	require.NoError(t, eight(n, func(i int) error {
-		o := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name(kind, i), Labels: map[string]string{key: value}}, Data: map[string]string{"of": kind}}
+	key, value, _ := strings.Cut(testSelector, "=")
+	require.NoError(t, inParallel(n, func(i int) error {
+		o := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: name(kind, i), Labels: map[string]string{key: value}}, Data: map[string]string{"of": kind},
+		}
 		_, err := a.maps.Create(t.Context(), o, metav1.CreateOptions{})
 		return err
 	}))
 }
 
-// diverge brings the objects away from what the backup has, waits until the informer has seen that, and returns the resource version of then.
+// diverge changes the objects after the backup, waits until the informer has observed that, and returns the current resource version.
 func (a *tenantAPI) diverge(t *testing.T) (old string) {
 	t.Helper()
-	require.Empty(t, a.difference(t, converges), "where this begins")
+	require.Empty(t, a.difference(t, convergeTimeout), "the informer starts with the backup's objects")
 	a.create(t, "later", 200)
-	require.NoError(t, eight(50, func(i int) error { return a.maps.Delete(t.Context(), name("kept", i), metav1.DeleteOptions{}) }))
+	require.NoError(t, inParallel(50, func(i int) error { return a.maps.Delete(t.Context(), name("kept", i), metav1.DeleteOptions{}) }))
 	require.Eventually(t, func() bool {
-		seen := a.seen(t)
-		return len(seen) == 350 && seen[name("later", 199)] == "later" && seen[name("kept", 49)] == ""
-	}, converges, 20*time.Millisecond, "the informer sees what is written")
-	list, err := a.maps.List(t.Context(), metav1.ListOptions{LabelSelector: proven})
+		objects := a.cached(t)
+		return len(objects) == 350 && objects[name("later", 199)] == "later" && objects[name("kept", 49)] == ""
+	}, convergeTimeout, 20*time.Millisecond, "the informer observes the writes")
+	list, err := a.maps.List(t.Context(), metav1.ListOptions{LabelSelector: testSelector})
 	require.NoError(t, err)
 	require.Len(t, list.Items, 350)
 	return list.ResourceVersion
@@ -176,8 +179,8 @@ func (a *tenantAPI) restore(t *testing.T, job string) {
 	require.NoError(t, err)
 }
 
-// seen is what the informer holds: names and of which kind their data are.
-func (a *tenantAPI) seen(t *testing.T) map[string]string {
+// cached returns the informer's cache as a map from object name to data.
+func (a *tenantAPI) cached(t *testing.T) map[string]string {
 	t.Helper()
 	all, err := a.lister.List(labels.Everything())
 	require.NoError(t, err)
@@ -185,25 +188,25 @@ func (a *tenantAPI) seen(t *testing.T) map[string]string {
 }
 
 func byName(all []*corev1.ConfigMap) map[string]string {
-	seen := make(map[string]string, len(all))
+	objects := make(map[string]string, len(all))
 	for _, o := range all {
-		seen[o.Name] = o.Data["of"]
+		objects[o.Name] = o.Data["of"]
 	}
-	return seen
+	return objects
 }
 
-// difference is empty as soon as the informer holds exactly what the backup has, else it says after some time how the two differ.
+// difference returns "" as soon as the informer's cache equals the backup, or the difference after the timeout.
 func (a *tenantAPI) difference(t *testing.T, within time.Duration) (text string) {
 	t.Helper()
 	began := time.Now()
 	for {
-		seen := a.seen(t)
-		if maps.Equal(seen, a.want) {
+		objects := a.cached(t)
+		if maps.Equal(objects, a.want) {
 			t.Logf("the informer has the restored set after %s", time.Since(began).Round(time.Millisecond))
 			return ""
 		}
 		if time.Since(began) > within {
-			return harness.Keys(a.want).Diff(seen)
+			return harness.Keys(a.want).Diff(objects)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -211,23 +214,23 @@ func (a *tenantAPI) difference(t *testing.T, within time.Duration) (text string)
 
 func (a *tenantAPI) requireRestored(t *testing.T, old string) {
 	t.Helper()
-	require.Empty(t, a.difference(t, converges))
-	require.True(t, refusedWithin(t, converges, a.maps, old), "a watch at revision %s hangs", old)
-	list, err := a.maps.List(t.Context(), metav1.ListOptions{LabelSelector: proven})
+	require.Empty(t, a.difference(t, convergeTimeout))
+	require.True(t, refusedWithin(t, convergeTimeout, a.maps, old), "a watch at revision %s hangs", old)
+	list, err := a.maps.List(t.Context(), metav1.ListOptions{LabelSelector: testSelector})
 	require.NoError(t, err)
 	var live []*corev1.ConfigMap
 	for i := range list.Items {
 		live = append(live, &list.Items[i])
 	}
-	require.Equal(t, a.want, byName(live), "and so says etcd")
+	require.Equal(t, a.want, byName(live), "etcd has the same objects")
 }
 
-// refusedWithin opens a watch as a client does that was away during the restore.
+// refusedWithin reports whether a watch at an old revision is refused, as opened by a client that was disconnected during the restore.
 func refusedWithin(t *testing.T, limit time.Duration, maps typedcorev1.ConfigMapInterface, revision string) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	w, err := maps.Watch(ctx, metav1.ListOptions{LabelSelector: proven, ResourceVersion: revision})
+	w, err := maps.Watch(ctx, metav1.ListOptions{LabelSelector: testSelector, ResourceVersion: revision})
 	if err != nil {
 		require.True(t, tooOld(err), "%v", err)
 		return true

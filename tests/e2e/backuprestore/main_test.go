@@ -1,5 +1,5 @@
-// Package e2e runs the shipped controller binary, with the rights of its chart, against the local environment.
-package e2e
+// Package backuprestore tests backups and restores with the controller binary and its chart's RBAC permissions, in the local environment.
+package backuprestore
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// platform is shared: each test has namespaces of its own.
+// platform is shared; each test uses its own namespaces.
 var platform *harness.Platform
 
 func TestMain(m *testing.M) {
@@ -24,12 +24,13 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// wholeNow is the tenant's cluster of one member right after a restore has called it whole. The operator may take a moment to observe the restore's last edit.
-func wholeNow(t *testing.T, tenant *harness.Tenant) *etcdv1alpha2.EtcdCluster {
+// requireHealthy checks that the single member is ready right after a restore has succeeded, and returns the cluster. The operator may
+// take a moment to observe the restore's last edit.
+func requireHealthy(t *testing.T, tenant *harness.Tenant) *etcdv1alpha2.EtcdCluster {
 	t.Helper()
 	now, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
-	require.EqualValues(t, 1, now.Status.ReadyMembers, "Succeeded must mean whole")
+	require.EqualValues(t, 1, now.Status.ReadyMembers, "Succeeded must mean that all members are ready")
 	now, err = tenant.AwaitWhole(t.Context(), 1, time.Minute)
 	require.NoError(t, err)
 	return now

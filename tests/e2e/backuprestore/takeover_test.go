@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"context"
@@ -26,13 +26,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Both drivers run all the time. The chart comes object by object, the controller dies after each, and then it goes again: every job has one driver, and all of them end.
-func TestOneDriverPerJobWhileTheChartComesAndGoes(t *testing.T) {
+// Both drivers run throughout. The chart's policies are installed and then removed one object at a time, and the controller is killed
+// after each step. Every job is handled by exactly one driver, and finishes.
+func TestOneDriverPerJobDuringChartInstallAndUninstall(t *testing.T) {
 	ctx := t.Context()
-	fence := withoutFence(t)
-	rival, err := platform.StartRival(ctx)
+	policies := removeTakeoverPolicies(t)
+	builtIn, err := platform.StartRival(ctx)
 	require.NoError(t, err)
-	defer rival.Stop()
+	defer builtIn.Stop()
 	tenant := stage.Tenant(t, platform, "takeover", time.Hour, harness.Quick(1))
 	var jobs []string
 	begin := func(name string) {
@@ -40,26 +41,27 @@ func TestOneDriverPerJobWhileTheChartComesAndGoes(t *testing.T) {
 		require.NoError(t, err)
 		jobs = append(jobs, name)
 	}
-	entered, release := rival.Hold(tenant.Namespace, "in-flight", stockdriver.Snapshot)
+	entered, release := builtIn.Hold(tenant.Namespace, "in-flight", stockdriver.Snapshot)
 	begin("in-flight")
 	<-entered
-	for step := 0; step <= 2*len(fence); step++ {
+	for step := 0; step <= 2*len(policies); step++ {
 		c, err := platform.StartUnreadyController(ctx)
 		require.NoError(t, err)
 		begin(fmt.Sprintf("before-%02d", step))
 		switch {
-		case step < len(fence):
-			require.NoError(t, platform.Apply(ctx, fence[step]))
-		case step == len(fence):
+		case step < len(policies):
+			require.NoError(t, platform.Apply(ctx, policies[step]))
+		case step == len(policies):
 			release()
-			for _, name := range jobs { // as the chart's hook waits before the fence goes
+			for _, name := range jobs { // the chart's hook also waits before the policies are removed
 				_, err := tenant.AwaitBackup(ctx, name, 2*time.Minute)
 				require.NoError(t, err)
 			}
-			require.Empty(t, rival.WorkedOn("BackupJob", tenant.Namespace, jobs[len(jobs)-1]), "with the whole fence, etcds are ours")
-			restoreBeside(t, tenant, rival, jobs[len(jobs)-1])
+			require.Empty(t, builtIn.WorkedOn("BackupJob", tenant.Namespace, jobs[len(jobs)-1]),
+				"with all policies, the built-in driver ignores etcd jobs")
+			restoreAlongside(t, tenant, builtIn, jobs[len(jobs)-1])
 		default:
-			require.NoError(t, platform.Client.Delete(ctx, fence[2*len(fence)-step].DeepCopy()))
+			require.NoError(t, platform.Client.Delete(ctx, policies[2*len(policies)-step].DeepCopy()))
 		}
 		begin(fmt.Sprintf("after-%02d", step))
 		c.Kill()
@@ -70,86 +72,87 @@ func TestOneDriverPerJobWhileTheChartComesAndGoes(t *testing.T) {
 	for _, name := range jobs {
 		job, err := tenant.AwaitBackup(ctx, name, time.Minute)
 		require.NoError(t, err)
-		requireOneDriver(t, tenant, rival, job)
+		requireOneDriver(t, tenant, builtIn, job)
 	}
 }
 
-// Helm's uninstall begins with a hook. It does not go on while a restore has taken a tenant's etcd away, and says so; nothing new is begun, and Cozystack's driver has it all
-// afterwards.
-func TestAnUninstallOfTheControllerHandsBack(t *testing.T) {
+// The pre-delete hook of the controller's chart waits while a restore has deleted a tenant's etcd, and reports that. No new job is
+// started, and Cozystack's built-in driver handles all jobs afterwards.
+func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	ctx := t.Context()
-	rival, err := platform.StartRival(ctx)
+	builtIn, err := platform.StartRival(ctx)
 	require.NoError(t, err)
-	defer rival.Stop()
+	defer builtIn.Stop()
 	c, err := platform.StartController(ctx)
 	require.NoError(t, err)
 	tenant := stage.Tenant(t, platform, "handback", time.Hour, harness.Quick(1))
 	stage.Backup(t, tenant, "b")
-	goOn := restoreUpToTheDeletion(t, tenant, "b")
+	resume := restoreUntilDeletion(t, tenant, "b")
 
-	var said output
+	var out output
 	ended := make(chan error, 1)
-	go func() { ended <- platform.HandBack(ctx, &said) }()
+	go func() { ended <- platform.HandBack(ctx, &out) }()
 	t.Cleanup(func() {
 		require.NoError(t, platform.Client.DeleteAllOf(context.Background(), &batchv1.Job{}, client.InNamespace(harness.SystemNamespace)))
 	})
 	require.Eventually(t, func() bool {
-		return strings.Contains(said.String(), "waiting for RestoreJob handback/r (it has deleted its EtcdCluster and has to bring it back)")
+		return strings.Contains(out.String(), "waiting for RestoreJob handback/r (it has deleted its EtcdCluster and must recreate it)")
 	}, time.Minute, 50*time.Millisecond)
 	_, err = tenant.Backup(ctx, "late")
 	require.NoError(t, err)
 	select {
 	case err := <-ended:
-		t.Fatalf("it went on: %v\n%s", err, said.String())
-	case <-time.After(12 * time.Second): // two looks and more
+		t.Fatalf("the hook did not wait: %v\n%s", err, out.String())
+	case <-time.After(12 * time.Second): // more than two polls
 	}
-	goOn()
-	require.NoError(t, <-ended, said.String())
+	resume()
+	require.NoError(t, <-ended, out.String())
 	_, err = tenant.AwaitRestore(ctx, "r", time.Second)
-	require.NoError(t, err, "it has ended by now")
+	require.NoError(t, err, "the restore has finished")
 	job, err := tenant.BackupJob(ctx, "late")
 	require.NoError(t, err)
-	require.Nil(t, job.Status.StartedAt, "nobody begins it")
+	require.Nil(t, job.Status.StartedAt, "neither driver starts the job")
 
 	c.Stop(10 * time.Second)
-	withoutFence(t)
+	removeTakeoverPolicies(t)
 	job, err = tenant.AwaitBackup(ctx, "late", time.Minute)
 	require.NoError(t, err)
-	requireOneDriver(t, tenant, rival, job)
-	require.NotEmpty(t, rival.WorkedOn("BackupJob", job.Namespace, job.Name))
+	requireOneDriver(t, tenant, builtIn, job)
+	require.NotEmpty(t, builtIn.WorkedOn("BackupJob", job.Namespace, job.Name))
 }
 
-// Without the fence, Cozystack's driver takes a restore of ours for its own, finds no cluster, and fails the job. The restore goes on to its end, but nothing new is ours.
-func TestAFenceThatGoesMissingStopsNoRestore(t *testing.T) {
+// Without the takeover policies, Cozystack's built-in driver picks up the controller's restore, finds no cluster, and fails the job. The
+// restore still runs to completion, but the controller accepts no new jobs.
+func TestRestoreFinishesAfterTheTakeoverPoliciesAreRemoved(t *testing.T) {
 	ctx := t.Context()
-	rival, err := platform.StartRival(ctx)
+	builtIn, err := platform.StartRival(ctx)
 	require.NoError(t, err)
-	defer rival.Stop()
+	defer builtIn.Stop()
 	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "unfenced", time.Hour, harness.Quick(1))
 	stage.Backup(t, tenant, "b")
-	goOn := restoreUpToTheDeletion(t, tenant, "b")
-	withoutFence(t)
+	resume := restoreUntilDeletion(t, tenant, "b")
+	removeTakeoverPolicies(t)
 	require.Eventually(t, func() bool {
 		job, err := tenant.AwaitRestore(ctx, "r", time.Minute)
 		return err != nil && strings.Contains(job.Status.Message, "Somebody set status.phase to Failed, but the restore goes on to its own end")
 	}, time.Minute, 100*time.Millisecond)
-	goOn()
+	resume()
 	require.Eventually(t, func() bool {
 		_, err := tenant.AwaitRestore(ctx, "r", time.Second)
 		return err == nil
-	}, 2*time.Minute, 100*time.Millisecond, "our own record says how it ends")
-	wholeNow(t, tenant)
+	}, 2*time.Minute, 100*time.Millisecond, "the checkpoint determines the outcome")
+	requireHealthy(t, tenant)
 	_, err = tenant.Backup(ctx, "late")
 	require.NoError(t, err)
 	late, err := tenant.AwaitBackup(ctx, "late", 2*time.Minute)
 	require.NoError(t, err)
-	requireOneDriver(t, tenant, rival, late)
-	require.NotEmpty(t, rival.WorkedOn("BackupJob", late.Namespace, late.Name))
+	requireOneDriver(t, tenant, builtIn, late)
+	require.NotEmpty(t, builtIn.WorkedOn("BackupJob", late.Namespace, late.Name))
 }
 
-// restoreUpToTheDeletion starts a restore and returns when the EtcdCluster is gone. One of its members stays until the restore may go on.
-func restoreUpToTheDeletion(t *testing.T, tenant *harness.Tenant, backup string) (goOn func()) {
+// restoreUntilDeletion starts a restore and returns when the EtcdCluster is gone. One member remains until resume is called.
+func restoreUntilDeletion(t *testing.T, tenant *harness.Tenant, backup string) (resume func()) {
 	t.Helper()
 	ctx := t.Context()
 	var members etcdv1alpha2.EtcdMemberList
@@ -170,7 +173,7 @@ func restoreUpToTheDeletion(t *testing.T, tenant *harness.Tenant, backup string)
 	}
 }
 
-// output is what a process has said so far.
+// output collects the output of a running process.
 type output struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -188,28 +191,32 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// withoutFence takes away, for one test, what the chart puts between the two drivers. The API server may hold on to it for a second.
-func withoutFence(t *testing.T) []*unstructured.Unstructured {
+// removeTakeoverPolicies removes, for one test, the chart's policies that separate the two drivers. The API server may enforce them for
+// another second.
+func removeTakeoverPolicies(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
-	fence, err := platform.Fence()
+	policies, err := platform.Fence()
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		for _, o := range fence {
+		for _, o := range policies {
 			require.NoError(t, platform.Apply(context.Background(), o))
 		}
 	})
-	for _, o := range slices.Backward(fence) {
+	for _, o := range slices.Backward(policies) {
 		require.NoError(t, platform.Client.Delete(t.Context(), o.DeepCopy()))
 	}
-	driver := asStockDriver(t)
+	driver := asBuiltInDriver(t)
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: "unfenced"}}
-	job.Spec.ApplicationRef, job.Spec.BackupClassName = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}, "none"
-	require.Eventually(t, func() bool { return driver.Create(t.Context(), job.DeepCopy(), client.DryRunAll) == nil }, time.Minute, 50*time.Millisecond)
-	return fence
+	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+	job.Spec.BackupClassName = "none"
+	require.Eventually(t, func() bool {
+		return driver.Create(t.Context(), job.DeepCopy(), client.DryRunAll) == nil
+	}, time.Minute, 50*time.Millisecond)
+	return policies
 }
 
-// asStockDriver is a client with the name of Cozystack's own driver.
-func asStockDriver(t *testing.T) client.Client {
+// asBuiltInDriver returns a client that impersonates Cozystack's built-in driver.
+func asBuiltInDriver(t *testing.T) client.Client {
 	t.Helper()
 	config := rest.CopyConfig(platform.Config)
 	config.Impersonate = rest.ImpersonationConfig{UserName: stockdriver.User, Groups: []string{"system:masters"}}
@@ -218,23 +225,25 @@ func asStockDriver(t *testing.T) client.Client {
 	return driver
 }
 
-// restoreBeside restores while the other driver is alive, and looks that it has no hand in it.
-func restoreBeside(t *testing.T, tenant *harness.Tenant, rival *harness.Rival, backup string) {
+// restoreAlongside runs a restore while the built-in driver is running, and checks that the driver does not touch it.
+func restoreAlongside(t *testing.T, tenant *harness.Tenant, builtIn *harness.Rival, backup string) {
 	t.Helper()
 	_, err := tenant.Restore(t.Context(), "restore", backup, nil)
 	require.NoError(t, err)
 	_, err = tenant.AwaitRestore(t.Context(), "restore", 2*time.Minute)
 	require.NoError(t, err)
-	require.Empty(t, rival.WorkedOn("RestoreJob", tenant.Namespace, "restore"))
+	require.Empty(t, builtIn.WorkedOn("RestoreJob", tenant.Namespace, "restore"))
 }
 
-// requireOneDriver looks who has worked on a job, and that there is one snapshot of it.
-func requireOneDriver(t *testing.T, tenant *harness.Tenant, rival *harness.Rival, job *backupsv1alpha1.BackupJob) {
+// requireOneDriver checks that exactly one driver worked on a job, and that the job has one snapshot.
+func requireOneDriver(t *testing.T, tenant *harness.Tenant, builtIn *harness.Rival, job *backupsv1alpha1.BackupJob) {
 	t.Helper()
 	ours := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
-	require.Equal(t, ours, rival.WorkedOn("BackupJob", job.Namespace, job.Name) == "", "%s: %s", job.Name, rival.WorkedOn("BackupJob", job.Namespace, job.Name))
+	require.Equal(t, ours, builtIn.WorkedOn("BackupJob", job.Namespace, job.Name) == "", "%s: %s", job.Name,
+		builtIn.WorkedOn("BackupJob", job.Namespace, job.Name))
 	var snapshots etcdv1alpha2.EtcdSnapshotList
-	require.NoError(t, tenant.Client.List(t.Context(), &snapshots, client.InNamespace(job.Namespace), client.MatchingLabels{backupsv1alpha1.LabelBackupJobName: job.Name}))
+	require.NoError(t, tenant.Client.List(t.Context(), &snapshots, client.InNamespace(job.Namespace),
+		client.MatchingLabels{backupsv1alpha1.LabelBackupJobName: job.Name}))
 	require.Len(t, snapshots.Items, 1, job.Name)
 	require.Equal(t, ours, metav1.IsControlledBy(&snapshots.Items[0], job), job.Name)
 }

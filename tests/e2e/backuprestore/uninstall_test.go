@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"fmt"
@@ -26,36 +26,39 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// A release that is deleted while the restore holds it suspended loses Flux's finalizer at once, and is uninstalled all the same.
-func TestC60AReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
+// A release that is deleted while a restore has it suspended loses Flux's finalizer immediately, but is still uninstalled.
+func TestReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant, _ := backedUp(t, "uninstalled")
-	claim := holdAClaim(t, tenant)
+	claim := blockClaimDeletion(t, tenant)
 	_, err := tenant.Restore(ctx, "r1", "b1", nil)
 	require.NoError(t, err)
 	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionDeleted, backupsv1alpha1.ReasonWaitingForDeletion)
 	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, 20*time.Millisecond)
 
 	helm := func() int {
-		records := &corev1.SecretList{}
-		require.NoError(t, platform.Client.List(ctx, records, client.InNamespace(tenant.Namespace), client.MatchingLabels{"owner": "helm"}))
-		return len(records.Items)
+		secrets := &corev1.SecretList{}
+		require.NoError(t, platform.Client.List(ctx, secrets, client.InNamespace(tenant.Namespace), client.MatchingLabels{"owner": "helm"}))
+		return len(secrets.Items)
 	}
 	require.Positive(t, helm())
 	hr := &fluxv2.HelmRelease{}
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.True(t, hr.Spec.Suspend)
 	require.NoError(t, platform.Client.Delete(ctx, hr))
-	require.Eventually(t, func() bool { return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr)) }, time.Minute, 20*time.Millisecond)
-	require.Zero(t, helm(), "Helm's records went with the release, by an uninstall")
-	release(t, claim)
+	require.Eventually(t, func() bool {
+		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr))
+	}, time.Minute, 20*time.Millisecond)
+	require.Zero(t, helm(), "an uninstall deleted Helm's release Secrets")
+	unblockClaimDeletion(t, claim)
 	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionStalled, backupsv1alpha1.ReasonAborted)
 	_, err = tenant.Cluster(ctx)
 	require.True(t, apierrors.IsNotFound(err), "%v", err)
 }
 
-// requireUninstalls deletes the release and waits until nothing runs or is stored for it any more. What stays, stays without a finalizer of ours.
+// requireUninstalls deletes the release and waits until its workloads and volumes are gone. No remaining object may have a finalizer of
+// the controller.
 func requireUninstalls(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
@@ -64,7 +67,8 @@ func requireUninstalls(t *testing.T, tenant *harness.Tenant) {
 	require.Eventually(t, func() bool {
 		var left []string
 		for _, list := range []client.ObjectList{
-			&fluxv2.HelmReleaseList{}, &etcdv1alpha2.EtcdClusterList{}, &etcdv1alpha2.EtcdMemberList{}, &corev1.PersistentVolumeClaimList{}, &corev1.ServiceList{},
+			&fluxv2.HelmReleaseList{}, &etcdv1alpha2.EtcdClusterList{}, &etcdv1alpha2.EtcdMemberList{}, &corev1.PersistentVolumeClaimList{},
+			&corev1.ServiceList{},
 			&policyv1.PodDisruptionBudgetList{}, &cmapi.CertificateList{}, &cmapi.IssuerList{},
 		} {
 			require.NoError(t, platform.Client.List(ctx, list, client.InNamespace(tenant.Namespace)))
@@ -74,7 +78,7 @@ func requireUninstalls(t *testing.T, tenant *harness.Tenant) {
 		}
 		pods := &corev1.PodList{}
 		require.NoError(t, platform.Client.List(ctx, pods, client.InNamespace(tenant.Namespace)))
-		for i := range pods.Items { // Pods of snapshots that are done stay as long as their jobs, which are no part of the release
+		for i := range pods.Items { // completed snapshot Pods remain with their jobs, which are not part of the release
 			if p := &pods.Items[i]; p.Status.Phase != corev1.PodSucceeded {
 				left = append(left, "Pod "+p.Name)
 			}
@@ -85,18 +89,18 @@ func requireUninstalls(t *testing.T, tenant *harness.Tenant) {
 		last = left
 		return len(left) == 0
 	}, time.Minute, 100*time.Millisecond, "left: %v", &last)
-	require.Empty(t, finalizersOfOurs(t, tenant.Namespace))
+	require.Empty(t, controllerFinalizers(t, tenant.Namespace))
 }
 
-// finalizersOfOurs looks at every kind that the API server lists.
-func finalizersOfOurs(t *testing.T, namespace string) []string {
+// controllerFinalizers returns the controller's finalizers on objects of every listable kind in the namespace.
+func controllerFinalizers(t *testing.T, namespace string) []string {
 	t.Helper()
 	clients, err := kubernetes.NewForConfig(platform.Config)
 	require.NoError(t, err)
 	kinds, err := clients.Discovery().ServerPreferredNamespacedResources()
 	require.NoError(t, err)
 	var found []string
-	looked := 0
+	checked := 0
 	for _, group := range kinds {
 		for _, kind := range group.APIResources {
 			if !slices.Contains(kind.Verbs, "list") {
@@ -105,7 +109,7 @@ func finalizersOfOurs(t *testing.T, namespace string) []string {
 			list := &metav1.PartialObjectMetadataList{}
 			list.SetGroupVersionKind(schema.FromAPIVersionAndKind(group.GroupVersion, kind.Kind+"List"))
 			require.NoError(t, platform.Client.List(t.Context(), list, client.InNamespace(namespace)), kind.Kind)
-			looked += len(list.Items)
+			checked += len(list.Items)
 			for i := range list.Items {
 				for _, f := range list.Items[i].Finalizers {
 					if strings.HasPrefix(f, "cozy-etcd.io/") {
@@ -115,6 +119,6 @@ func finalizersOfOurs(t *testing.T, namespace string) []string {
 			}
 		}
 	}
-	require.Positive(t, looked)
+	require.Positive(t, checked)
 	return found
 }

@@ -1,4 +1,5 @@
-// Package cozystack follows the steps of examples/cozystack on what a running Cozystack is, its own backup driver included, and then backs up and restores a tenant as its people would.
+// Package cozystack follows the steps of examples/cozystack on a simulated Cozystack with its built-in backup driver, and then backs up
+// and restores a tenant as its users would.
 package cozystack
 
 import (
@@ -27,20 +28,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-func TestBesideCozystacksDriver(t *testing.T) {
+func TestAlongsideTheBuiltInDriver(t *testing.T) {
 	stage.Silence()
 	ctx := t.Context()
 	e, err := cozystack.Start(ctx, env.Options{Name: "cozystack"})
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
-	tenant := installs(t, e)
-	backsUp(t, tenant)
-	leavesOtherKindsAlone(t, tenant)
-	restores(t, tenant)
+	tenant := install(t, e)
+	requireBacksUp(t, tenant)
+	requireOtherKindsIgnored(t, tenant)
+	requireRestores(t, tenant)
 }
 
-// installs takes the steps of the README, in their order.
-func installs(t *testing.T, e *cozystack.Platform) *harness.Tenant {
+// install follows the steps of the README in order.
+func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 	t.Helper()
 	ctx := t.Context()
 	apply := func(file string) {
@@ -77,19 +78,20 @@ func installs(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace}}
 	require.NoError(t, e.Client.Patch(ctx, namespace, merge(`{"metadata":{"labels":{"cozy-etcd.io/tenant-chart":"enabled"}}}`)))
 	hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
-	eventually(t, func() bool { // the API server takes note of a new policy
+	eventually(t, func() bool { // a new policy takes effect after a short delay
 		touch := merge(`{"metadata":{"annotations":{"reconcile.fluxcd.io/requestedAt":"` + time.Now().String() + `"}}}`)
 		return e.Client.Patch(ctx, hr, touch) == nil && hr.Spec.ChartRef.Name == "cozy-etcd-tenant"
 	})
 	eventually(t, func() bool {
 		err := e.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr)
-		return err == nil && hr.Status.ObservedGeneration == hr.Generation && meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
+		return err == nil && hr.Status.ObservedGeneration == hr.Generation &&
+			meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
 	})
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(defragmentation), defragmentation))
 	return tenant
 }
 
-func backsUp(t *testing.T, tenant *harness.Tenant) {
+func requireBacksUp(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	objects, err := harness.Example(tenant.Root, "cozystack", "backupjob.yaml")
@@ -98,22 +100,24 @@ func backsUp(t *testing.T, tenant *harness.Tenant) {
 	require.NoError(t, tenant.Client.Create(ctx, objects[0]))
 	job, err := tenant.AwaitBackup(ctx, objects[0].GetName(), time.Minute)
 	require.NoError(t, err)
-	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored), "ours has done it")
+	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored),
+		"this controller handled the job")
 	snapshots, backups := &etcdv1alpha2.EtcdSnapshotList{}, &backupsv1alpha1.BackupList{}
 	require.NoError(t, tenant.Client.List(ctx, snapshots, client.InNamespace(tenant.Namespace)))
 	require.NoError(t, tenant.Client.List(ctx, backups, client.InNamespace(tenant.Namespace)))
 	require.Len(t, snapshots.Items, 1)
 	require.Len(t, backups.Items, 1)
-	require.NotEmpty(t, backups.Items[0].Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], "the members were asked")
+	require.NotEmpty(t, backups.Items[0].Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], "the revision was read from the members")
 }
 
-// A job of another kind is the other driver's from its beginning to its end.
-func leavesOtherKindsAlone(t *testing.T, tenant *harness.Tenant) {
+// requireOtherKindsIgnored checks that only the built-in driver handles a job for another kind of application.
+func requireOtherKindsIgnored(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "orders"}, Spec: backupsv1alpha1.BackupJobSpec{
-		BackupClassName: "cozy-default", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "orders"},
-	}}
+	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "orders"},
+		Spec: backupsv1alpha1.BackupJobSpec{
+			BackupClassName: "cozy-default", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "orders"},
+		}}
 	require.NoError(t, tenant.Client.Create(ctx, job, client.FieldOwner("tenant")))
 	job, err := tenant.AwaitBackup(ctx, job.Name, time.Minute)
 	require.NoError(t, err)
@@ -122,7 +126,7 @@ func leavesOtherKindsAlone(t *testing.T, tenant *harness.Tenant) {
 	}
 }
 
-func restores(t *testing.T, tenant *harness.Tenant) {
+func requireRestores(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	c, err := tenant.DataStoreClient(ctx)
@@ -135,19 +139,20 @@ func restores(t *testing.T, tenant *harness.Tenant) {
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "back", 3*time.Minute)
 	require.NoError(t, err)
-	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionWhole), "ours has done it")
+	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionWhole), "this controller handled the job")
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
 	require.Equal(t, []string{harness.ReleaseName}, servicesOf(t, tenant))
 	now, err := c.Get(ctx, "/later")
 	require.NoError(t, err)
-	require.Less(t, now.Header.Revision, int64(1_000_000_000), "the members that were replaced have told how far they were")
-	outlivesARollback(t, tenant)
+	require.Less(t, now.Header.Revision, int64(1_000_000_000), "the revision bump is based on the revision of the replaced members")
+	requireSurvivesHelmRollback(t, tenant)
 }
 
-// outlivesARollback lets the next upgrade fail: the remediation that Cozystack writes into each release takes the former manifest back, and not the restored cluster along.
-func outlivesARollback(t *testing.T, tenant *harness.Tenant) {
+// requireSurvivesHelmRollback makes the next upgrade fail. The remediation that Cozystack sets on every release rolls back to the previous
+// manifest, which must not affect the restored cluster.
+func requireSurvivesHelmRollback(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	restored, err := tenant.Cluster(ctx)
@@ -160,7 +165,7 @@ func outlivesARollback(t *testing.T, tenant *harness.Tenant) {
 	require.Equal(t, restored.Spec, now.Spec)
 }
 
-// servicesOf are the Services below which the tenant's members have their names.
+// servicesOf returns the Services that the host names of the tenant's members belong to.
 func servicesOf(t *testing.T, tenant *harness.Tenant) []string {
 	t.Helper()
 	members := &etcdv1alpha2.EtcdMemberList{}
@@ -177,7 +182,7 @@ func merge(patch string) client.Patch {
 	return client.RawPatch(types.MergePatchType, []byte(patch))
 }
 
-func eventually(t *testing.T, so func() bool) {
+func eventually(t *testing.T, condition func() bool) {
 	t.Helper()
-	require.Eventually(t, so, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, condition, time.Minute, 100*time.Millisecond)
 }

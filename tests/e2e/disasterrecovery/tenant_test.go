@@ -1,4 +1,4 @@
-package lost
+package disasterrecovery
 
 import (
 	"context"
@@ -22,15 +22,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// tenant has an etcd and a control plane on it, in one cluster and later in another.
+// tenant has an etcd and a control plane, first in the lost cluster and then in the new one.
 type tenant struct {
-	name   string
-	schema string // spec.dataStoreSchema of its control plane
-	key    string // of its snapshot in the bucket
-	backup string
-	note   *corev1.ConfigMap // as its first API server gave it
-	user   *rest.Config      // a service account's, from that time
-	known  error             // nil where the new API server takes that
+	name      string
+	schema    string // spec.dataStoreSchema of its control plane
+	key       string // the object key of its snapshot
+	backup    string
+	configMap *corev1.ConfigMap // as returned by its first API server
+	user      *rest.Config      // a service account's credentials from before the disaster
+	authErr   error             // nil if the new API server accepts those credentials
 }
 
 func named(namespace, name string) metav1.ObjectMeta {
@@ -45,23 +45,24 @@ func (o *tenant) install(ctx context.Context, p *harness.Platform) error {
 	if _, err := p.InstallTenant(ctx, o.name, time.Hour, harness.Quick(1)); err != nil {
 		return err
 	}
-	_, err := o.on(p).AwaitWhole(ctx, 1, patience)
+	_, err := o.on(p).AwaitWhole(ctx, 1, stepTimeout)
 	return err
 }
 
-// live has the tenant write something to its API server, and give a service account a token.
-func (o *tenant) live(ctx context.Context, p *harness.Platform) error {
+// populate installs the tenant, writes an object through its API server, and issues a service-account token.
+func (o *tenant) populate(ctx context.Context, p *harness.Platform) error {
 	if err := o.install(ctx, p); err != nil {
 		return err
 	}
-	o.note = &corev1.ConfigMap{ObjectMeta: named("default", "note"), Data: map[string]string{"of": o.name}}
-	return o.ask(ctx, p, func(config *rest.Config) error {
+	o.configMap = &corev1.ConfigMap{ObjectMeta: named("default", "note"), Data: map[string]string{"of": o.name}}
+	return o.withAPIServer(ctx, p, func(config *rest.Config) error {
 		api, err := client.New(config, client.Options{})
 		if err != nil {
 			return err
 		}
 		account, token := &corev1.ServiceAccount{ObjectMeta: named("default", "app")}, &authenticationv1.TokenRequest{}
-		if err := errors.Join(api.Create(ctx, o.note), api.Create(ctx, account), api.SubResource("token").Create(ctx, account, token)); err != nil {
+		if err := errors.Join(api.Create(ctx, o.configMap), api.Create(ctx, account),
+			api.SubResource("token").Create(ctx, account, token)); err != nil {
 			return err
 		}
 		o.user = rest.AnonymousClientConfig(config)
@@ -74,10 +75,10 @@ func (o *tenant) backUp(ctx context.Context, p *harness.Platform) error {
 	if _, err := o.on(p).Backup(ctx, "last"); err != nil {
 		return err
 	}
-	if _, err := o.on(p).AwaitBackup(ctx, "last", patience); err != nil {
+	if _, err := o.on(p).AwaitBackup(ctx, "last", stepTimeout); err != nil {
 		return err
 	}
-	if err := o.on(p).AwaitProof(ctx, "last", backupsv1alpha1.ProofStored, patience); err != nil {
+	if err := o.on(p).AwaitProof(ctx, "last", backupsv1alpha1.ProofStored, stepTimeout); err != nil {
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{ObjectMeta: named(o.name, "last")}
@@ -89,34 +90,34 @@ func (o *tenant) backUp(ctx context.Context, p *harness.Platform) error {
 	return err
 }
 
-// comeBack restores the imported Backup, and asks a new API server for the old object.
-func (o *tenant) comeBack(ctx context.Context, p *harness.Platform) error {
+// restore restores the imported Backup, and reads the old object through a new API server.
+func (o *tenant) restore(ctx context.Context, p *harness.Platform) error {
 	if _, err := o.on(p).Restore(ctx, "back", o.backup, nil); err != nil {
 		return err
 	}
-	if _, err := o.on(p).AwaitRestore(ctx, "back", patience); err != nil {
+	if _, err := o.on(p).AwaitRestore(ctx, "back", stepTimeout); err != nil {
 		return err
 	}
-	return o.ask(ctx, p, func(config *rest.Config) error {
+	return o.withAPIServer(ctx, p, func(config *rest.Config) error {
 		api, err := client.New(config, client.Options{})
 		if err != nil {
 			return err
 		}
 		now := &corev1.ConfigMap{}
-		if err := api.Get(ctx, client.ObjectKeyFromObject(o.note), now); err != nil {
+		if err := api.Get(ctx, client.ObjectKeyFromObject(o.configMap), now); err != nil {
 			return err
 		}
-		if now.UID != o.note.UID || now.Data["of"] != o.name {
-			return fmt.Errorf("the API server answers with %+v, and not with %+v", now, o.note)
+		if now.UID != o.configMap.UID || now.Data["of"] != o.name {
+			return fmt.Errorf("the API server returned %+v, want %+v", now, o.configMap)
 		}
 		o.user.Host = config.Host
-		o.known = o.knows(ctx)
+		o.authErr = o.authenticate(ctx)
 		return nil
 	})
 }
 
-// knows asks the API server with the token and the authority from before who that is.
-func (o *tenant) knows(ctx context.Context) error {
+// authenticate calls the API server with the token and CA from before the disaster.
+func (o *tenant) authenticate(ctx context.Context) error {
 	api, err := client.New(o.user, client.Options{})
 	if err != nil {
 		return err
@@ -124,28 +125,29 @@ func (o *tenant) knows(ctx context.Context) error {
 	return api.Create(ctx, &authenticationv1.SelfSubjectReview{})
 }
 
-// serving lets API servers start one after the other: each takes a core for seconds.
-var serving sync.Mutex
+// apiServerMu runs API servers one at a time, because each uses a full core for several seconds.
+var apiServerMu sync.Mutex
 
-// ask makes the tenant's control plane, and runs its API server for one question.
-func (o *tenant) ask(ctx context.Context, p *harness.Platform, question func(*rest.Config) error) error {
-	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named(o.name, "kube")}
-	plane.Spec.DataStore, plane.Spec.DataStoreSchema = o.name, o.schema
-	plane.Spec.Kubernetes.Version, plane.Spec.NetworkProfile, plane.Spec.ControlPlane.Service.ServiceType = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}, "ClusterIP"
-	if err := p.Client.Create(ctx, plane); err != nil {
+// withAPIServer creates the tenant's control plane, and runs its API server for the duration of use.
+func (o *tenant) withAPIServer(ctx context.Context, p *harness.Platform, use func(*rest.Config) error) error {
+	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named(o.name, "kube")}
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = o.name, o.schema
+	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
+	if err := p.Client.Create(ctx, tcp); err != nil {
 		return err
 	}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
-		return plane.Status.Storage.Setup.Schema != "", p.Client.Get(ctx, client.ObjectKeyFromObject(plane), plane)
+	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, stepTimeout, true, func(ctx context.Context) (bool, error) {
+		return tcp.Status.Storage.Setup.Schema != "", p.Client.Get(ctx, client.ObjectKeyFromObject(tcp), tcp)
 	})
 	if err != nil {
-		return fmt.Errorf("Kamaji gives the control plane no place: %w: %s", err, p.Kamaji.TenantError(o.name, plane.Name))
+		return fmt.Errorf("Kamaji did not set up the control plane's storage: %w: %s", err, p.Kamaji.TenantError(o.name, tcp.Name))
 	}
-	serving.Lock()
-	defer serving.Unlock()
-	schema := plane.Status.Storage.Setup.Schema
+	apiServerMu.Lock()
+	defer apiServerMu.Unlock()
+	schema := tcp.Status.Storage.Setup.Schema
 	pki := filepath.Join(p.Dir, "tenant-"+schema, "pki")
-	if err := takeKeys(ctx, p, plane, pki); err != nil {
+	if err := loadKeys(ctx, p, tcp, pki); err != nil {
 		return err
 	}
 	server, err := p.TenantAPIServer(ctx, schema, o.name, o.name)
@@ -153,20 +155,20 @@ func (o *tenant) ask(ctx context.Context, p *harness.Platform, question func(*re
 		return err
 	}
 	defer server.Stop()
-	if err := question(server.Config); err != nil {
+	if err := use(server.Config); err != nil {
 		return err
 	}
-	return keepKeys(ctx, p, plane, pki)
+	return saveKeys(ctx, p, tcp, pki)
 }
 
-// keys are the Secrets in which Kamaji keeps what a control plane is known by, with the names of the files in them.
-var keys = map[string][]string{"kube-ca": {"ca.crt", "ca.key"}, "kube-sa-certificate": {"sa.pub", "sa.key"}}
+// keySecrets maps the Secrets in which Kamaji stores a control plane's CA and service-account keys to their file names.
+var keySecrets = map[string][]string{"kube-ca": {"ca.crt", "ca.key"}, "kube-sa-certificate": {"sa.pub", "sa.key"}}
 
-// takeKeys has an API server begin with the keys that are there, as Kamaji does.
-func takeKeys(ctx context.Context, p *harness.Platform, plane *kamajiv1alpha1.TenantControlPlane, pki string) error {
-	for name := range keys {
+// loadKeys makes an API server start with the existing keys, as Kamaji does.
+func loadKeys(ctx context.Context, p *harness.Platform, tcp *kamajiv1alpha1.TenantControlPlane, pki string) error {
+	for name := range keySecrets {
 		secret := &corev1.Secret{}
-		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: plane.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
+		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: tcp.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 		for file, content := range secret.Data {
@@ -178,10 +180,10 @@ func takeKeys(ctx context.Context, p *harness.Platform, plane *kamajiv1alpha1.Te
 	return nil
 }
 
-// keepKeys stands for Kamaji, whose double has no keys of control planes.
-func keepKeys(ctx context.Context, p *harness.Platform, plane *kamajiv1alpha1.TenantControlPlane, pki string) error {
-	for name, files := range keys {
-		secret := &corev1.Secret{ObjectMeta: named(plane.Namespace, name), Data: map[string][]byte{}}
+// saveKeys stores the control plane's keys as Kamaji would; the fake Kamaji does not.
+func saveKeys(ctx context.Context, p *harness.Platform, tcp *kamajiv1alpha1.TenantControlPlane, pki string) error {
+	for name, files := range keySecrets {
+		secret := &corev1.Secret{ObjectMeta: named(tcp.Namespace, name), Data: map[string][]byte{}}
 		for _, file := range files {
 			content, err := os.ReadFile(filepath.Join(pki, file))
 			if err != nil {
@@ -193,7 +195,7 @@ func keepKeys(ctx context.Context, p *harness.Platform, plane *kamajiv1alpha1.Te
 			return err
 		}
 	}
-	before := plane.DeepCopy()
-	plane.Status.Certificates.CA.SecretName, plane.Status.Certificates.SA.SecretName = "kube-ca", "kube-sa-certificate"
-	return p.Client.Status().Patch(ctx, plane, client.MergeFrom(before))
+	before := tcp.DeepCopy()
+	tcp.Status.Certificates.CA.SecretName, tcp.Status.Certificates.SA.SecretName = "kube-ca", "kube-sa-certificate"
+	return p.Client.Status().Patch(ctx, tcp, client.MergeFrom(before))
 }

@@ -23,43 +23,47 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// single is an Etcd of one member.
-func single(namespace string) *gitopsv1alpha1.Etcd {
+// singleMember returns an Etcd with one member.
+func singleMember(namespace string) *gitopsv1alpha1.Etcd {
 	one := int32(1)
 	return &gitopsv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: harness.ReleaseName, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic}},
-		Spec:       etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &one},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespace, Name: harness.ReleaseName, Annotations: map[string]string{
+				opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic,
+			},
+		},
+		Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &one},
 	}
 }
 
-// lives plays the life of an etcd of one member through a proxy that kills the controller after one of its writes.
-type lives struct {
+// scenario runs a single-member etcd through a proxy that kills the controller after one of its writes.
+type scenario struct {
 	*testing.T
 	journal *crash.Journal
 	config  string
 	n       int
 }
 
-// play makes an etcd and asks for another version, which a single member cannot take without an outage: the request is denied, and the EtcdCluster gets its former version
-// again. It returns what is there in the end, and the controller's writes.
-func (l *lives) play(at crash.Point) (end string, writes []string) {
-	l.Helper()
-	l.n++
-	namespace := fmt.Sprintf("gitops-crash-%d", l.n)
-	require.NoError(l, platform.Env.Namespace(l.Context(), namespace))
+// run creates an etcd and requests another version, which a single member cannot roll out without downtime: the request is denied, and the
+// EtcdCluster reverts to its previous version. It returns the final state and the controller's writes.
+func (s *scenario) run(at crash.Point) (end string, writes []string) {
+	s.Helper()
+	s.n++
+	namespace := fmt.Sprintf("gitops-crash-%d", s.n)
+	require.NoError(s, platform.Env.Namespace(s.Context(), namespace))
 	killed := make(chan struct{})
-	c, err := platform.StartController(l.Context(), "--kubeconfig="+l.config)
-	require.NoError(l, err)
-	l.journal.Arm(at, crash.Kill, func() { c.Kill(); close(killed) })
+	c, err := platform.StartController(s.Context(), "--kubeconfig="+s.config)
+	require.NoError(s, err)
+	s.journal.Arm(at, crash.Kill, func() { c.Kill(); close(killed) })
 	done := make(chan struct{})
 	successor := make(chan *harness.Controller, 1)
 	go func() {
 		defer close(successor)
 		select {
 		case <-killed:
-			next, err := platform.StartController(l.Context(), "--kubeconfig="+l.config)
+			next, err := platform.StartController(s.Context(), "--kubeconfig="+s.config)
 			if err != nil {
-				l.Errorf("the next controller did not start: %v", err)
+				s.Errorf("the next controller did not start: %v", err)
 				return
 			}
 			successor <- next
@@ -74,40 +78,41 @@ func (l *lives) play(at crash.Point) (end string, writes []string) {
 		}
 	}()
 
-	e := single(namespace)
-	require.NoError(l, platform.Client.Create(l.Context(), e))
-	l.await(e, gitopsv1alpha1.Current)
+	e := singleMember(namespace)
+	require.NoError(s, platform.Client.Create(s.Context(), e))
+	s.await(e, gitopsv1alpha1.Current)
 	before := e.DeepCopy()
 	e.Spec.Version = "3.6.16"
-	require.NoError(l, platform.Client.Patch(l.Context(), e, client.MergeFrom(before)))
-	l.await(e, gitopsv1alpha1.Failed)
-	writes, end = l.journal.Writes(), l.dump(e)
-	l.remove(e)
+	require.NoError(s, platform.Client.Patch(s.Context(), e, client.MergeFrom(before)))
+	s.await(e, gitopsv1alpha1.Failed)
+	writes, end = s.journal.Writes(), s.dump(e)
+	s.remove(e)
 	return end, writes
 }
 
-// remove ends the etcd, too: those of all kill points together would leave the last ones no time.
-func (l *lives) remove(e *gitopsv1alpha1.Etcd) {
-	l.Helper()
-	require.NoError(l, platform.Client.Delete(l.Context(), e))
-	require.NoError(l, platform.Client.Delete(l.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name}}))
+// remove also deletes the EtcdCluster: leftover clusters from all kill points would starve the last ones of CPU.
+func (s *scenario) remove(e *gitopsv1alpha1.Etcd) {
+	s.Helper()
+	require.NoError(s, platform.Client.Delete(s.Context(), e))
+	require.NoError(s,
+		platform.Client.Delete(s.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name}}))
 }
 
-func (l *lives) await(e *gitopsv1alpha1.Etcd, want gitopsv1alpha1.ChangeRequestStatus) {
-	l.Helper()
+func (s *scenario) await(e *gitopsv1alpha1.Etcd, want gitopsv1alpha1.ChangeRequestStatus) {
+	s.Helper()
 	key, generation := client.ObjectKeyFromObject(e), e.Generation
-	err := wait.PollUntilContextTimeout(l.Context(), 50*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(s.Context(), 50*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := platform.Client.Get(ctx, key, e)
 		return e.Status.ObservedGeneration == generation && e.Status.GitOps.ChangeRequestStatus == want, err
 	})
-	require.NoError(l, err, "%+v", e.Status)
+	require.NoError(s, err, "%+v", e.Status)
 }
 
-// dump is what must not depend on who was killed when.
-func (l *lives) dump(e *gitopsv1alpha1.Etcd) string {
-	l.Helper()
+// dump returns the state that must not depend on when the controller was killed.
+func (s *scenario) dump(e *gitopsv1alpha1.Etcd) string {
+	s.Helper()
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	require.NoError(l, platform.Client.Get(l.Context(), client.ObjectKeyFromObject(e), cluster))
+	require.NoError(s, platform.Client.Get(s.Context(), client.ObjectKeyFromObject(e), cluster))
 	phases := []string{} // a request that was denied may be gone
 	for _, g := range e.Status.GitOps.Generations {
 		for _, r := range g.Requests {
@@ -116,20 +121,20 @@ func (l *lives) dump(e *gitopsv1alpha1.Etcd) string {
 	}
 	reason, _ := ready(e)
 	raw, err := json.Marshal([]any{cluster.Spec, cluster.Annotations, phases, reason})
-	require.NoError(l, err)
+	require.NoError(s, err)
 	return string(raw)
 }
 
-// Killed after any of its writes, the controller that comes next ends in the same state. CRASH_REPLAY plays all of them, and not only two.
+// Whichever write the controller is killed after, its successor reaches the same state. CRASH_REPLAY tests all writes instead of two.
 func TestKilledAfterAWrite(t *testing.T) {
-	l := &lives{T: t, journal: &crash.Journal{}}
-	api, err := crash.NewAPI(platform.Config, platform.Token, l.journal)
+	s := &scenario{T: t, journal: &crash.Journal{}}
+	api, err := crash.NewAPI(platform.Config, platform.Token, s.journal)
 	require.NoError(t, err)
 	defer api.Close()
-	l.config, err = platform.KubeconfigVia(api.URL)
+	s.config, err = platform.KubeconfigVia(api.URL)
 	require.NoError(t, err)
 
-	want, writes := l.play(crash.Point{})
+	want, writes := s.run(crash.Point{})
 	t.Logf("%d writes: %s", len(writes), strings.Join(writes, ", "))
 	require.Contains(t, want, "UpdateVersion Denied")
 	require.Contains(t, want, `"version":"3.6.11"`)
@@ -139,35 +144,35 @@ func TestKilledAfterAWrite(t *testing.T) {
 		points = append(points, crash.Point{Write: write, Nth: nth[write]})
 	}
 	if os.Getenv("CRASH_REPLAY") == "" {
-		made := slices.IndexFunc(points, func(p crash.Point) bool { return strings.HasPrefix(p.Write, "POST etcdclusters") })
+		created := slices.IndexFunc(points, func(p crash.Point) bool { return strings.HasPrefix(p.Write, "POST etcdclusters") })
 		changed := slices.IndexFunc(points, func(p crash.Point) bool {
 			return strings.HasPrefix(p.Write, "PATCH etcdclusters") && !strings.HasSuffix(p.Write, "/status")
 		})
-		points = []crash.Point{points[made], points[changed]}
+		points = []crash.Point{points[created], points[changed]}
 	}
 	for i, at := range points {
 		t.Run(fmt.Sprintf("%02d %s", i+1, at.Write), func(t *testing.T) {
-			one := *l
-			one.T, one.n = t, l.n+i
-			got, _ := one.play(at)
+			one := *s
+			one.T, one.n = t, s.n+i
+			got, _ := one.run(at)
 			require.Equal(t, want, got)
 		})
 	}
 }
 
-// A commit that does not mend what was refused before is refused, too, and then all is quiet.
-func TestTheNextCommitWithARefusedValue(t *testing.T) {
+// A commit that keeps a refused value is refused too, and the Etcd then settles.
+func TestNextCommitWithARefusedValueAlsoFails(t *testing.T) {
 	stage.Controller(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "gitops-again"))
-	l := &lives{T: t}
-	e := single("gitops-again")
+	s := &scenario{T: t}
+	e := singleMember("gitops-again")
 	require.NoError(t, platform.Client.Create(t.Context(), e))
-	l.await(e, gitopsv1alpha1.Current)
+	s.await(e, gitopsv1alpha1.Current)
 	for _, deadline := range []int32{1000, 1001} {
 		before := e.DeepCopy()
 		e.Spec.Version, e.Spec.ProgressDeadlineSeconds = "3.6.16", &deadline
 		require.NoError(t, platform.Client.Patch(t.Context(), e, client.MergeFrom(before)))
-		l.await(e, gitopsv1alpha1.Failed)
+		s.await(e, gitopsv1alpha1.Failed)
 	}
-	l.remove(e)
+	s.remove(e)
 }

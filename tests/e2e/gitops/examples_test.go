@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// example reads an example's object, and its values with those that make a small tenant.
+// example returns an example's object and its values, adjusted for a small tenant.
 func example(t *testing.T, file string, where ...string) (o *unstructured.Unstructured, v map[string]any) {
 	t.Helper()
 	objects, err := harness.Example(platform.Root, "gitops", file)
@@ -44,11 +44,12 @@ func TestExampleForFlux(t *testing.T) {
 	await(t, tenant, gitopsv1alpha1.Current, 1)
 
 	require.NoError(t, tenant.Uninstall(t.Context()))
-	awaitGone(t, tenant, &etcdv1alpha2.EtcdCluster{}) // as deletionPolicy says
+	awaitGone(t, tenant, &etcdv1alpha2.EtcdCluster{}) // because of deletionPolicy
 	awaitGone(t, tenant, &gitopsv1alpha1.Etcd{})
 }
 
-// argo is a double of Argo CD: it applies what a chart renders without a cluster, and then deletes what has left the render, unless the live object says Prune=false.
+// argo is a fake Argo CD. It applies the chart as rendered without a cluster, then deletes objects that are no longer rendered, unless the
+// live object has Prune=false.
 type argo struct {
 	*testing.T
 	namespace string
@@ -59,13 +60,13 @@ func (a *argo) sync(v map[string]any) {
 	a.Helper()
 	objects, err := harness.RenderChart(filepath.Join(platform.Root, "charts", "etcd"), harness.ReleaseName, a.namespace, v)
 	require.NoError(a, err)
-	there := map[string]bool{}
+	rendered := map[string]bool{}
 	for _, o := range objects {
-		there[o.GetKind()+o.GetName()] = true
+		rendered[o.GetKind()+o.GetName()] = true
 		require.NoError(a, platform.Apply(a.Context(), o))
 	}
 	for _, o := range a.before {
-		if there[o.GetKind()+o.GetName()] {
+		if rendered[o.GetKind()+o.GetName()] {
 			continue
 		}
 		require.NoError(a, platform.Client.Get(a.Context(), client.ObjectKeyFromObject(o), o))

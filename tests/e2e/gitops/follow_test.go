@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// values of a small tenant; gitops says whether it is kept by way of Git.
+// values returns the chart values of a small tenant; gitops enables GitOps mode.
 func values(replicas int, gitops bool, more map[string]any) map[string]any {
 	v := harness.Quick(replicas)
 	v["gitops"] = map[string]any{"enabled": gitops}
@@ -42,19 +42,20 @@ func install(t *testing.T, namespace string, v map[string]any) *harness.Tenant {
 	return tenant
 }
 
-// await waits until the controller has said something of the present generation, and that is it.
+// await waits until the Etcd has at least the given generation, and the controller reports the wanted status for it.
 func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeRequestStatus, generation int64) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
 	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 10*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.Get(ctx, types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e)
-		return err == nil && e.Generation >= generation && e.Status.ObservedGeneration == e.Generation && e.Status.GitOps.ChangeRequestStatus == want, client.IgnoreNotFound(err)
+		return err == nil && e.Generation >= generation && e.Status.ObservedGeneration == e.Generation &&
+			e.Status.GitOps.ChangeRequestStatus == want, client.IgnoreNotFound(err)
 	})
 	require.NoError(t, err, "%+v", e.Status)
 	return e
 }
 
-// awaitReason waits until the present generation has a reason, and a text in its message.
+// awaitReason waits until the Ready condition of the current generation has the reason, and its message contains text.
 func awaitReason(t *testing.T, tenant *harness.Tenant, reason, text string) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
@@ -91,7 +92,7 @@ func membersOf(t *testing.T, tenant *harness.Tenant) []etcdv1alpha2.EtcdMember {
 	return list.Items
 }
 
-// podsOf are the UIDs of the members' Pods: another one is a restart.
+// podsOf returns the UIDs of the member Pods. A changed UID means a restart.
 func podsOf(t *testing.T, tenant *harness.Tenant) []types.UID {
 	t.Helper()
 	pods := &corev1.PodList{}
@@ -104,12 +105,14 @@ func podsOf(t *testing.T, tenant *harness.Tenant) []types.UID {
 	return all
 }
 
-// One etcd's life in Git: made, changed in one commit, asked for what cannot be, restored, and left behind.
+// The lifecycle of an etcd in GitOps mode: it is created, changed in one commit, given invalid changes, restored, and orphaned.
 func TestAnEtcdFollowsGit(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := install(t, "gitops-life", values(3, true, nil))
 	first := await(t, tenant, gitopsv1alpha1.Current, 1)
-	require.Eventually(t, func() bool { return await(t, tenant, gitopsv1alpha1.Current, 1).Status.ReadyMembers == 3 }, time.Minute, 100*time.Millisecond, "the status of the EtcdCluster")
+	require.Eventually(t, func() bool {
+		return await(t, tenant, gitopsv1alpha1.Current, 1).Status.ReadyMembers == 3
+	}, time.Minute, 100*time.Millisecond, "the Etcd mirrors the status of the EtcdCluster")
 	require.Empty(t, first.Status.GitOps.Generations)
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
@@ -126,15 +129,16 @@ func TestAnEtcdFollowsGit(t *testing.T) {
 		order = append(order, r.Type)
 		require.Equal(t, opsv1alpha1.Successful, r.Phase)
 	}
-	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.HorizontalScaling, opsv1alpha1.UpdateVersion}, order)
+	require.Equal(t,
+		[]opsv1alpha1.Type{opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.HorizontalScaling, opsv1alpha1.UpdateVersion}, order)
 	require.Len(t, membersOf(t, tenant), 5)
 	for _, m := range membersOf(t, tenant) {
 		require.Equal(t, "3.6.16", m.Status.Version)
 		require.Equal(t, "700Mi", m.Spec.Resources.Limits.Memory().String())
 	}
 
-	refusesWhatCannotBe(t, tenant, second)
-	restores(t, tenant)
+	requireInvalidChangesRefused(t, tenant, second)
+	requireRestores(t, tenant)
 
 	before := podsOf(t, tenant)
 	require.NoError(t, tenant.Uninstall(t.Context()))
@@ -146,15 +150,17 @@ func TestAnEtcdFollowsGit(t *testing.T) {
 	require.NoError(t, tenant.Client.Delete(t.Context(), cluster))
 }
 
-// refusesWhatCannotBe edits the Etcd as a commit without the chart would: the chart refuses such values itself.
-func refusesWhatCannotBe(t *testing.T, tenant *harness.Tenant, good *gitopsv1alpha1.Etcd) {
+// requireInvalidChangesRefused edits the Etcd directly, because the chart would reject these values itself.
+func requireInvalidChangesRefused(t *testing.T, tenant *harness.Tenant, good *gitopsv1alpha1.Etcd) {
 	t.Helper()
 	edit := func(change func(*gitopsv1alpha1.Etcd)) error { return commit(t, tenant, change) }
-	require.ErrorContains(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true} }), "needs spec.auth.rootCredentialsSecretRef", "the same rules as the EtcdCluster's")
+	require.ErrorContains(t, edit(func(e *gitopsv1alpha1.Etcd) {
+		e.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true}
+	}), "needs spec.auth.rootCredentialsSecretRef", "the EtcdCluster's validation rules apply")
 	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage.Size.Set(1 << 30) }))
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonVolumeShrinks, "1Gi is less than")
 
-	// A version that nobody has stops at the first member. The EtcdCluster does not keep it: the next new member would be made with it.
+	// An unreachable version is refused. The EtcdCluster must not keep it, or the next new member would be created with it.
 	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version, e.Spec.Storage = "3.8.0", good.Spec.Storage }))
 	refused := await(t, tenant, gitopsv1alpha1.Failed, good.Generation+1)
 	reason, message := ready(refused)
@@ -164,7 +170,7 @@ func refusesWhatCannotBe(t *testing.T, tenant *harness.Tenant, good *gitopsv1alp
 	require.NoError(t, err)
 	require.Equal(t, "3.6.16", cluster.Spec.Version)
 
-	// Without its tuning, etcd has the operator's defaults again. Three members will do.
+	// Removing the options restores the operator's defaults. Three members are enough from here on.
 	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) {
 		e.Spec.Version, e.Spec.Options, e.Spec.Replicas = "3.6.16", nil, ptr.To[int32](3)
 	}))
@@ -177,8 +183,8 @@ func refusesWhatCannotBe(t *testing.T, tenant *harness.Tenant, good *gitopsv1alp
 	}
 }
 
-// restores puts a Backup back: the Etcd stands still meanwhile, and follows the new EtcdCluster afterwards.
-func restores(t *testing.T, tenant *harness.Tenant) {
+// requireRestores restores a Backup. The Etcd is paused meanwhile, and manages the new EtcdCluster afterwards.
+func requireRestores(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -209,6 +215,7 @@ func restores(t *testing.T, tenant *harness.Tenant) {
 func awaitGone(t *testing.T, tenant *harness.Tenant, o client.Object) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, o))
+		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName},
+			o))
 	}, time.Minute, 100*time.Millisecond, "%T", o)
 }

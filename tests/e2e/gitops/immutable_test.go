@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// requestsIn are the tenant's requests that have one of the phases.
+// requestsIn returns the tenant's requests that are in one of the phases.
 func requestsIn(t *testing.T, tenant *harness.Tenant, phases ...opsv1alpha1.Phase) []opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
 	list := &opsv1alpha1.EtcdOpsRequestList{}
@@ -26,7 +26,7 @@ func requestsIn(t *testing.T, tenant *harness.Tenant, phases ...opsv1alpha1.Phas
 	return slices.DeleteFunc(list.Items, func(r opsv1alpha1.EtcdOpsRequest) bool { return !slices.Contains(phases, r.Status.Phase) })
 }
 
-// proposal waits until the Etcd asks for a confirmation of the one request that there is.
+// proposal waits until the Etcd asks for confirmation, and returns the only open request.
 func proposal(t *testing.T, tenant *harness.Tenant, text string) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonWaitingForConfirmation, text)
@@ -42,11 +42,11 @@ func confirm(t *testing.T, r *opsv1alpha1.EtcdOpsRequest) {
 	require.NoError(t, platform.Client.Patch(t.Context(), r, client.MergeFrom(before)))
 }
 
-// deniedByHand makes a request, and gives the message of its denial.
-func deniedByHand(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) string {
+// manualRequestDenial creates a request manually, and returns the message with which it is denied.
+func manualRequestDenial(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) string {
 	t.Helper()
 	spec.ClusterRef.Name = harness.ReleaseName
-	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "by-hand-"}, Spec: spec}
+	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "manual-"}, Spec: spec}
 	require.NoError(t, tenant.Client.Create(t.Context(), r))
 	require.Eventually(t, func() bool {
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r) == nil && r.Status.Phase == opsv1alpha1.Denied
@@ -55,7 +55,7 @@ func deniedByHand(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOps
 	return r.Status.Message
 }
 
-// succeeded are the types of the requests that the status lists as Successful, the oldest first.
+// succeeded returns the types of the requests that the status lists as Successful, oldest first.
 func succeeded(e *gitopsv1alpha1.Etcd) (types []opsv1alpha1.Type) {
 	for _, g := range slices.Backward(e.Status.GitOps.Generations) {
 		for _, r := range g.Requests {
@@ -67,10 +67,11 @@ func succeeded(e *gitopsv1alpha1.Etcd) (types []opsv1alpha1.Type) {
 	return types
 }
 
-// Through the release: a slip, a proposal that holds up no other commit and is taken back, and one that is confirmed.
-func TestACommitOfAnotherStorageClass(t *testing.T) {
+// Commits through the release: a typo, a proposal that blocks no other commit and is reverted, and a proposal that is confirmed.
+func TestCommitChangesTheStorageClass(t *testing.T) {
 	controller := stage.Controller(t, platform)
-	require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: "cozy-etcd.test/loopback"}))
+	require.NoError(t, platform.Client.Create(t.Context(),
+		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: "cozy-etcd.test/loopback"}))
 	tenant := install(t, "gitops-class", values(1, true, nil))
 	first := await(t, tenant, gitopsv1alpha1.Current, 1)
 	c := stage.Login(t, tenant)
@@ -90,14 +91,14 @@ func TestACommitOfAnotherStorageClass(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, r.UID, proposal(t, tenant, `{"spec":{"confirm":"gitops-class/etcd"}}`).UID)
 
-	// Confirmed, and taken back before any controller has seen it.
+	// Confirm, then revert the commit before a controller observes the confirmation.
 	controller.Kill()
 	confirm(t, r)
 	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage = first.Spec.Storage }))
 	controller = stage.Controller(t, platform)
 	require.Equal(t, first.Status.GitOps.ClusterUID, await(t, tenant, gitopsv1alpha1.Current, 1).Status.GitOps.ClusterUID)
 	require.Empty(t, requestsIn(t, tenant, opsv1alpha1.Proposed, opsv1alpha1.Denied))
-	require.Contains(t, deniedByHand(t, tenant, r.Spec), "commit spec.storage there")
+	require.Contains(t, manualRequestDenial(t, tenant, r.Spec), "commit spec.storage there")
 
 	set(3, "fast", "6Gi")
 	confirm(t, proposal(t, tenant, `volumes of 6Gi of StorageClass "fast"`))
@@ -105,7 +106,8 @@ func TestACommitOfAnotherStorageClass(t *testing.T) {
 	controller.Kill()
 	stage.Controller(t, platform)
 	last := awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "")
-	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.HorizontalScaling, opsv1alpha1.StorageMigration, opsv1alpha1.Reconfigure}, succeeded(last), "the quota follows the volumes")
+	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.HorizontalScaling, opsv1alpha1.StorageMigration, opsv1alpha1.Reconfigure}, succeeded(last),
+		"the quota follows the volumes")
 	awaitRelease(t, tenant, 1)
 	claims := &corev1.PersistentVolumeClaimList{}
 	require.NoError(t, tenant.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace)))
@@ -118,19 +120,19 @@ func TestACommitOfAnotherStorageClass(t *testing.T) {
 	require.Empty(t, want.Diff(got))
 
 	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.Storage.StorageClassName = nil }))
-	awaitReason(t, tenant, gitopsv1alpha1.ReasonSpecRefused, `Write "fast" as spec.storage.storageClassName`)
-	(&lives{T: t}).remove(last)
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonSpecRefused, `Set spec.storage.storageClassName to "fast"`)
+	(&scenario{T: t}).remove(last)
 }
 
-// Without the chart, which has values for neither.
-func TestACommitOfAnotherPasswordAndOtherCertificates(t *testing.T) {
+// The Etcd is edited directly, because the chart has no values for either change.
+func TestCommitChangesPasswordAndCertificates(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "gitops-secrets", time.Hour, harness.Quick(1))
 	require.NoError(t, tenant.AskForPassword(t.Context(), 1, "the-first-secret"))
 	require.NoError(t, tenant.GrantPassword(t.Context()))
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
-	e := single(tenant.Namespace)
+	e := singleMember(tenant.Namespace)
 	e.Spec = cluster.Spec
 	require.NoError(t, tenant.Client.Create(t.Context(), e))
 	await(t, tenant, gitopsv1alpha1.Current, 1)
@@ -149,22 +151,26 @@ func TestACommitOfAnotherPasswordAndOtherCertificates(t *testing.T) {
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonRequestFailed, `there is no Secret "second"`)
 	hasPassword("the-first-secret")
 
-	second := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"}, StringData: map[string]string{"password": "the-second-secret"}}
+	second := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"},
+		StringData: map[string]string{"password": "the-second-secret"},
+	}
 	require.NoError(t, tenant.Client.Create(t.Context(), second))
 	stage.Certificate(t, tenant, "peer-other", "etcd-peer", "etcd-issuer")
 	require.NoError(t, commit(t, tenant, func(e *gitopsv1alpha1.Etcd) { e.Spec.TLS.Peer.SecretRef.Name = "peer-other" }))
-	r := proposal(t, tenant, "would make the etcd anew")
+	r := proposal(t, tenant, "would recreate the cluster with")
 	hasPassword("the-second-secret")
 	require.Equal(t, pods, podsOf(t, tenant))
-	require.Contains(t, deniedByHand(t, tenant, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.RotateAuth}), `takes the password from Secret "second"`)
+	require.Contains(t, manualRequestDenial(t, tenant, opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.RotateAuth}),
+		`takes the password from Secret "second"`)
 
 	confirm(t, r)
 	e = awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, `Keep Secret "etcd-root"`)
 	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.RotateAuth, opsv1alpha1.ReconfigureTLS}, succeeded(e))
 	require.Equal(t, "peer-other", membersOf(t, tenant)[0].Spec.TLS.PeerSecretRef.Name)
 	hasPassword("the-second-secret")
-	said, err := json.Marshal([]any{e, requestsIn(t, tenant, opsv1alpha1.Successful), controller.LogTail(1 << 20)})
+	output, err := json.Marshal([]any{e, requestsIn(t, tenant, opsv1alpha1.Successful), controller.LogTail(1 << 20)})
 	require.NoError(t, err)
-	require.NotContains(t, string(said), "the-second-secret")
-	(&lives{T: t}).remove(e)
+	require.NotContains(t, string(output), "the-second-secret")
+	(&scenario{T: t}).remove(e)
 }

@@ -1,4 +1,4 @@
-// Package gitops has etcds follow what is committed to Git: real members, the shipped controller, and Helm between the two.
+// Package gitops tests GitOps mode with real etcd members, Helm and the controller binary.
 package gitops
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// platform is shared: each test has a namespace of its own.
+// platform is shared; each test uses its own namespace.
 var platform *harness.Platform
 
 func TestMain(m *testing.M) {

@@ -21,15 +21,15 @@ func mergePatch(format string, args ...any) client.Patch {
 	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
 }
 
-// warnings collects those of the API server.
+// warnings collects the API server's warnings.
 type warnings struct{ strings.Builder }
 
 func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _, text string) {
 	w.WriteString(text)
 }
 
-// The members are objects only: without spec.initialCluster, the operator starts no Pod for them.
-func TestTheVersionPolicyJudgesByWhatMembersRun(t *testing.T) {
+// The members exist only as objects: without spec.initialCluster, the operator starts no Pods for them.
+func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 	const namespace = "version-policy"
 	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
 	warned, config := &warnings{}, rest.CopyConfig(platform.Config)

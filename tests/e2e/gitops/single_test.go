@@ -35,8 +35,9 @@ func autoscaler(t *testing.T, namespace string) *unstructured.Unstructured {
 	require.NoError(t, platform.Client.Create(t.Context(), crd))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), crd)) })
 	vpa := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler", "metadata": map[string]any{"namespace": namespace, "name": "etcd"},
-		"spec": map[string]any{"targetRef": map[string]any{"kind": "EtcdCluster", "name": harness.ReleaseName}},
+		"apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler",
+		"metadata": map[string]any{"namespace": namespace, "name": "etcd"},
+		"spec":     map[string]any{"targetRef": map[string]any{"kind": "EtcdCluster", "name": harness.ReleaseName}},
 	}}
 	require.Eventually(t, func() bool { return platform.Client.Create(t.Context(), vpa) == nil }, time.Minute, 100*time.Millisecond)
 	return vpa
@@ -54,10 +55,12 @@ func awaitMembersCurrent(t *testing.T, tenant *harness.Tenant, reason string) {
 	}, time.Minute, 100*time.Millisecond, reason)
 }
 
-// Each step would otherwise take ten minutes, or never end.
-func TestASingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
+// The controller must react to each step promptly, without waiting for the ten-minute resync or getting stuck.
+func TestSingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
 	stage.Controller(t, platform)
-	tenant := install(t, "gitops-single", values(1, true, map[string]any{"gitops": map[string]any{"enabled": true, "deletionPolicy": "Delete"}}))
+	tenant := install(t, "gitops-single", values(1, true, map[string]any{
+		"gitops": map[string]any{"enabled": true, "deletionPolicy": "Delete"},
+	}))
 	e := await(t, tenant, gitopsv1alpha1.Current, 1)
 	push := func(patch string) { require.NoError(t, platform.Client.Patch(t.Context(), e, mergePatch("%s", patch))) }
 	vpa := autoscaler(t, tenant.Namespace)
@@ -76,7 +79,7 @@ func TestASingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "0 members")
 	awaitMembersCurrent(t, tenant, opsv1alpha1.ReasonAllMembersCurrent)
 	push(`{"spec":{"replicas":1,"resources":{"limits":{"memory":"800Mi"}}}}`)
-	awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "1 member runs")
+	awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "1 member matches")
 	require.Equal(t, []string{"800Mi"}, memoryOf(t, tenant))
 
 	push(`{"spec":{"version":"3.7.0"}}`)

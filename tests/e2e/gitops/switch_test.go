@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// A release that runs is switched over and back. Its EtcdCluster leaves the release and returns, and no member restarts.
-func TestSwitchingTouchesNoMember(t *testing.T) {
+// A running release is switched to GitOps mode and back. Its EtcdCluster leaves the release and returns, and no member restarts.
+func TestSwitchingModesRestartsNoMember(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := install(t, "gitops-switch", values(1, false, nil))
 	cluster, err := tenant.AwaitWhole(t.Context(), 1, 2*time.Minute)
@@ -31,10 +31,10 @@ func TestSwitchingTouchesNoMember(t *testing.T) {
 
 	require.NoError(t, tenant.SetValues(t.Context(), values(1, true, nil)))
 	e := await(t, tenant, gitopsv1alpha1.Current, 1)
-	marked := same("switched over")
-	require.Equal(t, "keep", marked.Annotations["helm.sh/resource-policy"])
-	require.Equal(t, "Automatic", marked.Annotations["cozy-etcd.io/changes"], "a commit reaches the members")
-	require.True(t, inRelease(t, tenant, "EtcdCluster"), "until it is marked, it stays")
+	annotated := same("switched over")
+	require.Equal(t, "keep", annotated.Annotations["helm.sh/resource-policy"])
+	require.Equal(t, "Automatic", annotated.Annotations["cozy-etcd.io/changes"], "commits are rolled out automatically")
+	require.True(t, inRelease(t, tenant, "EtcdCluster"), "it stays in the release until it has the keep annotation")
 
 	require.NoError(t, tenant.SetValues(t.Context(), values(1, true, map[string]any{"progressDeadlineSeconds": 1900})))
 	await(t, tenant, gitopsv1alpha1.Current, e.Generation+1)
@@ -54,7 +54,7 @@ func TestSwitchingTouchesNoMember(t *testing.T) {
 	awaitGone(t, tenant, &etcdv1alpha2.EtcdCluster{})
 }
 
-// inRelease tells whether the latest revision of the release has an object of a kind.
+// inRelease reports whether the latest revision of the release contains an object of the given kind.
 func inRelease(t *testing.T, tenant *harness.Tenant, kind string) bool {
 	t.Helper()
 	release, err := tenant.Helm.Get(tenant.Namespace, harness.ReleaseName)

@@ -1,5 +1,5 @@
-// Package live restores one control plane out of two: real API servers with controllers on one etcd, and the shipped controller binary.
-package live
+// Package liverestore restores one of two control planes that share an etcd, with real API servers and controllers.
+package liverestore
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func TestIncidents(t *testing.T) {
 		"a larger quota clears NOSPACE on three members":    func(t *testing.T) { largerQuotaClearsNoSpace(t, 3) },
 		"a larger quota clears NOSPACE on one member":       func(t *testing.T) { largerQuotaClearsNoSpace(t, 1) },
 		"defragmentation succeeds only if the file shrinks": defragmentationNeedsFreeSpace,
-		"ended Pods are deleted and the data is back":       endedPodsAreDeleted,
+		"ended Pods are deleted and the data is kept":       endedPodsAreDeleted,
 		"a member on a cordoned node is not evicted":        pinnedMemberIsNotEvicted,
 		"a corrupt member is replaced":                      corruptMemberIsReplaced,
 	} {
@@ -60,7 +60,7 @@ func largerQuotaClearsNoSpace(t *testing.T, replicas int) {
 
 	values["quotaBackendBytes"] = "256Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	soon(t, func(t *assert.CollectT) {
+	eventually(t, func(t *assert.CollectT) {
 		for _, pod := range memberPods(t, tenant) {
 			require.Contains(t, pod.Spec.Containers[0].Command, fmt.Sprintf("--quota-backend-bytes=%d", 256<<20), describeRequests(tenant))
 		}
@@ -134,13 +134,13 @@ func endedPodsAreDeleted(t *testing.T) {
 		require.NoError(t, platform.Operator.EndPod(tenant.Namespace, ended[i].Name, phase))
 	}
 
-	soon(t, func(t *assert.CollectT) {
+	eventually(t, func(t *assert.CollectT) {
 		for i, pod := range memberPods(t, tenant) {
 			require.NotEqual(t, ended[i].UID, pod.UID, "Pod %s is still %s", pod.Name, pod.Status.Phase)
 		}
 	})
 	awaitReady(t, tenant, 3)
-	soon(t, func(collect *assert.CollectT) {
+	eventually(t, func(collect *assert.CollectT) {
 		got, err := harness.ReadKeys(t.Context(), c)
 		require.NoError(collect, err)
 		require.Empty(collect, want.Diff(got))
@@ -161,7 +161,7 @@ func pinnedMemberIsNotEvicted(t *testing.T) {
 
 	r := request(t, tenant, opsv1alpha1.Restart)
 	now := &corev1.Pod{}
-	soon(t, func(collect *assert.CollectT) {
+	eventually(t, func(collect *assert.CollectT) {
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(&pinned), now))
 		if now.UID == pinned.UID {
@@ -197,7 +197,7 @@ func corruptMemberIsReplaced(t *testing.T) {
 	require.NoError(t, err)
 	awaitEvictionsRefused(t, tenant)
 
-	r := request(t, tenant, opsv1alpha1.ReplaceMember, chosen(follower.Name))
+	r := request(t, tenant, opsv1alpha1.ReplaceMember, withMember(follower.Name))
 	awaitEnd(t, tenant, r)
 	require.Equal(t, opsv1alpha1.Successful, r.Status.Phase, r.Status.Message)
 	require.NotContains(t, memberUIDs(t, tenant), follower.Name)
@@ -207,14 +207,14 @@ func corruptMemberIsReplaced(t *testing.T) {
 	awaitWritable(t, tenant, c, 3)
 }
 
-func soon(t *testing.T, check func(*assert.CollectT)) {
+func eventually(t *testing.T, check func(*assert.CollectT)) {
 	t.Helper()
 	require.EventuallyWithT(t, check, 2*time.Minute, 200*time.Millisecond)
 }
 
 func awaitEnd(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {
 	t.Helper()
-	soon(t, func(collect *assert.CollectT) {
+	eventually(t, func(collect *assert.CollectT) {
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 		require.True(collect, r.Status.Phase.Terminal(), "%s: %s", r.Status.Phase, r.Status.Message)
 	})
@@ -223,7 +223,7 @@ func awaitEnd(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsReques
 // awaitEvictionsRefused waits for what an alarm does on a real cluster: no Pod is ready, and the disruption budget allows no eviction.
 func awaitEvictionsRefused(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
-	soon(t, func(collect *assert.CollectT) {
+	eventually(t, func(collect *assert.CollectT) {
 		for _, pod := range memberPods(collect, tenant) {
 			require.False(collect, node.PodReady(&pod), pod.Name)
 			dryRun := &policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}}
@@ -235,7 +235,7 @@ func awaitEvictionsRefused(t *testing.T, tenant *harness.Tenant) {
 
 func awaitReady(t *testing.T, tenant *harness.Tenant, replicas int) {
 	t.Helper()
-	soon(t, func(t *assert.CollectT) {
+	eventually(t, func(t *assert.CollectT) {
 		ready := slices.DeleteFunc(memberPods(t, tenant), func(pod corev1.Pod) bool { return !node.PodReady(&pod) })
 		require.Equal(t, replicas, len(ready), "ready Pods; %s", describeRequests(tenant))
 	})
@@ -245,7 +245,7 @@ func awaitReady(t *testing.T, tenant *harness.Tenant, replicas int) {
 func awaitWritable(t *testing.T, tenant *harness.Tenant, c *clientv3.Client, replicas int) {
 	t.Helper()
 	awaitReady(t, tenant, replicas)
-	soon(t, func(collect *assert.CollectT) {
+	eventually(t, func(collect *assert.CollectT) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		_, err := c.Put(ctx, "/after", "v")

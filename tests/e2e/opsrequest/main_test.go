@@ -1,5 +1,5 @@
-// Package ops has real etcd members restarted and changed by the shipped controller, while clients write.
-package ops
+// Package opsrequest tests EtcdOpsRequests with the controller binary and real etcd members, while clients write.
+package opsrequest
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// platform is shared: each test has a namespace of its own.
+// platform is shared; each test uses its own namespace.
 var platform *harness.Platform
 
 func TestMain(m *testing.M) {

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -19,19 +19,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-func chosen(name string) func(*opsv1alpha1.EtcdOpsRequest) {
+func withMember(name string) func(*opsv1alpha1.EtcdOpsRequest) {
 	return func(r *opsv1alpha1.EtcdOpsRequest) { r.Spec.Member = name }
 }
 
-// A member is made anew without a lost write, another one leads, and old revisions go. None of it happens to a member that is not there.
-func TestSingleMembers(t *testing.T) {
+// ReplaceMember loses no write, MoveLeader changes the leader, and Compact removes old revisions. Requests for an unknown member are
+// denied.
+func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-one", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = c.Close() }()
-	for _, what := range []opsv1alpha1.Type{opsv1alpha1.ReplaceMember, opsv1alpha1.MoveLeader} {
-		r := request(t, tenant, what, chosen("etcd-nobody"))
+	for _, opType := range []opsv1alpha1.Type{opsv1alpha1.ReplaceMember, opsv1alpha1.MoveLeader} {
+		r := request(t, tenant, opType, withMember("etcd-unknown"))
 		await(t, tenant, r, opsv1alpha1.Denied)
 		require.Contains(t, r.Status.Message, membersOf(t, tenant)[0].Name)
 	}
@@ -39,12 +40,12 @@ func TestSingleMembers(t *testing.T) {
 	stop := make(chan struct{})
 	w := write(t, c, stop)
 	old := membersOf(t, tenant)[0]
-	await(t, tenant, request(t, tenant, opsv1alpha1.ReplaceMember, chosen(old.Name)), opsv1alpha1.Successful)
+	await(t, tenant, request(t, tenant, opsv1alpha1.ReplaceMember, withMember(old.Name)), opsv1alpha1.Successful)
 	now := membersOf(t, tenant)
 	require.Len(t, now, 3)
 	for _, m := range now {
 		require.NotEqual(t, old.UID, m.UID)
-		await(t, tenant, request(t, tenant, opsv1alpha1.MoveLeader, chosen(m.Name)), opsv1alpha1.Successful)
+		await(t, tenant, request(t, tenant, opsv1alpha1.MoveLeader, withMember(m.Name)), opsv1alpha1.Successful)
 	}
 	close(stop)
 	<-w.done
@@ -59,12 +60,16 @@ func TestSingleMembers(t *testing.T) {
 	require.ErrorContains(t, err, "compacted")
 }
 
-// An upgrade to a larger size makes the volumes larger, where their class allows it.
-func TestVolumesGrow(t *testing.T) {
+// After an upgrade to a larger size, volumes are expanded if their StorageClass allows it.
+func TestVolumeExpansion(t *testing.T) {
 	stage.Controller(t, platform)
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-grows"}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true)}
+	class := &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "ops-grows"}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true),
+	}
 	fixed := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-fixed"}, Provisioner: "cozy-etcd.test/loopback"}
-	manual := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-by-hand"}, Provisioner: "kubernetes.io/no-provisioner", AllowVolumeExpansion: ptr.To(true)}
+	manual := &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "ops-static"}, Provisioner: "kubernetes.io/no-provisioner", AllowVolumeExpansion: ptr.To(true),
+	}
 	for _, c := range []*storagev1.StorageClass{class, fixed, manual} {
 		require.NoError(t, platform.Client.Create(t.Context(), c))
 	}
@@ -72,16 +77,17 @@ func TestVolumesGrow(t *testing.T) {
 		class string
 		phase opsv1alpha1.Phase
 		size  string
-	}{{"ops-grows", opsv1alpha1.Successful, "6Gi"}, {"ops-fixed", opsv1alpha1.Denied, "4Gi"}, {"ops-by-hand", opsv1alpha1.Denied, "4Gi"}} {
+	}{{"ops-grows", opsv1alpha1.Successful, "6Gi"}, {"ops-fixed", opsv1alpha1.Denied, "4Gi"}, {"ops-static", opsv1alpha1.Denied, "4Gi"}} {
 		values := harness.Quick(1)
 		values["storageClass"], values["size"] = c.class, "4Gi"
 		tenant := newTenant(t, c.class, 1, values)
 		values["size"] = "6Gi"
 		require.NoError(t, tenant.SetValues(t.Context(), values))
-		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-			cluster, err := tenant.Cluster(ctx)
-			return err == nil && cluster.Spec.Storage.Size.String() == "6Gi", err
-		}))
+		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+			func(ctx context.Context) (bool, error) {
+				cluster, err := tenant.Cluster(ctx)
+				return err == nil && cluster.Spec.Storage.Size.String() == "6Gi", err
+			}))
 		r := request(t, tenant, opsv1alpha1.VolumeExpansion)
 		await(t, tenant, r, c.phase)
 		claims := &corev1.PersistentVolumeClaimList{}

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"encoding/json"
@@ -16,8 +16,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Root gets another password while somebody writes, one that somebody chose, and one that lets in whom a wrong Secret has locked out. None of them is told to anybody.
-func TestAnotherPassword(t *testing.T) {
+// The root password is rotated while a client writes: to a generated one, to one that the user chose, and after a wrong password in the
+// Secret has locked clients out. No password appears in a status, event or log.
+func TestRotateAuth(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-password", 1, harness.Quick(1))
 	r := request(t, tenant, opsv1alpha1.RotateAuth)
@@ -49,7 +50,7 @@ func TestAnotherPassword(t *testing.T) {
 			require.Equal(t, chosen, password)
 		}
 		_, err = c.Authenticate(t.Context(), "root", all[len(all)-1])
-		require.ErrorContains(t, err, "authentication failed", "the former password")
+		require.ErrorContains(t, err, "authentication failed", "the previous password")
 		all = append(all, password)
 	}
 	close(stop)
@@ -59,21 +60,21 @@ func TestAnotherPassword(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, read.Count, w.acked.Load(), "an acknowledged write is lost")
 
-	former := 0
+	previous := 0
 	for key := range rootSecret(t, tenant).Data {
 		require.NotEqual(t, "next-password", key)
 		if strings.HasPrefix(key, "password-until-") {
-			former++
+			previous++
 		}
 	}
-	require.Equal(t, 3, former)
+	require.Equal(t, 3, previous)
 	requests, events := &opsv1alpha1.EtcdOpsRequestList{}, &eventsv1.EventList{}
 	require.NoError(t, tenant.Client.List(t.Context(), requests, client.InNamespace(tenant.Namespace)))
 	require.NoError(t, tenant.Client.List(t.Context(), events, client.InNamespace(tenant.Namespace)))
-	said, err := json.Marshal([]any{requests, events, controller.LogTail(1 << 20)})
+	output, err := json.Marshal([]any{requests, events, controller.LogTail(1 << 20)})
 	require.NoError(t, err)
 	for _, password := range append(all, "the-wrong-secret") {
-		require.NotContains(t, string(said), password)
+		require.NotContains(t, string(output), password)
 	}
 }
 

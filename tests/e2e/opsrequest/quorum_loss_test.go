@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -18,19 +18,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Two of three members are gone for good. The request names the third, does nothing before that name is repeated, and then brings back every key that was acknowledged,
-// though the controller dies once the copy is there, and again once the RestoreJob is.
-func TestTheLastMemberBringsTheEtcdBack(t *testing.T) {
+// Two of three members are lost permanently. The request names the survivor, does nothing until a user confirms that name, and then
+// recovers every acknowledged key. The controller is killed once after the Backup is created, and once after the RestoreJob.
+func TestRecoverFromQuorumLoss(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	require.NoError(t, platform.InstallBackupClass(t.Context()))
 	tenant := newTenant(t, "ops-lost", 3, harness.Quick(3))
 	c := stage.Login(t, tenant)
 	ask := func(edits ...func(*opsv1alpha1.EtcdOpsRequest)) *opsv1alpha1.EtcdOpsRequest {
-		return request(t, tenant, opsv1alpha1.RecoverFromQuorumLoss, append(edits, func(r *opsv1alpha1.EtcdOpsRequest) { r.Spec.BackupClassName = "etcd-s3" })...)
+		return request(t, tenant, opsv1alpha1.RecoverFromQuorumLoss, append(edits, func(r *opsv1alpha1.EtcdOpsRequest) {
+			r.Spec.BackupClassName = "etcd-s3"
+		})...)
 	}
 	healthy := ask()
 	await(t, tenant, healthy, opsv1alpha1.Denied)
-	require.Contains(t, healthy.Status.Message, "etcd has its quorum")
+	require.Contains(t, healthy.Status.Message, "etcd has a quorum")
 	require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 50))
 	want, err := harness.ReadKeys(t.Context(), c)
 	require.NoError(t, err)
@@ -48,28 +50,30 @@ func TestTheLastMemberBringsTheEtcdBack(t *testing.T) {
 	require.NoError(t, err)
 	proposed := func() *opsv1alpha1.EtcdOpsRequest {
 		r := ask()
-		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-			err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
-			return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"member":"`+survivor+`"}}`), err
-		}), "%+v", r)
+		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+			func(ctx context.Context) (bool, error) {
+				err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
+				return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"member":"`+survivor+`"}}`), err
+			}), "%+v", r)
 		return r
 	}
 	require.NoError(t, tenant.Client.Delete(t.Context(), proposed()))
-	wrong := ask(chosen(members[0].Name))
+	wrong := ask(withMember(members[0].Name))
 	await(t, tenant, wrong, opsv1alpha1.Denied)
 	require.Contains(t, wrong.Status.Message, survivor)
 	r := proposed()
 	t.Log(r.Status.Message)
 	now, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, before.UID, now.UID, "nothing is destroyed before the name is repeated")
+	require.Equal(t, before.UID, now.UID, "nothing is destroyed before the member is confirmed")
 
 	named := r.DeepCopy()
 	named.Spec.Member = survivor
 	require.NoError(t, tenant.Client.Patch(t.Context(), named, client.MergeFrom(r)))
-	for _, made := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
+	for _, created := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
 		require.Eventually(t, func() bool {
-			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)}, made) == nil
+			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)},
+				created) == nil
 		}, time.Minute, 10*time.Millisecond)
 		controller.Kill()
 		controller = stage.Controller(t, platform)

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"slices"
@@ -12,21 +12,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-func members(n int32) func(*opsv1alpha1.EtcdOpsRequest) {
+func withReplicas(n int32) func(*opsv1alpha1.EtcdOpsRequest) {
 	return func(r *opsv1alpha1.EtcdOpsRequest) {
 		r.Spec.HorizontalScaling = &opsv1alpha1.HorizontalScalingSpec{Replicas: n}
 	}
 }
 
-// Members come and go while somebody writes, and no write is lost. Those that go are the newest, and the one that leads hands that over before.
-func TestTheNumberOfMembersChanges(t *testing.T) {
+// Members are added and removed while a client writes, and no write is lost. The newest members are removed, and a leader among them
+// transfers leadership first.
+func TestHorizontalScaling(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-scale", 1, harness.Quick(1))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = c.Close() }()
-	for n, remedy := range map[int32]string{0: "ask for 1, 3, 5 or 7", 2: "ask for 1 or 3", 9: "ask for 1, 3, 5 or 7", -1: "ask for 1, 3, 5 or 7"} {
-		r := request(t, tenant, opsv1alpha1.HorizontalScaling, members(n))
+	for n, remedy := range map[int32]string{0: "use 1, 3, 5 or 7", 2: "use 1 or 3", 9: "use 1, 3, 5 or 7", -1: "use 1, 3, 5 or 7"} {
+		r := request(t, tenant, opsv1alpha1.HorizontalScaling, withReplicas(n))
 		await(t, tenant, r, opsv1alpha1.Denied)
 		require.Contains(t, r.Status.Message, remedy)
 	}
@@ -38,11 +39,11 @@ func TestTheNumberOfMembersChanges(t *testing.T) {
 		if n == 3 && oldest[5] != nil {
 			for _, m := range membersOf(t, tenant) {
 				if !slices.Contains(oldest[3], m.Name) {
-					await(t, tenant, request(t, tenant, opsv1alpha1.MoveLeader, chosen(m.Name)), opsv1alpha1.Successful)
+					await(t, tenant, request(t, tenant, opsv1alpha1.MoveLeader, withMember(m.Name)), opsv1alpha1.Successful)
 				}
 			}
 		}
-		r := request(t, tenant, opsv1alpha1.HorizontalScaling, members(n))
+		r := request(t, tenant, opsv1alpha1.HorizontalScaling, withReplicas(n))
 		await(t, tenant, r, opsv1alpha1.Successful)
 		names := []string{}
 		for _, m := range membersOf(t, tenant) {
@@ -51,7 +52,7 @@ func TestTheNumberOfMembersChanges(t *testing.T) {
 		}
 		require.Len(t, names, int(n), "%+v", r.Status)
 		if was := oldest[int(n)]; was != nil {
-			require.ElementsMatch(t, was, names, "the newest go")
+			require.ElementsMatch(t, was, names, "the newest members are removed")
 		}
 		oldest[int(n)] = names
 		t.Logf("%d members: %s, longest gap between writes %d ms", n, r.Status.CompletedAt.Sub(r.Status.StartedAt.Time), w.gap.Swap(0))
@@ -63,7 +64,7 @@ func TestTheNumberOfMembersChanges(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, read.Count, w.acked.Load(), "an acknowledged write is lost")
 
-	r := request(t, tenant, opsv1alpha1.HorizontalScaling, members(1))
+	r := request(t, tenant, opsv1alpha1.HorizontalScaling, withReplicas(1))
 	await(t, tenant, r, opsv1alpha1.Denied)
 	require.Contains(t, r.Status.Message, "spec.allowDowntime")
 }

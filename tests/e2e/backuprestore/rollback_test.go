@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"context"
@@ -18,10 +18,10 @@ import (
 )
 
 // A restored cluster whose first member never starts is replaced by one with the data from just before the restore.
-func TestRestoreThatFailsGoesBackToTheLiveData(t *testing.T) {
+func TestRestoreThatFailsIsRolledBack(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
-	tenant := stage.Tenant(t, platform, "way-back", 5*time.Minute, harness.Quick(1))
+	tenant := stage.Tenant(t, platform, "rollback", 5*time.Minute, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
 	stage.Backup(t, tenant, "b1")
@@ -32,7 +32,8 @@ func TestRestoreThatFailsGoesBackToTheLiveData(t *testing.T) {
 	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
 		p.FailSeed = func(namespace, name string) bool {
 			cluster := &etcdv1alpha2.EtcdCluster{}
-			if namespace != tenant.Namespace || platform.Client.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: name}, cluster) != nil {
+			if namespace != tenant.Namespace ||
+				platform.Client.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: name}, cluster) != nil {
 				return false
 			}
 			b := cluster.Spec.Bootstrap
@@ -44,18 +45,19 @@ func TestRestoreThatFailsGoesBackToTheLiveData(t *testing.T) {
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "r1", 3*time.Minute)
 	require.Error(t, err, "the restore itself has failed")
-	require.Equal(t, backupsv1alpha1.ReasonRolledBack, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady).Reason, "%+v", job.Status)
+	require.Equal(t, backupsv1alpha1.ReasonRolledBack, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
+		"%+v", job.Status)
 	platform.Operator.Faults.Clear()
 	_, err = tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
-	require.Empty(t, live.Diff(got), "what was live before the restore is back")
+	require.Empty(t, live.Diff(got), "the data from before the restore is back")
 
 	_, err = tenant.Restore(ctx, "r2", "r1", nil)
 	require.NoError(t, err)
 	_, err = tenant.AwaitRestore(ctx, "r2", 2*time.Minute)
-	require.NoError(t, err, "the safety copy is a Backup like any other")
+	require.NoError(t, err, "the safety snapshot is a Backup like any other")
 	got, err = harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, live.Diff(got))

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"net/http"
@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// backupThrough takes a Backup through a proxy before the object store: a BackupClass of its own leads there.
-func backupThrough(t *testing.T, tenant *harness.Tenant, job string) *s3.Proxy {
+// backupThroughProxy takes a Backup with a separate BackupClass whose endpoint is a proxy in front of the object store.
+func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Proxy {
 	t.Helper()
 	ctx := t.Context()
 	proxy, err := s3.StartProxy(platform.S3.Endpoint)
@@ -41,7 +41,7 @@ func backupThrough(t *testing.T, tenant *harness.Tenant, job string) *s3.Proxy {
 	return proxy
 }
 
-// A store that fails for a while costs a restore time and nothing else.
+// Temporary failures of the object store only delay a restore.
 func TestStoreFaultsDuringARestore(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
@@ -50,11 +50,11 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 200))
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
-	proxy := backupThrough(t, tenant, "b1")
+	proxy := backupThroughProxy(t, tenant, "b1")
 	a := artifactsOf(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 100))
 
-	t.Run("a backup with keys that the store does not accept", func(t *testing.T) {
+	t.Run("a backup with credentials that the store rejects", func(t *testing.T) {
 		secret := &corev1.Secret{}
 		require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}, secret))
 		good := secret.Data["AWS_SECRET_ACCESS_KEY"]
@@ -63,7 +63,7 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 		_, err := tenant.Backup(ctx, "rejected")
 		require.NoError(t, err)
 		_, err = tenant.AwaitBackup(ctx, "rejected", time.Minute)
-		require.ErrorContains(t, err, "the credentials are not accepted", "the operator says only that its Job failed")
+		require.ErrorContains(t, err, "the credentials are not accepted", "the operator reports only that its Job failed")
 		require.ErrorContains(t, err, `Secret "etcd-backup-credentials"`)
 		secret.Data["AWS_SECRET_ACCESS_KEY"] = good
 		require.NoError(t, platform.Client.Update(ctx, secret))
@@ -82,37 +82,41 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 			require.NoError(t, unstructured.SetNestedField(found.Object, value, path...))
 		}
 		require.NoError(t, platform.Client.Create(ctx, found))
-		_, err = tenant.Restore(ctx, "looked-at", found.GetName(), map[string]any{"dryRun": true})
+		_, err = tenant.Restore(ctx, "dry-run", found.GetName(), map[string]any{"dryRun": true})
 		require.NoError(t, err)
-		_, err = tenant.AwaitRestore(ctx, "looked-at", time.Minute)
+		_, err = tenant.AwaitRestore(ctx, "dry-run", time.Minute)
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { return strings.Contains(a.state(), ", 0 records,") }, time.Minute, 50*time.Millisecond, "the dry run's record goes after its end")
+		require.Eventually(t, func() bool {
+			return strings.Contains(a.state(), ", 0 checkpoints,")
+		}, time.Minute, 50*time.Millisecond, "the checkpoint is deleted after the dry run")
 	})
-	t.Run("an object that is not there, without s3:ListBucket", func(t *testing.T) {
+	t.Run("a missing object, without s3:ListBucket", func(t *testing.T) {
 		a.t = t
 		proxy.ForbidListBucket(true)
-		defer proxy.ForbidListBucket(false) // the operator's own snapshots look for the object first
+		defer proxy.ForbidListBucket(false) // the operator's own snapshots check for the object first
 		require.NoError(t, platform.S3.Delete(ctx, a.key))
 		defer a.put(a.good)
-		a.refused(backupsv1alpha1.ReasonObjectForbidden, "s3:ListBucket", a.key)
+		a.requireRefused(backupsv1alpha1.ReasonObjectForbidden, "s3:ListBucket", a.key)
 	})
-	t.Run("an object that is there, without s3:ListBucket", func(t *testing.T) {
+	t.Run("an existing object, without s3:ListBucket", func(t *testing.T) {
 		a.t = t
 		proxy.ForbidListBucket(true)
 		defer proxy.ForbidListBucket(false)
-		a.refused(backupsv1alpha1.ReasonListBucketForbidden, "s3:ListBucket", `Secret "etcd-backup-credentials"`)
+		a.requireRefused(backupsv1alpha1.ReasonListBucketForbidden, "s3:ListBucket", `Secret "etcd-backup-credentials"`)
 	})
-	t.Run("outages, broken downloads and a copy that cannot be deleted", func(t *testing.T) {
+	t.Run("outages, broken downloads and a staged snapshot that cannot be deleted", func(t *testing.T) {
 		copied := func(method string) func(*http.Request) bool {
 			return func(r *http.Request) bool { return r.Method == method && strings.Contains(r.URL.Path, ".prepared-") }
 		}
-		// More in a row than one request is tried, so that the reconciler has to try again, too.
+		// More consecutive faults than the S3 client retries, so that the reconciler must retry too.
 		proxy.Inject(s3.Fault{Match: s3.Object(http.MethodHead, a.key), Status: http.StatusServiceUnavailable, Code: "SlowDown", Times: 5})
 		proxy.Inject(s3.Fault{Match: s3.Object(http.MethodGet, a.key), Status: http.StatusInternalServerError, Code: "InternalError", Times: 2})
 		proxy.Inject(s3.Fault{Match: s3.Object(http.MethodGet, a.key), CutAfter: int64(len(a.good) / 3), Times: 2})
 		proxy.Inject(s3.Fault{Match: copied(http.MethodPut), Status: http.StatusInternalServerError, Code: "InternalError", Times: 5})
 		proxy.Inject(s3.Fault{Match: copied(http.MethodPut), Break: true, Times: 1})
-		proxy.Inject(s3.Fault{Match: copied(http.MethodPut), Delay: time.Second, Status: http.StatusRequestTimeout, Code: "RequestTimeout", Times: 1})
+		proxy.Inject(s3.Fault{
+			Match: copied(http.MethodPut), Delay: time.Second, Status: http.StatusRequestTimeout, Code: "RequestTimeout", Times: 1,
+		})
 		defer proxy.Inject(s3.Fault{Match: copied(http.MethodDelete), Status: http.StatusForbidden, Code: "AccessDenied"})()
 		_, err := tenant.Restore(ctx, "outages", "b1", nil)
 		require.NoError(t, err)
@@ -121,9 +125,9 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 		got, err := harness.ReadKeys(ctx, c)
 		require.NoError(t, err)
 		require.Empty(t, want.Diff(got))
-		require.Greater(t, asked(proxy, "HEAD ", a.key), 5, "the faults were met")
-		require.Greater(t, asked(proxy, "GET ", a.key), 4)
-		require.Greater(t, asked(proxy, "PUT ", ".prepared-"), 7)
+		require.Greater(t, countRequests(proxy, "HEAD ", a.key), 5, "the faults were triggered")
+		require.Greater(t, countRequests(proxy, "GET ", a.key), 4)
+		require.Greater(t, countRequests(proxy, "PUT ", ".prepared-"), 7)
 
 		var left string
 		require.Eventually(t, func() bool {
@@ -138,13 +142,14 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 				copies = append(copies, key)
 			}
 		}
-		require.Len(t, copies, 2, "of the Backup, and of the safety snapshot")
-		require.True(t, strings.Contains(left, copies[0]) || strings.Contains(left, copies[1]), "the event says what to delete by hand: %s", left)
-		require.Contains(t, left, "s3:DeleteObject", "and why it is left")
+		require.Len(t, copies, 2, "staged from the Backup and from the safety snapshot")
+		require.True(t, strings.Contains(left, copies[0]) || strings.Contains(left, copies[1]),
+			"the event names the object to delete manually: %s", left)
+		require.Contains(t, left, "s3:DeleteObject", "the event gives the cause")
 	})
 }
 
-func asked(proxy *s3.Proxy, method, part string) (n int) {
+func countRequests(proxy *s3.Proxy, method, part string) (n int) {
 	for _, request := range proxy.Requests() {
 		if strings.HasPrefix(request, method) && strings.Contains(request, part) {
 			n++
@@ -153,7 +158,7 @@ func asked(proxy *s3.Proxy, method, part string) (n int) {
 	return n
 }
 
-// eventNote is the text of an event of a reason, or empty.
+// eventNote returns the text of an event with the given reason, or "".
 func eventNote(t *testing.T, namespace, reason string) string {
 	t.Helper()
 	var list eventsv1.EventList

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -35,11 +35,13 @@ func newTenant(t *testing.T, namespace string, replicas int, values map[string]a
 	return tenant
 }
 
-func request(t *testing.T, tenant *harness.Tenant, what opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequest)) *opsv1alpha1.EtcdOpsRequest {
+func request(
+	t *testing.T, tenant *harness.Tenant, opType opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequest),
+) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
 	r := &opsv1alpha1.EtcdOpsRequest{
 		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "ops-"},
-		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: what},
+		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opType},
 	}
 	for _, edit := range edits {
 		edit(r)
@@ -58,7 +60,7 @@ func await(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest, 
 	require.Equal(t, phase, r.Status.Phase, "%+v", r.Status)
 }
 
-// writer puts a key every 10 ms and remembers what etcd has acknowledged.
+// writer puts a key every 10 ms and counts the writes that etcd acknowledged.
 type writer struct {
 	acked, refused atomic.Int64
 	gap            atomic.Int64 // the longest time without an acknowledged write, in ms
@@ -91,8 +93,8 @@ func write(t *testing.T, c *clientv3.Client, stop <-chan struct{}) *writer {
 	return w
 }
 
-// An upgrade changes the EtcdCluster only. Requests bring its new version, memory and options to the members, and nobody who writes loses a key.
-func TestChangesReachRunningMembers(t *testing.T) {
+// A chart upgrade changes only the EtcdCluster. Requests roll out its version, memory and options to the members, and no write is lost.
+func TestRequestsRollOutChanges(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-roll", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
@@ -103,19 +105,20 @@ func TestChangesReachRunningMembers(t *testing.T) {
 	values["version"] = "3.6.16"
 	values["resources"] = map[string]any{"memory": "700Mi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		cluster, err := tenant.Cluster(ctx)
-		return err == nil && cluster.Spec.Version == "3.6.16", err
-	}))
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+		func(ctx context.Context) (bool, error) {
+			cluster, err := tenant.Cluster(ctx)
+			return err == nil && cluster.Spec.Version == "3.6.16", err
+		}))
 
 	stop := make(chan struct{})
 	w := write(t, c, stop)
-	for _, what := range []opsv1alpha1.Type{opsv1alpha1.VerticalScaling, opsv1alpha1.UpdateVersion, opsv1alpha1.Restart} {
+	for _, opType := range []opsv1alpha1.Type{opsv1alpha1.VerticalScaling, opsv1alpha1.UpdateVersion, opsv1alpha1.Restart} {
 		began := time.Now()
-		r := request(t, tenant, what)
+		r := request(t, tenant, opType)
 		await(t, tenant, r, opsv1alpha1.Successful)
 		require.Equal(t, "3/3", r.Status.Done)
-		t.Logf("%s: 3 members in %s", what, time.Since(began).Round(100*time.Millisecond))
+		t.Logf("%s: 3 members in %s", opType, time.Since(began).Round(100*time.Millisecond))
 	}
 	close(stop)
 	<-w.done
@@ -139,29 +142,30 @@ func TestChangesReachRunningMembers(t *testing.T) {
 	require.Nil(t, r.Status.StartedAt, "there was nothing to do")
 }
 
-// By default nobody has to ask.
-func TestAnUpgradeReachesRunningMembersByItself(t *testing.T) {
+// By default, changes are rolled out without a manual request.
+func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	stage.Controller(t, platform)
 	values := harness.Quick(3)
 	delete(values, "changes")
 	tenant := newTenant(t, "ops-auto", 3, values)
 	values["version"], values["quotaBackendBytes"] = "3.6.16", "700Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 4*time.Minute, true, func(context.Context) (bool, error) {
-		for _, m := range membersOf(t, tenant) {
-			if m.Status.Version != "3.6.16" || m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
-				return false, nil
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 4*time.Minute, true,
+		func(context.Context) (bool, error) {
+			for _, m := range membersOf(t, tenant) {
+				if m.Status.Version != "3.6.16" || m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
+					return false, nil
+				}
 			}
-		}
-		return true, nil
-	}))
+			return true, nil
+		}))
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	require.NoError(t, tenant.Client.List(t.Context(), list, client.InNamespace(tenant.Namespace)))
 	require.Len(t, list.Items, 2, "one for the options and one for the version")
 }
 
-// Without a word, requests are proposed, and nothing happens.
-func TestAProposalWaitsForAWord(t *testing.T) {
+// A proposed request changes nothing until it is approved.
+func TestProposedRequestWaitsForApproval(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-manual", 3, harness.Quick(3))
 	before := membersOf(t, tenant)
@@ -181,7 +185,7 @@ func TestAProposalWaitsForAWord(t *testing.T) {
 	t.Log(r.Status.Message)
 	await(t, tenant, request(t, tenant, opsv1alpha1.Restart), opsv1alpha1.Successful)
 	for _, m := range membersOf(t, tenant) {
-		require.NotEqual(t, "700Mi", m.Spec.Resources.Limits.Memory().String(), "nobody has said go")
+		require.NotEqual(t, "700Mi", m.Spec.Resources.Limits.Memory().String(), "the change is not approved yet")
 	}
 	change := r.DeepCopy()
 	metav1.SetMetaDataAnnotation(&change.ObjectMeta, opsv1alpha1.AnnotationApproved, "true")
@@ -196,8 +200,8 @@ func membersOf(t *testing.T, tenant *harness.Tenant) []etcdv1alpha2.EtcdMember {
 	return list.Items
 }
 
-// A database that was full of what is deleted by now has room again, and takes writes.
-func TestDefragmentMakesRoom(t *testing.T) {
+// A database that was full of since-compacted revisions accepts writes again after a defragmentation.
+func TestDefragmentFreesSpace(t *testing.T) {
 	stage.Controller(t, platform)
 	values := harness.Quick(3)
 	values["quotaBackendBytes"] = "16Mi"
@@ -221,8 +225,8 @@ func TestDefragmentMakesRoom(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A version whose image nobody has stops at the first member, which gets its former one again.
-func TestAMemberThatDoesNotComeBackGetsItsFormerValues(t *testing.T) {
+// An update to a version without an image stops at the first member, which is rolled back.
+func TestMemberThatDoesNotStartIsRolledBack(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-bad", 3, harness.Quick(3))
 	before := membersOf(t, tenant)[0].Spec.Version
@@ -231,13 +235,16 @@ func TestAMemberThatDoesNotComeBackGetsItsFormerValues(t *testing.T) {
 	change := cluster.DeepCopy()
 	for _, version := range []string{"3.8.0", "3.5.26", "4.0.0"} {
 		change.Spec.Version = version
-		require.ErrorContains(t, tenant.Client.Patch(t.Context(), change.DeepCopy(), client.MergeFrom(cluster)), "one minor version at a time", version)
+		require.ErrorContains(t, tenant.Client.Patch(t.Context(), change.DeepCopy(), client.MergeFrom(cluster)), "one minor version at a time",
+			version)
 	}
 	change.Spec.Version = "3.6.99"
 	require.NoError(t, tenant.Client.Patch(t.Context(), change, client.MergeFrom(cluster)))
-	r := request(t, tenant, opsv1alpha1.UpdateVersion, func(r *opsv1alpha1.EtcdOpsRequest) { r.Spec.Timeout = &metav1.Duration{Duration: 15 * time.Second} })
+	r := request(t, tenant, opsv1alpha1.UpdateVersion, func(r *opsv1alpha1.EtcdOpsRequest) {
+		r.Spec.Timeout = &metav1.Duration{Duration: 15 * time.Second}
+	})
 	await(t, tenant, r, opsv1alpha1.Failed)
-	require.Contains(t, r.Status.Message, "has its former values again")
+	require.Contains(t, r.Status.Message, "and was rolled back")
 	for _, m := range membersOf(t, tenant) {
 		require.Equal(t, before, m.Spec.Version)
 	}

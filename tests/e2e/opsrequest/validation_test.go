@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"os"
@@ -14,26 +14,29 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// What is no duration is refused by the API server, and never taken for the default.
-func TestATimeoutIsADuration(t *testing.T) {
+// The API server rejects a timeout that is not a positive duration, so it never falls back to the default.
+func TestTimeoutMustBeADuration(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(t.Context(), "ops-timeout"))
-	for text, fine := range map[string]bool{"90s": true, "10m": true, "1h30m0s": true, "1.5h": true, "soon": false, "10": false, "": false, "0s": false, "-5m": false, "10 m": false} {
-		r := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"type": "Restart", "timeout": text, "clusterRef": map[string]any{"name": "etcd"}}}}
+	for text, valid := range map[string]bool{"90s": true, "10m": true, "1h30m0s": true, "1.5h": true, "soon": false, "10": false, "": false,
+		"0s": false, "-5m": false, "10 m": false} {
+		r := &unstructured.Unstructured{
+			Object: map[string]any{"spec": map[string]any{"type": "Restart", "timeout": text, "clusterRef": map[string]any{"name": "etcd"}}},
+		}
 		r.SetGroupVersionKind(opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest"))
 		r.SetNamespace("ops-timeout")
 		r.SetName("r")
 		err := platform.Client.Create(t.Context(), r, client.DryRunAll)
-		if fine {
+		if valid {
 			require.NoError(t, err, text)
 			continue
 		}
 		require.True(t, apierrors.IsInvalid(err), "%q: %v", text, err)
 		require.ErrorContains(t, err, "spec.timeout")
-		require.ErrorContains(t, err, `"`+text+`" is no time to wait: write one such as`)
+		require.ErrorContains(t, err, `"`+text+`" is not a valid timeout: use a positive duration such as`)
 	}
 }
 
-// The examples are taken as they are written.
+// The API server accepts the examples unchanged.
 func TestExamples(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(t.Context(), "ops-examples"))
 	files, err := os.ReadDir(filepath.Join(platform.Root, "examples", "changes"))

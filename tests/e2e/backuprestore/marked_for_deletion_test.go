@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"testing"
@@ -16,8 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// A person marks a Backup: it goes with its object, its job and its snapshot. The other one, which is deleted, leaves its object.
-func TestAMarkedBackupGoesWithItsObject(t *testing.T) {
+// A Backup that is marked for deletion is deleted with its object, job and snapshot. A Backup that is deleted directly leaves its object.
+func TestBackupMarkedForDeletionIsDeletedWithItsObject(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "removal", time.Hour, harness.Quick(1))
@@ -45,7 +45,8 @@ func TestAMarkedBackupGoesWithItsObject(t *testing.T) {
 
 	require.NoError(t, platform.Client.Delete(ctx, at(&backupsv1alpha1.Backup{}, "deleted")))
 	marked := at(&backupsv1alpha1.Backup{}, "marked")
-	require.NoError(t, platform.Client.Patch(ctx, marked, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationRemove+`":"true"}}}`))))
+	require.NoError(t, platform.Client.Patch(ctx, marked,
+		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationRemove+`":"true"}}}`))))
 	require.Eventually(t, func() bool { return gone(marked) && gone(job) && gone(snapshot) }, time.Minute, 50*time.Millisecond)
 	for name, want := range map[string]bool{"marked": false, "deleted": true} {
 		exists, err := platform.S3.Exists(ctx, objects[name])

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"crypto/sha256"
@@ -18,19 +18,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// restoreByHand does what a RestoreJob does to the cluster, with a copy of the caller's: delete it, wait until it is gone, create it with that copy.
-func (a *tenantAPI) restoreByHand(t *testing.T, snapshot []byte) {
+// restoreManually does what a RestoreJob does, with the caller's snapshot: it deletes the cluster and recreates it from that snapshot.
+func (a *tenantAPI) restoreManually(t *testing.T, snapshot []byte) {
 	t.Helper()
 	ctx := t.Context()
-	key := "by-hand/" + a.tenant.Namespace + "/" + fmt.Sprintf("%x", sha256.Sum256(snapshot)) + ".db"
+	key := "manual/" + a.tenant.Namespace + "/" + fmt.Sprintf("%x", sha256.Sum256(snapshot)) + ".db"
 	require.NoError(t, platform.S3.Put(ctx, key, snapshot, nil))
 	recreate(t, a.tenant, func(c *etcdv1alpha2.EtcdCluster) {
-		require.NotNil(t, c.Spec.Bootstrap, "an earlier restore says where the bucket is")
+		require.NotNil(t, c.Spec.Bootstrap, "an earlier restore must have set the bucket")
 		c.Spec.Bootstrap.Restore.Source.S3.Key = key
 	})
 }
 
-// recreate deletes a tenant's cluster of one member and makes it again with another spec.
+// recreate deletes a tenant's single-member cluster and creates it again with a changed spec.
 func recreate(t *testing.T, tenant *harness.Tenant, change func(*etcdv1alpha2.EtcdCluster)) {
 	t.Helper()
 	ctx := t.Context()
@@ -43,20 +43,21 @@ func recreate(t *testing.T, tenant *harness.Tenant, change func(*etcdv1alpha2.Et
 	require.Eventually(t, func() bool {
 		var members etcdv1alpha2.EtcdMemberList
 		_, err := tenant.Cluster(ctx)
-		return apierrors.IsNotFound(err) && platform.Client.List(ctx, &members, client.InNamespace(tenant.Namespace)) == nil && len(members.Items) == 0
+		return apierrors.IsNotFound(err) && platform.Client.List(ctx, &members, client.InNamespace(tenant.Namespace)) == nil &&
+			len(members.Items) == 0
 	}, time.Minute, 20*time.Millisecond)
 	require.Eventually(t, func() bool { return platform.Client.Create(ctx, again) == nil }, time.Minute, 20*time.Millisecond)
 	_, err = tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)
 }
 
-// bumpedAndCompacted is what etcdutl makes of a snapshot with both options.
+// bumpedAndCompacted returns the snapshot as restored by etcdutl with --bump-revision and --mark-compacted.
 func bumpedAndCompacted(t *testing.T, snapshot []byte) []byte {
 	t.Helper()
-	return sealed(t, bumped(t, snapshot))
+	return withHash(t, bumped(t, snapshot))
 }
 
-// bumpedOnly takes the compaction mark out again: etcdutl itself knows the two only together.
+// bumpedOnly removes the compaction marker afterwards, because etcdutl accepts the two flags only together.
 func bumpedOnly(t *testing.T, snapshot []byte) []byte {
 	t.Helper()
 	path := bumped(t, snapshot)
@@ -68,7 +69,7 @@ func bumpedOnly(t *testing.T, snapshot []byte) []byte {
 		return meta.Delete([]byte("scheduledCompactRev"))
 	}))
 	require.NoError(t, db.Close())
-	return sealed(t, path)
+	return withHash(t, path)
 }
 
 func bumped(t *testing.T, snapshot []byte) (path string) {
@@ -77,14 +78,15 @@ func bumped(t *testing.T, snapshot []byte) (path string) {
 	from := filepath.Join(dir, "snapshot.db")
 	require.NoError(t, os.WriteFile(from, snapshot, 0o600))
 	data := filepath.Join(dir, "data")
-	cmd := exec.CommandContext(t.Context(), filepath.Join(platform.Bin, "etcdutl-3.6.11"), "snapshot", "restore", from, "--data-dir", data, "--bump-revision=10000000", "--mark-compacted")
+	cmd := exec.CommandContext(t.Context(), filepath.Join(platform.Bin, "etcdutl-3.6.11"), "snapshot", "restore", from, "--data-dir", data,
+		"--bump-revision=10000000", "--mark-compacted")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 	return filepath.Join(data, "member", "snap", "db")
 }
 
-// sealed appends the sha256 that a snapshot ends with.
-func sealed(t *testing.T, path string) []byte {
+// withHash returns the database file with the sha256 that a snapshot ends with.
+func withHash(t *testing.T, path string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -34,25 +34,26 @@ func migrate(class string, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) func(
 	}
 }
 
-// confirmed waits until a request tells what it would do, and writes what it asks for.
-func confirmed(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {
+// confirm waits until a request is proposed, and sets the spec.confirm that it asks for.
+func confirm(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {
 	t.Helper()
-	word := tenant.Namespace + "/" + harness.ReleaseName
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
-		return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"confirm":"`+word+`"}}`), err
-	}), "%+v", r.Status)
+	confirmation := tenant.Namespace + "/" + harness.ReleaseName
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+		func(ctx context.Context) (bool, error) {
+			err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
+			return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"confirm":"`+confirmation+`"}}`), err
+		}), "%+v", r.Status)
 	t.Log(r.Status.Message)
 	change := r.DeepCopy()
-	change.Spec.Confirm = word
+	change.Spec.Confirm = confirmation
 	require.NoError(t, tenant.Client.Patch(t.Context(), change, client.MergeFrom(r)))
 }
 
-// startPlane makes a control plane on the tenant's etcd, and gives its replicas and Pods.
-func startPlane(t *testing.T, tenant *harness.Tenant) func() (replicas int32, pods int) {
+// startControlPlane creates a control plane on the tenant's etcd, and returns a function that reads its replicas and Pod count.
+func startControlPlane(t *testing.T, tenant *harness.Tenant) func() (replicas int32, pods int) {
 	t.Helper()
 	tcp := stage.ControlPlane(t, tenant, "kube", "registry")
-	look := func() (int32, int) {
+	observe := func() (int32, int) {
 		list := &corev1.PodList{}
 		require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp))
 		require.NoError(t, tenant.Client.List(t.Context(), list, client.InNamespace(tenant.Namespace)))
@@ -64,18 +65,22 @@ func startPlane(t *testing.T, tenant *harness.Tenant) func() (replicas int32, po
 		}
 		return *tcp.Spec.ControlPlane.Deployment.Replicas, pods
 	}
-	awake(t, look)
-	return look
+	awaitScaledUp(t, observe)
+	return observe
 }
 
-func awake(t *testing.T, look func() (int32, int)) {
+func awaitScaledUp(t *testing.T, observe func() (int32, int)) {
 	t.Helper()
-	require.Eventually(t, func() bool { replicas, pods := look(); return replicas == 1 && pods == 1 }, time.Minute, 100*time.Millisecond, "the control plane has its API server")
+	require.Eventually(t, func() bool {
+		replicas, pods := observe()
+		return replicas == 1 && pods == 1
+	}, time.Minute, 100*time.Millisecond, "the control plane is scaled up")
 }
 
-// The members get smaller volumes of another class, and have each key that was acknowledged: while somebody writes, nothing is deleted. The control plane has no API server
-// meanwhile, and then again, also where the request is deleted. The controller dies once the copy is there, and again once the RestoreJob is.
-func TestAnotherStorageClass(t *testing.T) {
+// The members move to smaller volumes of another StorageClass and keep every acknowledged key; nothing is deleted while a client writes.
+// The control plane is scaled to zero during the migration and scaled up afterwards, even if the request is deleted. The controller is
+// killed once after the Backup is created, and once after the RestoreJob.
+func TestStorageMigration(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	require.NoError(t, platform.InstallBackupClass(t.Context()))
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-other"}, Provisioner: "cozy-etcd.test/loopback"}
@@ -85,52 +90,59 @@ func TestAnotherStorageClass(t *testing.T) {
 	tenant := newTenant(t, "ops-class", 3, values)
 	c := stage.Login(t, tenant)
 	for remedy, spec := range map[string]func(*opsv1alpha1.EtcdOpsRequest){
-		`there is no StorageClass "none", but `:  migrate("none"),
-		`there is no BackupClass "none"`:         migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.BackupClassName = "none" }),
-		`the EtcdCluster is "ops-class/etcd"`:    migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Confirm = "etcd" }),
-		"etcd may grow to 67108864 bytes (quota": migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.StorageMigration.Size = ptr.To(resource.MustParse("32Mi")) }),
+		`there is no StorageClass "none"; available: `: migrate("none"),
+		`BackupClass "none" not found`: migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
+			s.BackupClassName = "none"
+		}),
+		`the EtcdCluster is "ops-class/etcd"`: migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Confirm = "etcd" }),
+		"etcd may grow to 67108864 bytes (quota": migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
+			s.StorageMigration.Size = ptr.To(resource.MustParse("32Mi"))
+		}),
 	} {
 		r := request(t, tenant, opsv1alpha1.StorageMigration, spec)
 		await(t, tenant, r, opsv1alpha1.Denied)
 		require.Contains(t, r.Status.Message, remedy)
 	}
 
-	plane, before := startPlane(t, tenant), mustCluster(t, tenant)
+	controlPlane, before := startControlPlane(t, tenant), mustCluster(t, tenant)
 	stop := make(chan struct{})
 	w := write(t, c, stop)
 	r := request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name))
-	confirmed(t, tenant, r)
+	confirm(t, tenant, r)
 	await(t, tenant, r, opsv1alpha1.Failed)
 	require.Contains(t, r.Status.Message, "etcd was modified after the backup")
 	require.Equal(t, before.UID, mustCluster(t, tenant).UID, "nothing was deleted")
-	awake(t, plane)
+	awaitScaledUp(t, controlPlane)
 	close(stop)
 	<-w.done
 
 	r = request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name))
-	confirmed(t, tenant, r)
-	require.Eventually(t, func() bool { replicas, _ := plane(); return replicas == 0 }, time.Minute, 10*time.Millisecond)
+	confirm(t, tenant, r)
+	require.Eventually(t, func() bool { replicas, _ := controlPlane(); return replicas == 0 }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, tenant.Client.Delete(t.Context(), r))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 	}, 3*time.Minute, 100*time.Millisecond)
-	awake(t, plane)
+	awaitScaledUp(t, controlPlane)
 
-	r = request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.StorageMigration.Size = ptr.To(resource.MustParse("2Gi")) }))
-	confirmed(t, tenant, r)
+	r = request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
+		s.StorageMigration.Size = ptr.To(resource.MustParse("2Gi"))
+	}))
+	confirm(t, tenant, r)
 	began := time.Now()
-	for _, made := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
+	for _, created := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
 		require.Eventually(t, func() bool {
-			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)}, made) == nil
+			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)},
+				created) == nil
 		}, time.Minute, 10*time.Millisecond)
-		replicas, pods := plane()
-		require.Zero(t, int(replicas)+pods, "the control plane sleeps")
+		replicas, pods := controlPlane()
+		require.Zero(t, int(replicas)+pods, "the control plane is scaled to zero")
 		controller.Kill()
 		controller = stage.Controller(t, platform)
 	}
 	await(t, tenant, r, opsv1alpha1.Successful)
-	t.Logf("%s; with two deaths of the controller: %s", r.Status.Message, time.Since(began).Round(time.Second))
-	awake(t, plane)
+	t.Logf("%s; with the controller killed twice: %s", r.Status.Message, time.Since(began).Round(time.Second))
+	awaitScaledUp(t, controlPlane)
 	_, err := tenant.AwaitWhole(t.Context(), 3, 2*time.Minute)
 	require.NoError(t, err)
 	read, err := c.Get(t.Context(), "/written/", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -155,8 +167,8 @@ func mustCluster(t *testing.T, tenant *harness.Tenant) *etcdv1alpha2.EtcdCluster
 	return cluster
 }
 
-// The members get peer certificates of another authority, which none could be restarted with alone.
-func TestAnotherAuthority(t *testing.T) {
+// The members get peer certificates from another CA, which a rolling update cannot do.
+func TestReconfigureTLSWithAnotherCA(t *testing.T) {
 	stage.Controller(t, platform)
 	require.NoError(t, platform.InstallBackupClass(t.Context()))
 	tenant := newTenant(t, "ops-tls", 3, harness.Quick(3))
@@ -180,18 +192,21 @@ func TestAnotherAuthority(t *testing.T) {
 		await(t, tenant, r, opsv1alpha1.Denied)
 		require.Contains(t, r.Status.Message, remedy)
 	}
-	denied("Members read renewed certificates by themselves", func(*etcdv1alpha2.TLSSpec) {})
+	denied("Members reload renewed certificates automatically", func(*etcdv1alpha2.TLSSpec) {})
 	denied(`with Secret "peer-other"`, peer)
 	stage.Certificate(t, tenant, "peer-other", "etcd-peer", "etcd-issuer")
 	stage.Certificate(t, tenant, "server-other", "etcd-server", "etcd-issuer")
-	stage.Certificate(t, tenant, "server-strange", "etcd-server", "etcd-peer-issuer")
-	stage.Certificate(t, tenant, "client-strange", "etcd-client", "etcd-peer-issuer")
-	denied("would turn the control planes of DataStore", func(s *etcdv1alpha2.TLSSpec) {
-		s.Client.ServerSecretRef, s.Client.OperatorClientSecretRef = ref("server-strange"), ref("client-strange")
+	stage.Certificate(t, tenant, "server-untrusted", "etcd-server", "etcd-peer-issuer")
+	stage.Certificate(t, tenant, "client-untrusted", "etcd-client", "etcd-peer-issuer")
+	denied("would reject the control planes of DataStore", func(s *etcdv1alpha2.TLSSpec) {
+		s.Client.ServerSecretRef, s.Client.OperatorClientSecretRef = ref("server-untrusted"), ref("client-untrusted")
 	})
 
-	r := request(t, tenant, opsv1alpha1.ReconfigureTLS, tls(func(s *etcdv1alpha2.TLSSpec) { peer(s); s.Client.ServerSecretRef = ref("server-other") }))
-	confirmed(t, tenant, r)
+	r := request(t, tenant, opsv1alpha1.ReconfigureTLS, tls(func(s *etcdv1alpha2.TLSSpec) {
+		peer(s)
+		s.Client.ServerSecretRef = ref("server-other")
+	}))
+	confirm(t, tenant, r)
 	await(t, tenant, r, opsv1alpha1.Successful)
 	require.Equal(t, "3/3", r.Status.Done)
 	now := mustCluster(t, tenant).Spec.TLS

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"crypto/sha256"
@@ -26,20 +26,20 @@ func application() corev1.TypedLocalObjectReference {
 	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName}
 }
 
-// of35 is a tenant of etcd 3.5 and a whole Backup of it.
-func of35(t *testing.T) *artifacts {
+// etcd35Artifacts returns a tenant that runs etcd 3.5, with a valid Backup.
+func etcd35Artifacts(t *testing.T) *artifacts {
 	t.Helper()
 	values := harness.Quick(1)
 	values["version"] = "3.5.35"
-	tenant := stage.Tenant(t, platform, "misfits", time.Hour, values)
+	tenant := stage.Tenant(t, platform, "incompatible", time.Hour, values)
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 20))
 	stage.Backup(t, tenant, "b1")
 	return artifactsOf(t, tenant)
 }
 
-// restored brings the Backup's keys back, with an operator and a controller that can do so.
-func (a *artifacts) restored(t *testing.T) {
+// requireRestores restores the Backup, given an operator and a controller that support its version.
+func (a *artifacts) requireRestores(t *testing.T) {
 	t.Helper()
 	ctx := t.Context()
 	old := a.cluster()
@@ -48,12 +48,12 @@ func (a *artifacts) restored(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 10))
 	require.NoError(t, harness.Write(ctx, c, "/later", "bad", 10))
-	// A safety copy would stay in the bucket, which is to hold the Backup's object only.
-	_, err = a.tenant.Restore(ctx, "whole", "b1", map[string]any{"safetySnapshot": false})
+	// A safety snapshot would remain in the bucket, which must contain only the Backup's object.
+	_, err = a.tenant.Restore(ctx, "supported", "b1", map[string]any{"safetySnapshot": false})
 	require.NoError(t, err)
-	_, err = a.tenant.AwaitRestore(ctx, "whole", time.Minute)
+	_, err = a.tenant.AwaitRestore(ctx, "supported", time.Minute)
 	require.NoError(t, err)
-	now := wholeNow(t, a.tenant)
+	now := requireHealthy(t, a.tenant)
 	require.NotEqual(t, old.UID, now.UID)
 	require.Equal(t, old.Spec.Version, now.Spec.Version)
 	got, err := harness.ReadKeys(ctx, c)
@@ -61,15 +61,16 @@ func (a *artifacts) restored(t *testing.T) {
 	require.Empty(t, want.Diff(got))
 	status, err := c.Status(ctx, c.Endpoints()[0])
 	require.NoError(t, err)
-	require.Equal(t, old.Spec.Version, status.Version, "etcd itself was asked")
-	require.Greater(t, status.Header.Revision, int64(len(want)+20), "no rewind")
+	require.Equal(t, old.Spec.Version, status.Version, "the version that etcd reports")
+	require.Greater(t, status.Header.Revision, int64(len(want)+20), "the revision does not go back")
 }
 
-// withAuthOn makes the cluster again with auth on; spec.auth cannot be changed, and the chart does not set it.
-func (a *artifacts) withAuthOn(t *testing.T) {
+// recreateWithAuth recreates the cluster with auth enabled: spec.auth is immutable, and the chart does not set it.
+func (a *artifacts) recreateWithAuth(t *testing.T) {
 	t.Helper()
 	require.NoError(t, platform.Client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: a.tenant.Namespace, Name: "root"}, StringData: map[string]string{"username": "root", "password": "changed since"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: a.tenant.Namespace, Name: "root"},
+		StringData: map[string]string{"username": "root", "password": "changed since"},
 	}))
 	recreate(t, a.tenant, func(c *etcdv1alpha2.EtcdCluster) {
 		c.Spec.Bootstrap = nil
@@ -77,15 +78,15 @@ func (a *artifacts) withAuthOn(t *testing.T) {
 	})
 }
 
-// hold puts another snapshot in the place of the Backup's, and lets the Backup say so.
-func (a *artifacts) hold(content []byte) {
+// replaceSnapshot replaces the Backup's object and updates its recorded size and checksum.
+func (a *artifacts) replaceSnapshot(content []byte) {
 	a.t.Helper()
 	a.put(content)
 	a.patch(a.backup(), `{"status":{"artifact":{"sizeBytes":%d,"checksum":"sha256:%x"}}}`, len(content), sha256.Sum256(content))
 }
 
-// withAuth is a snapshot that etcd 3.5 took of itself with auth on and this password for root.
-func withAuth(t *testing.T, password string) []byte {
+// snapshotWithAuth returns a snapshot of an etcd 3.5 with auth enabled and the given root password.
+func snapshotWithAuth(t *testing.T, password string) []byte {
 	t.Helper()
 	ctx := t.Context()
 	s, err := etcdserver.Start(ctx, filepath.Join(platform.Bin, "etcd-3.5.35"), filepath.Join(t.TempDir(), "data"))
@@ -105,7 +106,7 @@ func withAuth(t *testing.T, password string) []byte {
 	return snapshotOf(t, root)
 }
 
-// snapshotOf is what etcd itself sends as a snapshot.
+// snapshotOf returns a snapshot streamed directly from etcd.
 func snapshotOf(t *testing.T, c *clientv3.Client) []byte {
 	t.Helper()
 	snapshot, err := c.Snapshot(t.Context())
@@ -116,39 +117,42 @@ func snapshotOf(t *testing.T, c *clientv3.Client) []byte {
 	return content
 }
 
-// misfitCases are refused by what the snapshot is and what the cluster is, however whole the object. Of36 is a snapshot of etcd 3.6.
-func (a *artifacts) misfitCases(of36 []byte) []spoiled {
-	restore := func() { a.hold(a.good) }
-	return []spoiled{
-		{"a 3.6 snapshot onto 3.5", backupsv1alpha1.ReasonVersionUnsupported, []string{"the snapshot is of etcd 3.6", "spec.version is 3.5.35"}, func() { a.hold(of36) }, restore},
-		{"auth on with another password", backupsv1alpha1.ReasonPasswordWrong, []string{`"root"`}, func() { a.hold(withAuth(a.t, "of then")) }, restore},
+// incompatibleCases returns cases in which an intact snapshot is incompatible with the cluster. snapshot36 is from etcd 3.6.
+func (a *artifacts) incompatibleCases(snapshot36 []byte) []refusalCase {
+	restore := func() { a.replaceSnapshot(a.good) }
+	return []refusalCase{
+		{"a 3.6 snapshot onto 3.5", backupsv1alpha1.ReasonVersionUnsupported, []string{"the snapshot is from etcd 3.6", "spec.version is 3.5.35"},
+			func() { a.replaceSnapshot(snapshot36) }, restore},
+		{"auth on with another password", backupsv1alpha1.ReasonPasswordWrong, []string{`"root"`}, func() {
+			a.replaceSnapshot(snapshotWithAuth(a.t, "previous"))
+		}, restore},
 		{"auth off, and spec.auth on", backupsv1alpha1.ReasonAuthMismatch, []string{"spec.auth is on"}, func() {}, func() {}},
 	}
 }
 
-// spoiledRuns runs each case against the live cluster.
-func (a *artifacts) spoiledRuns(t *testing.T, cases []spoiled) {
+// runCases runs each case against the live cluster.
+func (a *artifacts) runCases(t *testing.T, cases []refusalCase) {
 	t.Helper()
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			a.t = t
-			c.spoil()
-			a.refused(c.reason, c.says...)
-			c.mend()
+			c.setUp()
+			a.requireRefused(c.reason, c.messages...)
+			c.tearDown()
 		})
 	}
 }
 
-// operatorCannot is the refusal where the running operator knows one minor only.
-func operatorCannot() []spoiled {
-	says := []string{"spec.version is 3.5.35", "can restore only 3.6"}
-	return []spoiled{{"operator that cannot restore the minor", backupsv1alpha1.ReasonVersionUnsupported, says, func() {}, func() {}}}
+// unsupportedVersionCases returns the case in which the operator cannot restore the cluster's minor version.
+func unsupportedVersionCases() []refusalCase {
+	messages := []string{"spec.version is 3.5.35", "can restore only 3.6"}
+	return []refusalCase{{"operator that cannot restore the minor", backupsv1alpha1.ReasonVersionUnsupported, messages, func() {}, func() {}}}
 }
 
-// elsewhere is another tenant's object, whole and readable with the same credentials, that the Backup claims as its own.
-func (a *artifacts) elsewhere(uri string) spoiled {
+// otherTenantCase points the Backup at another tenant's object, which is intact and readable with the same credentials.
+func (a *artifacts) otherTenantCase(uri string) refusalCase {
 	key := "example/other-tenant/etcd/theirs.db"
-	return spoiled{"another tenant's object", backupsv1alpha1.ReasonDestinationMismatch, []string{fmt.Sprintf("key is %q", key)}, func() {
+	return refusalCase{"another tenant's object", backupsv1alpha1.ReasonDestinationMismatch, []string{fmt.Sprintf("key is %q", key)}, func() {
 		require.NoError(a.t, platform.S3.Put(a.t.Context(), key, a.good, nil))
 		a.patch(a.backup(), `{"status":{"artifact":{"uri":"s3://%s/%s"}}}`, platform.S3.Bucket, key)
 	}, func() { a.patch(a.backup(), `{"status":{"artifact":{"uri":%q}}}`, uri) }}

@@ -1,6 +1,6 @@
-// Package lost has the worst day: the Kubernetes cluster is gone with every object in it, and a bucket with its keys is all that is left. What docs/worst-day.md tells an administrator
-// to do is done here, with the shipped binary.
-package lost
+// Package disasterrecovery tests recovery after the loss of the entire Kubernetes cluster, when only a bucket and its credentials remain.
+// It follows docs/guides/disaster-recovery.md with the controller binary.
+package disasterrecovery
 
 import (
 	"context"
@@ -30,30 +30,30 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// patience is for one step of one tenant, with the others beside it.
-const patience = 3 * time.Minute
+// stepTimeout limits one step of one tenant, while the other tenants run in parallel.
+const stepTimeout = 3 * time.Minute
 
-// secretOfKeys is what the example's strategy calls the Secret with the S3 keys.
-const secretOfKeys = "etcd-backup-credentials"
+// credentialsSecret is the name of the S3 credentials Secret in the example strategy.
+const credentialsSecret = "etcd-backup-credentials"
 
-func TestTenantsComeBackFromTheBucketAlone(t *testing.T) {
+func TestTenantsAreRecoveredFromTheBucket(t *testing.T) {
 	bucket := startBucket(t)
-	former := startPlatform(t, "former", bucket)
-	identity := holdKey(t, former)
+	previous := startPlatform(t, "previous", bucket)
+	identity := createEncryptionKey(t, previous)
 	tenants := []*tenant{
-		{name: "tenant-a", schema: "1f0c_kube"}, // as newer Kamaji calls it, after the UID
+		{name: "tenant-a", schema: "1f0c_kube"}, // newer Kamaji derives it from the UID
 		{name: "tenant-b", schema: "2e9d_kube"},
-		{name: "tenant-c", schema: "tenant-c_kube"}, // as older Kamaji does, after namespace and name
+		{name: "tenant-c", schema: "tenant-c_kube"}, // older Kamaji derives it from namespace and name
 	}
-	each(t, tenants, func(ctx context.Context, one *tenant) error { return one.live(ctx, former) })
-	each(t, tenants, func(ctx context.Context, one *tenant) error { return one.backUp(ctx, former) })
-	former.Stop()
-	withoutManifest(t, bucket, tenants[2])
+	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.populate(ctx, previous) })
+	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.backUp(ctx, previous) })
+	previous.Stop()
+	deleteManifest(t, bucket, tenants[2])
 
 	now := startPlatform(t, "new", bucket)
-	each(t, tenants, func(ctx context.Context, one *tenant) error { return one.install(ctx, now) })
+	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.install(ctx, now) })
 	for _, one := range tenants {
-		require.NoError(t, now.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: named(one.name, secretOfKeys)}))
+		require.NoError(t, now.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: named(one.name, credentialsSecret)}))
 	}
 	t.Log("\n" + importBackups(t, now, "--dry-run"))
 	var found struct {
@@ -68,18 +68,18 @@ func TestTenantsComeBackFromTheBucketAlone(t *testing.T) {
 		item := found.Items[i]
 		require.Equal(t, one.name+" Imported", item.Namespace+" "+item.Outcome)
 		one.backup = item.Backup
-		if i < 2 { // without a manifest, the keys in etcd tell it
+		if i < 2 { // without a manifest, the schema is derived from the keys in etcd
 			require.Len(t, item.ControlPlanes, 1)
 			one.schema = item.ControlPlanes[0].DataStoreSchema
 		}
 	}
-	each(t, tenants, func(ctx context.Context, one *tenant) error { return one.comeBack(ctx, now) })
-	require.NoError(t, tenants[0].known, "tokens and kubeconfigs from before go on")
-	require.NoError(t, tenants[1].known)
-	require.Error(t, tenants[2].known, "nobody has kept its keys")
+	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.restore(ctx, now) })
+	require.NoError(t, tenants[0].authErr, "existing tokens and kubeconfigs still work")
+	require.NoError(t, tenants[1].authErr)
+	require.Error(t, tenants[2].authErr, "its CA and service-account keys were not saved")
 	table := importBackups(t, now)
-	require.Contains(t, table, " 0 imported", "to import again changes nothing")
-	require.Contains(t, table, "1f0c_kube", "and what a control plane needs is still known")
+	require.Contains(t, table, " 0 imported", "a second import changes nothing")
+	require.Contains(t, table, "1f0c_kube", "the control plane's schema is still listed")
 	requireLineageContinues(t, now, tenants[0])
 }
 
@@ -96,18 +96,18 @@ func requireLineageContinues(t *testing.T, p *harness.Platform, one *tenant) {
 		}
 		return names
 	}
-	require.NoError(t, one.on(p).AwaitProof(ctx, "back", backupsv1alpha1.ProofStored, patience))
+	require.NoError(t, one.on(p).AwaitProof(ctx, "back", backupsv1alpha1.ProofStored, stepTimeout))
 	require.Equal(t, []string{"last"}, newest())
 	_, err := one.on(p).Backup(ctx, "after")
 	require.NoError(t, err)
-	_, err = one.on(p).AwaitBackup(ctx, "after", patience)
+	_, err = one.on(p).AwaitBackup(ctx, "after", stepTimeout)
 	require.NoError(t, err)
-	require.NoError(t, one.on(p).AwaitProof(ctx, "after", backupsv1alpha1.ProofStored, patience))
+	require.NoError(t, one.on(p).AwaitProof(ctx, "after", backupsv1alpha1.ProofStored, stepTimeout))
 	require.Equal(t, []string{"after"}, newest())
 }
 
-// holdKey makes the key that an administrator keeps for himself, and names its public half in the strategy.
-func holdKey(t *testing.T, p *harness.Platform) (file string) {
+// createEncryptionKey generates the administrator's private key, and sets its public key on the strategy.
+func createEncryptionKey(t *testing.T, p *harness.Platform) (file string) {
 	t.Helper()
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
@@ -131,7 +131,7 @@ func startBucket(t *testing.T) *s3.Server {
 	return bucket
 }
 
-// startPlatform makes a Kubernetes cluster with class, strategy and controller. The bucket is not a part of it.
+// startPlatform starts a Kubernetes cluster with a BackupClass, a strategy and the controller. The bucket is outside the cluster.
 func startPlatform(t *testing.T, name string, bucket *s3.Server) *harness.Platform {
 	t.Helper()
 	e, err := env.Start(t.Context(), env.Options{Name: name, Dir: t.TempDir(), NoS3: true})
@@ -140,21 +140,21 @@ func startPlatform(t *testing.T, name string, bucket *s3.Server) *harness.Platfo
 	e.S3 = bucket
 	p, err := harness.Prepare(t.Context(), e)
 	require.NoError(t, err)
-	t.Setenv("COZY_ETCD_CONTROLLER", p.Binary) // the next cluster takes the same
+	t.Setenv("COZY_ETCD_CONTROLLER", p.Binary) // the next cluster reuses the binary
 	require.NoError(t, p.InstallBackupClass(t.Context()))
 	controller, err := p.StartController(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the log of the controller of cluster %q ends with:\n%s", name, controller.LogTail(8192))
+			t.Logf("the controller log of cluster %q ends with:\n%s", name, controller.LogTail(8192))
 		}
 		controller.Stop(10 * time.Second)
 	})
 	return p
 }
 
-// each does a step for all tenants side by side.
-func each(t *testing.T, tenants []*tenant, step func(context.Context, *tenant) error) {
+// forEach runs a step for all tenants in parallel.
+func forEach(t *testing.T, tenants []*tenant, step func(context.Context, *tenant) error) {
 	t.Helper()
 	group, ctx := errgroup.WithContext(t.Context())
 	for _, one := range tenants {
@@ -168,8 +168,8 @@ func each(t *testing.T, tenants []*tenant, step func(context.Context, *tenant) e
 	require.NoError(t, group.Wait())
 }
 
-// withoutManifest leaves a tenant's snapshot as somebody stores it who writes no manifests, such as Cozystack's own driver.
-func withoutManifest(t *testing.T, bucket *s3.Server, of *tenant) {
+// deleteManifest makes a tenant's snapshot look like one from a driver that writes no manifests, such as Cozystack's built-in driver.
+func deleteManifest(t *testing.T, bucket *s3.Server, of *tenant) {
 	t.Helper()
 	keys, err := bucket.List(t.Context(), "")
 	require.NoError(t, err)
@@ -177,10 +177,11 @@ func withoutManifest(t *testing.T, bucket *s3.Server, of *tenant) {
 	require.NoError(t, bucket.Delete(t.Context(), of.key+backupstrategy.ManifestSuffix))
 }
 
-// importBackups runs the subcommand as the page says.
+// importBackups runs the import subcommand as documented.
 func importBackups(t *testing.T, p *harness.Platform, flags ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), p.Binary, append([]string{"import", "--class=etcd-s3", "--kubeconfig=" + p.Kubeconfig}, flags...)...)
+	cmd := exec.CommandContext(t.Context(), p.Binary,
+		append([]string{"import", "--class=etcd-s3", "--kubeconfig=" + p.Kubeconfig}, flags...)...)
 	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + p.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + p.S3.SecretKey}
 	out, err := cmd.Output()
 	require.NoError(t, err, "%s", out)

@@ -1,4 +1,4 @@
-package ops
+package opsrequest
 
 import (
 	"context"
@@ -18,14 +18,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// An uninstall of the controller lets the member come back that a request has restarted, and names it. The others are left to the next controller.
-func TestAnUninstallWaitsForTheMemberThatIsAway(t *testing.T) {
+// Uninstalling the controller waits for the member that a request has restarted, and names it. The next controller restarts the others.
+func TestUninstallWaitsForARestartingMember(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-leave", 3, harness.Quick(3))
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.Frozen = true }) // so nobody makes the Pod anew
+	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.Frozen = true }) // the Pod is not recreated
 	t.Cleanup(platform.Operator.Faults.Clear)
 	r := request(t, tenant, opsv1alpha1.Restart)
-	underWay := func() (names []string) {
+	inProgress := func() (names []string) {
 		for _, m := range membersOf(t, tenant) {
 			if m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
 				names = append(names, m.Name)
@@ -33,36 +33,36 @@ func TestAnUninstallWaitsForTheMemberThatIsAway(t *testing.T) {
 		}
 		return names
 	}
-	require.Eventually(t, func() bool { return len(underWay()) == 1 }, time.Minute, 100*time.Millisecond)
-	away := underWay()[0]
+	require.Eventually(t, func() bool { return len(inProgress()) == 1 }, time.Minute, 100*time.Millisecond)
+	restarting := inProgress()[0]
 
-	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
+	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	require.NoError(t, err)
-	defer func() { _ = said.Close() }()
+	defer func() { _ = output.Close() }()
 	text := func() string {
-		all, err := os.ReadFile(said.Name())
+		all, err := os.ReadFile(output.Name())
 		require.NoError(t, err)
 		return string(all)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- platform.HandBack(t.Context(), said) }()
-	stay := func() error {
+	go func() { ended <- platform.HandBack(t.Context(), output) }()
+	cancelUninstall := func() error {
 		return platform.Client.DeleteAllOf(context.Background(), &batchv1.Job{}, client.InNamespace(harness.SystemNamespace))
 	}
-	t.Cleanup(func() { _ = stay() })
+	t.Cleanup(func() { _ = cancelUninstall() })
 	require.Eventually(t, func() bool { return len(text()) > 0 }, time.Minute, 100*time.Millisecond)
-	require.Contains(t, text(), "waiting for EtcdMember ops-leave/"+away)
+	require.Contains(t, text(), "waiting for EtcdMember ops-leave/"+restarting)
 	require.Empty(t, ended)
 
 	platform.Operator.Faults.Clear()
 	require.NoError(t, <-ended, text())
-	require.Empty(t, underWay())
+	require.Empty(t, inProgress())
 	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 	require.Equal(t, "1/3", r.Status.Done, "%+v", r.Status)
 	require.Equal(t, opsv1alpha1.ReasonControllerLeaves, meta.FindStatusCondition(r.Status.Conditions, "Ready").Reason)
 
 	controller.Stop(10 * time.Second)
-	require.NoError(t, stay())
+	require.NoError(t, cancelUninstall())
 	stage.Controller(t, platform)
 	await(t, tenant, r, opsv1alpha1.Successful)
 	require.Equal(t, "3/3", r.Status.Done)

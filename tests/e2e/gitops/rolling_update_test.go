@@ -20,8 +20,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// With the health check of the example, a release is Ready when the last member runs with what it says, and not when the EtcdCluster is written.
-func TestAReleaseIsReadyAfterTheRoll(t *testing.T) {
+// With the example's health check, a release becomes Ready when the last member is updated, not when the EtcdCluster is written.
+func TestReleaseIsReadyAfterTheRollingUpdate(t *testing.T) {
 	stage.Controller(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "flux-roll"))
 	tenant := &harness.Tenant{Platform: platform, Namespace: "flux-roll"}
@@ -44,31 +44,33 @@ func TestAReleaseIsReadyAfterTheRoll(t *testing.T) {
 	awaitRelease(t, tenant, 2)
 	require.Equal(t, []string{"700Mi", "700Mi", "700Mi"}, memoryOf(t, tenant))
 
-	// A turn that has just been is not too late.
+	// A scheduled time that has only just passed still starts a defragmentation.
 	values["defragment"] = map[string]any{"schedule": "* * * * *", "free": "1Ki"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
-		requests := &opsv1alpha1.EtcdOpsRequestList{}
-		err := tenant.Client.List(ctx, requests, client.InNamespace(tenant.Namespace))
-		return slices.ContainsFunc(requests.Items, func(r opsv1alpha1.EtcdOpsRequest) bool {
-			return r.Spec.Type == opsv1alpha1.Defragment && r.Status.Phase == opsv1alpha1.Successful && r.Status.Done == "3/3"
-		}), err
-	}))
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 2*time.Minute, true,
+		func(ctx context.Context) (bool, error) {
+			requests := &opsv1alpha1.EtcdOpsRequestList{}
+			err := tenant.Client.List(ctx, requests, client.InNamespace(tenant.Namespace))
+			return slices.ContainsFunc(requests.Items, func(r opsv1alpha1.EtcdOpsRequest) bool {
+				return r.Spec.Type == opsv1alpha1.Defragment && r.Status.Phase == opsv1alpha1.Successful && r.Status.Done == "3/3"
+			}), err
+		}))
 }
 
-// awaitRelease waits until Flux calls a generation of the release Ready.
+// awaitRelease waits until Flux reports the given generation of the release, or a later one, as Ready.
 func awaitRelease(t *testing.T, tenant *harness.Tenant, generation int64) {
 	t.Helper()
 	release := &fluxv2.HelmRelease{}
 	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 5*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.Get(ctx, client.ObjectKey{Namespace: tenant.Namespace, Name: harness.ReleaseName}, release)
 		ready := meta.FindStatusCondition(release.Status.Conditions, "Ready")
-		return err == nil && release.Generation >= generation && ready != nil && ready.ObservedGeneration == release.Generation && ready.Status == "True", err
+		return err == nil && release.Generation >= generation && ready != nil && ready.ObservedGeneration == release.Generation &&
+			ready.Status == "True", err
 	})
 	require.NoError(t, err, "%+v", release.Status)
 }
 
-// memoryOf are the limits that the members' Pods run with.
+// memoryOf returns the memory limits of the member Pods.
 func memoryOf(t *testing.T, tenant *harness.Tenant) (limits []string) {
 	t.Helper()
 	pods := &corev1.PodList{}

@@ -1,4 +1,4 @@
-package live
+package liverestore
 
 import (
 	"context"
@@ -25,33 +25,35 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-const patience = 3 * time.Minute
+const stepTimeout = 3 * time.Minute
 
 func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	require.Eventually(t, done, patience, 50*time.Millisecond, what)
+	require.Eventually(t, done, stepTimeout, 50*time.Millisecond, what)
 }
 
-// volume makes a volume with a disk that goes with its claim.
-func (p *plane) volume(name, disk string) {
+// volume creates a bound volume whose disk is deleted with its claim.
+func (p *controlPlane) volume(name, disk string) {
 	ctx := p.t.Context()
 	require.NoError(p.t, os.MkdirAll(disk, 0o700))
 	class, size := "", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
-		Capacity: size, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
-		PersistentVolumeSource: corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: disk}},
+		Capacity: size, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+		PersistentVolumeSource:        corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: disk}},
 	}}
 	_, err := p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
-		StorageClassName: &class, VolumeName: name, AccessModes: pv.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: size},
+		StorageClassName: &class, VolumeName: name, AccessModes: pv.Spec.AccessModes,
+		Resources: corev1.VolumeResourceRequirements{Requests: size},
 	}}
 	_, err = p.client.CoreV1().PersistentVolumeClaims("default").Create(ctx, claim, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 	eventually(p.t, "the claim is bound", func() bool { return p.bound(name) })
 }
 
-func (p *plane) bound(name string) bool {
+func (p *controlPlane) bound(name string) bool {
 	claim, err := p.client.CoreV1().PersistentVolumeClaims("default").Get(p.t.Context(), name, metav1.GetOptions{})
 	if err != nil || claim.Status.Phase != corev1.ClaimBound {
 		return false
@@ -60,18 +62,20 @@ func (p *plane) bound(name string) bool {
 	return err == nil && pv.Status.Phase == corev1.VolumeBound && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == claim.UID
 }
 
-func (p *plane) deploy(name string) {
+func (p *controlPlane) deploy(name string) {
 	replicas, labels := int32(2), map[string]string{"app": name}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: appsv1.DeploymentSpec{
 		Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels},
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}}},
+		Template: corev1.PodTemplateSpec{
+			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}},
+		},
 	}}
 	_, err := p.client.AppsV1().Deployments("default").Create(p.t.Context(), d, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 	eventually(p.t, "the Deployment has its Pods", func() bool { return len(p.podsOf(name)) == 2 })
 }
 
-func (p *plane) podsOf(app string) (uids []string) {
+func (p *controlPlane) podsOf(app string) (uids []string) {
 	list, err := p.client.CoreV1().Pods("default").List(p.t.Context(), metav1.ListOptions{LabelSelector: "app=" + app})
 	if err != nil {
 		return nil
@@ -83,9 +87,11 @@ func (p *plane) podsOf(app string) (uids []string) {
 	return uids
 }
 
-func (p *plane) put(ctx context.Context, name, value string) error {
+func (p *controlPlane) put(ctx context.Context, name, value string) error {
 	maps := p.client.CoreV1().ConfigMaps("default")
-	o := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"of": "test"}}, Data: map[string]string{"v": value}}
+	o := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"of": "test"}}, Data: map[string]string{"v": value},
+	}
 	if _, err := maps.Update(ctx, o, metav1.UpdateOptions{}); err == nil {
 		return nil
 	}
@@ -95,16 +101,16 @@ func (p *plane) put(ctx context.Context, name, value string) error {
 
 // traffic is what a client wrote and watched.
 type traffic struct {
-	latencies     []time.Duration
-	errs          []error
-	written, seen []string // one a write, one an event
+	latencies        []time.Duration
+	errs             []error
+	written, watched []string // one entry per write, and one per event
 	// beforeFirstError is the number of writes that were acknowledged before any failed.
 	beforeFirstError int
 }
 
-// load writes ConfigMaps to a control plane, and watches all that are there, until stop.
-func (p *plane) load() (stop func() traffic) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+// load creates and watches ConfigMaps in a control plane until stop is called.
+func (p *controlPlane) load() (stop func() traffic) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*stepTimeout)
 	maps := p.client.CoreV1().ConfigMaps("default")
 	now, err := maps.List(ctx, metav1.ListOptions{})
 	require.NoError(p.t, err)
@@ -129,10 +135,10 @@ func (p *plane) load() (stop func() traffic) {
 		for e := range w.ResultChan() { // a watch that breaks misses the rest
 			o, ok := e.Object.(*corev1.ConfigMap)
 			if !ok {
-				t.seen = append(t.seen, fmt.Sprintf("%s %+v", e.Type, e.Object))
+				t.watched = append(t.watched, fmt.Sprintf("%s %+v", e.Type, e.Object))
 				continue
 			}
-			if t.seen = append(t.seen, fmt.Sprintf("%s %s", e.Type, o.Name)); strings.HasPrefix(o.Name, "last-") {
+			if t.watched = append(t.watched, fmt.Sprintf("%s %s", e.Type, o.Name)); strings.HasPrefix(o.Name, "last-") {
 				return
 			}
 		}
@@ -157,15 +163,15 @@ func (p *plane) load() (stop func() traffic) {
 	}
 }
 
-// One control plane that is under load goes back to its backup, with Deployments, their Pods, and a volume whose disk survives. The other one, on the same etcd and under load, sees
-// no event and no error.
+// One control plane is restored under load, including Deployments, their Pods, and a volume whose disk survives. Another control plane on
+// the same etcd, also under load, sees no foreign event and no error.
 func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	ctx := t.Context()
 	controller, err := platform.StartController(ctx)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		controller.Stop(10 * time.Second)
-		require.NotContains(t, controller.LogTail(1<<20), "is forbidden: User", "the chart's rights must do")
+		require.NotContains(t, controller.LogTail(1<<20), "is forbidden: User", "the chart's RBAC permissions must suffice")
 		if t.Failed() {
 			t.Logf("the controller's log ends with:\n%s", controller.LogTail(8192))
 		}
@@ -173,9 +179,9 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	tenant, err := platform.InstallTenant(ctx, "live", time.Hour, harness.Quick(1))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
-	_, err = tenant.AwaitWhole(ctx, 1, patience)
+	_, err = tenant.AwaitWhole(ctx, 1, stepTimeout)
 	require.NoError(t, err)
-	a, b := startPlane(t, "livea", tenant.Namespace), startPlane(t, "liveb", tenant.Namespace)
+	a, b := startControlPlane(t, "livea", tenant.Namespace), startControlPlane(t, "liveb", tenant.Namespace)
 
 	disks, err := os.MkdirTemp("/tmp", "live-disks-")
 	require.NoError(t, err)
@@ -189,13 +195,14 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	}
 	_, err = tenant.Backup(ctx, "b1")
 	require.NoError(t, err)
-	_, err = tenant.AwaitBackup(ctx, "b1", patience)
+	_, err = tenant.AwaitBackup(ctx, "b1", stepTimeout)
 	require.NoError(t, err)
 	before, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
 
-	// The accident: the volume was let go of without its disk, the Deployment is gone, and some objects are others by now.
-	_, err = a.client.CoreV1().PersistentVolumes().Patch(ctx, "kept", "application/merge-patch+json", []byte(`{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`), metav1.PatchOptions{})
+	// The accident: the volume is deleted but its disk is retained, the Deployment is deleted, and other objects are changed.
+	_, err = a.client.CoreV1().PersistentVolumes().Patch(ctx, "kept", "application/merge-patch+json",
+		[]byte(`{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	require.NoError(t, a.client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "kept", metav1.DeleteOptions{}))
 	eventually(t, "the volume is released", func() bool {
@@ -216,50 +223,54 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
 
-	_, err = tenant.Restore(ctx, "look", "b1", map[string]any{"controlPlane": a.name(), "dryRun": true})
+	_, err = tenant.Restore(ctx, "dry-run", "b1", map[string]any{"controlPlane": a.name(), "dryRun": true})
 	require.NoError(t, err)
-	_, err = tenant.AwaitRestore(ctx, "look", patience)
+	_, err = tenant.AwaitRestore(ctx, "dry-run", stepTimeout)
 	require.NoError(t, err)
-	t.Log("\n" + reportOf(t, tenant, "look"))
+	t.Log("\n" + reportOf(t, tenant, "dry-run"))
 
 	stop := b.load()
-	time.Sleep(time.Second) // the measure for what follows
-	noise := stop()
-	require.Empty(t, noise.errs)
+	time.Sleep(time.Second) // measure the baseline latency
+	baseline := stop()
+	require.Empty(t, baseline.errs)
 	stop, stopOwn := b.load(), a.load()
 	_, err = tenant.Restore(ctx, "r1", "b1", map[string]any{"controlPlane": a.name()})
 	require.NoError(t, err)
-	job, err := tenant.AwaitRestore(ctx, "r1", patience)
+	job, err := tenant.AwaitRestore(ctx, "r1", stepTimeout)
 	other, own := stop(), stopOwn()
 	require.NoError(t, err)
-	require.NotEmpty(t, own.written, "the restored one is in use, too")
-	require.NotEmpty(t, own.errs, "it was down for a while")
+	require.NotEmpty(t, own.written, "the restored control plane is under load too")
+	require.NotEmpty(t, own.errs, "the restored control plane had downtime")
 	beforeStop := own.written[:own.beforeFirstError]
 	t.Log(job.Status.Message)
 	t.Log("\n" + reportOf(t, tenant, "r1"))
 	require.Empty(t, other.errs, "the other control plane sees no error")
-	require.Equal(t, other.written, other.seen, "nor an event but its own")
-	t.Logf("writes of the other one: %s at most during the restore (%d), %s before (%d)", slices.Max(other.latencies), len(other.latencies), slices.Max(noise.latencies), len(noise.latencies))
+	require.Equal(t, other.written, other.watched, "the other control plane sees only its own events")
+	t.Logf("slowest write of the other control plane: %s during the restore (%d writes), %s before (%d writes)", slices.Max(other.latencies),
+		len(other.latencies), slices.Max(baseline.latencies), len(baseline.latencies))
 
 	after, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
-	require.Equal(t, before.UID, after.UID, "the cluster was not made anew")
-	eventually(t, "the control plane is awake", func() bool { _, awake := a.napped(); return awake })
-	naps, _ := a.napped()
-	require.Len(t, naps, 1)
-	t.Logf("between the stop of its API server and the next start: %s", naps[0])
+	require.Equal(t, before.UID, after.UID, "the cluster was not recreated")
+	eventually(t, "the control plane is scaled up", func() bool { _, running := a.observedDowntimes(); return running })
+	downtimes, _ := a.observedDowntimes()
+	require.Len(t, downtimes, 1)
+	t.Logf("API server downtime: %s", downtimes[0])
 	eventually(t, "the informer has exactly the restored set", func() bool {
 		all, err := lister.List(labels.Everything())
 		return err == nil && len(all) == 50 && !slices.ContainsFunc(all, func(o *corev1.ConfigMap) bool { return o.Data["v"] != "good" })
 	})
-	require.Equal(t, pods, a.podsOf("web"), "the very same Pods")
+	require.Equal(t, pods, a.podsOf("web"), "the Pods have their original UIDs")
 	require.Empty(t, a.podsOf("later"))
 	eventually(t, "the volume is bound again", func() bool { return a.bound("kept") })
 
-	// A volume that loses its claim shows that disks are deleted here, had it come to that.
+	// Control case: this environment does delete the disk of a volume that loses its claim.
 	a.volume("probe", filepath.Join(disks, "probe"))
 	require.NoError(t, a.client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "probe", metav1.DeleteOptions{}))
-	eventually(t, "the disk of the probe is deleted", func() bool { _, err := os.Stat(filepath.Join(disks, "probe")); return os.IsNotExist(err) })
+	eventually(t, "the disk of the probe is deleted", func() bool {
+		_, err := os.Stat(filepath.Join(disks, "probe"))
+		return os.IsNotExist(err)
+	})
 	require.DirExists(t, disk, "the disk of the restored volume survives")
 	require.True(t, a.bound("kept"))
 	owner := a.owner()
@@ -267,10 +278,10 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	require.Empty(t, owner.GetAnnotations(), "its owner is no longer paused")
 	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied))
 
-	// The way back is the same restore of the safety snapshot.
+	// To roll back, restore the safety snapshot in the same way.
 	_, err = tenant.Restore(ctx, "undo", "r1", map[string]any{"controlPlane": a.name()})
 	require.NoError(t, err)
-	_, err = tenant.AwaitRestore(ctx, "undo", patience)
+	_, err = tenant.AwaitRestore(ctx, "undo", stepTimeout)
 	require.NoError(t, err)
 	eventually(t, "the state from before is back", func() bool { return len(a.podsOf("later")) == 2 && len(a.podsOf("web")) == 0 })
 	undone, err := a.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{})
@@ -282,18 +293,19 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	require.NotEmpty(t, beforeStop)
 	require.Subset(t, kept, beforeStop, "the undo has every write that was acknowledged before the control plane stopped")
 
-	// Without a name all go back, each asleep for that time, and the cluster is still the same.
+	// Without a name, all control planes are scaled to zero and restored, and the cluster is still not recreated.
 	_, err = tenant.Restore(ctx, "all", "b1", map[string]any{"method": "Live"})
 	require.NoError(t, err)
-	job, err = tenant.AwaitRestore(ctx, "all", patience)
+	job, err = tenant.AwaitRestore(ctx, "all", stepTimeout)
 	require.NoError(t, err)
 	t.Log(job.Status.Message)
 	eventually(t, "both have the state of the backup", func() bool {
 		of, err := b.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{})
-		return err == nil && !slices.ContainsFunc(of.Items, func(o corev1.ConfigMap) bool { return strings.HasPrefix(o.Name, "load-") }) && slices.Equal(pods, a.podsOf("web"))
+		return err == nil && !slices.ContainsFunc(of.Items, func(o corev1.ConfigMap) bool { return strings.HasPrefix(o.Name, "load-") }) &&
+			slices.Equal(pods, a.podsOf("web"))
 	})
-	naps, _ = b.napped()
-	require.Len(t, naps, 1)
+	downtimes, _ = b.observedDowntimes()
+	require.Len(t, downtimes, 1)
 	after, err = tenant.Cluster(ctx)
 	require.NoError(t, err)
 	require.Equal(t, before.UID, after.UID)

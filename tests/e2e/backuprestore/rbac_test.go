@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"path/filepath"
@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// The chart's ServiceAccount may do what the controller does and no more: above all, it cannot enumerate Secrets.
+// The chart's ServiceAccount has only the permissions that the controller needs. In particular, it cannot list Secrets.
 func TestLeastPrivilege(t *testing.T) {
 	for _, c := range []struct {
 		verb, group, resource, namespace string
@@ -24,27 +24,27 @@ func TestLeastPrivilege(t *testing.T) {
 		{"list", "", "secrets", "tenant-x", false},
 		{"watch", "", "secrets", "", false},
 		{"create", "", "secrets", "tenant-x", false},
-		{"create", "", "secrets", harness.SystemNamespace, true}, // beside the records
+		{"create", "", "secrets", harness.SystemNamespace, true}, // next to the checkpoints
 		{"list", "", "secrets", harness.SystemNamespace, false},
-		{"create", "", "events", harness.SystemNamespace, true}, // of the leader election
+		{"create", "", "events", harness.SystemNamespace, true}, // for leader election
 		{"create", "", "events", "tenant-x", false},
-		{"delete", "", "pods", "tenant-x", true}, // the only member of an etcd, which no disruption budget lets go
+		{"delete", "", "pods", "tenant-x", true}, // a single member, whose eviction no disruption budget allows
 		{"create", "", "configmaps", "tenant-x", true},
 		{"delete", "", "configmaps", "tenant-x", false},
 		{"list", "", "configmaps", "tenant-x", false},
 		{"list", "kamaji.clastix.io", "tenantcontrolplanes", "", true},
-		{"patch", "kamaji.clastix.io", "tenantcontrolplanes", "tenant-x", true}, // one that sleeps while it is restored
+		{"patch", "kamaji.clastix.io", "tenantcontrolplanes", "tenant-x", true}, // to scale one to zero during a restore
 		{"patch", "apps", "deployments", "tenant-x", false},
 		{"delete", "", "persistentvolumeclaims", "tenant-x", false},
 		{"patch", "", "persistentvolumes", "", true},
 		{"delete", "", "persistentvolumes", "", false},
 		{"delete", "etcd-operator.cozystack.io", "etcdclusters", "tenant-x", true},
-		{"delete", "etcd-operator.cozystack.io", "etcdmembers", "tenant-x", true}, // one that is replaced
+		{"delete", "etcd-operator.cozystack.io", "etcdmembers", "tenant-x", true}, // to replace a member
 		{"delete", "backups.cozystack.io", "backups", "tenant-x", true},
 		{"delete", "backups.cozystack.io", "plans", "tenant-x", false},
 		{"delete", "helm.toolkit.fluxcd.io", "helmreleases", "tenant-x", false},
 		{"patch", "helm.toolkit.fluxcd.io", "helmreleases", "tenant-x", true},
-		{"patch", "cert-manager.io", "certificates", "tenant-x", false}, // only those called etcd-server
+		{"patch", "cert-manager.io", "certificates", "tenant-x", false}, // only those named etcd-server
 		{"list", "cert-manager.io", "certificates", "tenant-x", false},
 		{"*", "*", "*", "", false},
 	} {
@@ -58,7 +58,7 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// Every object of examples/ is accepted as it stands, without an unknown field.
+// Every object in examples/ is accepted unchanged, with strict field validation.
 func TestExamplesApply(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(t.Context(), "examples"))
 	files, err := filepath.Glob(filepath.Join(platform.Root, "examples", "*", "*.yaml"))
@@ -66,7 +66,7 @@ func TestExamplesApply(t *testing.T) {
 	for _, file := range files {
 		folder, name := filepath.Base(filepath.Dir(file)), filepath.Base(file)
 		if folder == "values" {
-			continue // values of a chart, which tests/conformance renders
+			continue // chart values, which tests/conformance renders
 		}
 		objects, err := harness.Example(platform.Root, folder, name)
 		require.NoError(t, err)
@@ -85,7 +85,7 @@ func create(t *testing.T, o *unstructured.Unstructured) error {
 		return err
 	}
 	o = o.DeepCopy()
-	o.SetName("example-" + o.GetName()) // the shared environment has some of them under their own names
+	o.SetName("example-" + o.GetName()) // the shared environment already has some of these names
 	if mapping.Scope.Name() == meta.RESTScopeNameNamespace {
 		o.SetNamespace("examples")
 	}

@@ -1,4 +1,4 @@
-package e2e
+package backuprestore
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// The main job on one member: what was backed up is what is there after the restore, and nothing else.
+// After a restore, a single-member cluster has exactly the data that was backed up.
 func TestBackUpDamageRestore(t *testing.T) {
 	ctx := t.Context()
 	stage.Controller(t, platform)
@@ -35,7 +35,8 @@ func TestBackUpDamageRestore(t *testing.T) {
 	require.NoError(t, platform.Client.Get(ctx, types.NamespacedName{Namespace: tenant.Namespace, Name: job.Status.BackupRef.Name}, backup))
 	require.Equal(t, backupsv1alpha1.BackupReady, backup.Status.Phase)
 	require.Empty(t, backup.OwnerReferences, "deleting a job must never delete its Backup")
-	require.Equal(t, old.Spec.Version, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion], "etcd itself was asked, over TLS")
+	require.Equal(t, old.Spec.Version, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
+		"the version was read from etcd, over TLS")
 	require.Equal(t, old.Status.ClusterID, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterID])
 	require.NotEmpty(t, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision])
 
@@ -46,17 +47,18 @@ func TestBackUpDamageRestore(t *testing.T) {
 	restore, err := tenant.AwaitRestore(ctx, "r1", 2*time.Minute)
 	require.NoError(t, err)
 	require.Contains(t, restore.Status.Message, `Keep Secret "etcd-backup-credentials" until the Pod of member`)
-	restored := wholeNow(t, tenant)
+	restored := requireHealthy(t, tenant)
 	require.NotEqual(t, old.UID, restored.UID)
 	require.NotEqual(t, old.Status.ClusterID, restored.Status.ClusterID)
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
-	requireCredentialsKept(t, tenant)
+	requireCredentialsProtected(t, tenant)
 }
 
-// requireCredentialsKept sees that the Secret with which the restored member read its snapshot cannot go by accident, and that nothing else is held.
-func requireCredentialsKept(t *testing.T, tenant *harness.Tenant) {
+// requireCredentialsProtected checks that the Secret with which the restored member read its snapshot is protected from accidental
+// deletion, and that other Secrets are not.
+func requireCredentialsProtected(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	secret := func(name string) *corev1.Secret {
@@ -64,11 +66,15 @@ func requireCredentialsKept(t *testing.T, tenant *harness.Tenant) {
 	}
 	used := secret("etcd-backup-credentials")
 	var err error
-	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, used, client.DryRunAll); return err != nil }, time.Minute, 50*time.Millisecond,
-		"the API server learns of a Pod a moment after it is made")
+	require.Eventually(t, func() bool {
+		err = platform.Client.Delete(ctx, used, client.DryRunAll)
+		return err != nil
+	}, time.Minute, 50*time.Millisecond,
+		"admission sees a new Pod after a short delay")
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, "this Secret")
 	require.NoError(t, platform.Client.Delete(ctx, secret("etcd-server-tls"), client.DryRunAll))
-	require.NoError(t, platform.Client.Patch(ctx, used, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))))
+	require.NoError(t, platform.Client.Patch(ctx, used,
+		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))))
 	require.NoError(t, platform.Client.Delete(ctx, secret("etcd-backup-credentials"), client.DryRunAll))
 }
