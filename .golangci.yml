@@ -39,10 +39,10 @@ linters:
         - {pattern: '^time\.Sleep$', msg: wait for a watch or requeue instead}
         - {pattern: '^fmt\.Print(|f|ln)$', msg: log or return instead}
     gosec:
-      # Paths and commands of the test environment come from this repository; etcd's and bbolt's formats are read with their own widths.
+      # Paths and commands in the test environment come from this repository. etcd's and bbolt's formats have fixed integer widths.
       excludes: [G304, G204, G301, G306, G115, G602]
     staticcheck:
-      # A message may begin with the name of a kind, and a selector may say which embedded part it means.
+      # A message may start with the name of a kind, and a selector may name an embedded field.
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1008]
     errcheck:
       exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
@@ -125,7 +125,7 @@ linters:
         product:
           files: ["**/controller/**", "**/backupstrategy/**", "!$test"]
           deny:
-            - {pkg: github.com/cozy-etcd/cozy-etcd/tests, desc: the product does not know its tests}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/tests, desc: product code must not import tests}
   exclusions:
     generated: strict
     rules:

@@ -7,15 +7,15 @@ GOTEST_TIMEOUT ?= 30m
 UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
 TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
 export UPSTREAM_CRDS TRANSCRIPTS
-# Pure Go links faster and needs no C library on the machine that runs it; only the race detector wants cgo.
+# Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
-# Most of these wait for etcd, and the last to end should not be the last to begin.
+# The slowest packages mostly wait for etcd, so they start first.
 LONGEST := ./tests/e2e/backuprestore ./tests/e2e/opsrequest ./tests/e2e/disasterrecovery ./tests/e2e/cozystack ./tests/contract ./controller/internal/controllers/restorejob ./tests/chaos/replay ./tests/chaos/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/controllers/backupjob
 
 .DEFAULT_GOAL := help
 
-##@ Show
+##@ Run
 .PHONY: help
 help: ## List the targets
 	@awk 'BEGIN {FS = ":.*##"; printf "usage: make TARGET\n"} /^[a-zA-Z_-]+:.*?##/ {printf "  %-16s %s\n", $$1, $$2} /^##@/ {printf "\n%s\n", substr($$0, 5)}' $(MAKEFILE_LIST)
@@ -23,12 +23,12 @@ help: ## List the targets
 .PHONY: demo
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
-	@[ -x $(BIN)/demo ] || echo "and last: the controller and the demo, about 2 min" >&2
+	@[ -x $(BIN)/demo ] || echo "building the controller and the demo, about 2 min" >&2
 	@$(GO) build $(LINK) -o $(BIN)/ ./controller/cmd/etcd-controller ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller $(BIN)/demo
 
 .PHONY: env
-env: tools ## Bring the local environment up in the foreground until Ctrl-C
+env: tools ## Run the local environment until Ctrl-C
 	$(GO) build -o $(BIN)/env ./tests/env/cmd/env
 	$(BIN)/env
 
@@ -38,21 +38,25 @@ test: tools chart-tools ## All tests
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
 	$(GO) test $(LINK) -p 3 -timeout $(GOTEST_TIMEOUT) $(LONGEST) ./...
 
+.PHONY: test-unit
+test-unit: ## Tests that need no servers
+	$(GO) test $(LINK) -short ./controller/... ./backupstrategy/... ./docs
+
 .PHONY: test-race
 test-race: tools ## All Go tests with the race detector
 	CGO_ENABLED=1 $(GO) test -race -timeout 60m ./...
 
 .PHONY: crash-replay
-crash-replay: tools ## Kill the controller after each of its writes, lose and refuse each; all must end as if undisturbed (CRASH_REPLAY=kill: only kill)
+crash-replay: tools ## Inject a crash, a lost response and an error at each write; the result must not change (CRASH_REPLAY=kill: crashes only)
 	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 60m -run DisturbedAtEachWrite -v ./controller/internal/...
 	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/chaos/replay
 
 .PHONY: disturb
-disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under writes and on played ones at each write, and print the tables
+disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under load and on simulated ones at each write
 	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
 .PHONY: bench
-bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
+bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 60m ./tests/bench/... ./backupstrategy/...
 
 .PHONY: flip-rows
@@ -60,8 +64,8 @@ flip-rows: ## Disable each rule of the decision tables in turn: a test must fail
 	hack/flip-rows.sh
 
 .PHONY: conformance
-conformance: ## Same verdicts as the upstream CRDs (UPSTREAM_CRDS=folder)
-	@if [ -z "$$UPSTREAM_CRDS" ]; then echo "conformance: UPSTREAM_CRDS names no folder with the upstream CRDs: nothing to compare with"; \
+conformance: ## Check that our CRDs validate like the upstream ones (UPSTREAM_CRDS=folder)
+	@if [ -z "$$UPSTREAM_CRDS" ]; then echo "conformance: UPSTREAM_CRDS does not name a folder with the upstream CRDs; skipped"; \
 	else $(MAKE) tools && $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./tests/conformance/...; fi
 
 .PHONY: contract
