@@ -1,6 +1,7 @@
 package clusterspec
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -8,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -86,17 +88,20 @@ func DecodeFields(e metav1.ManagedFieldsEntry) map[string]any {
 	return fields
 }
 
+// mapFields edits an entry and returns it in the form that the API server stores, which has {} in place of {".":{}}.
 func mapFields(e metav1.ManagedFieldsEntry, change func(map[string]any)) metav1.ManagedFieldsEntry {
 	fields := DecodeFields(e)
 	if fields == nil {
 		return e
 	}
 	change(fields)
-	raw, err := json.Marshal(fields)
-	if err != nil {
+	var set fieldpath.Set
+	if raw, err := json.Marshal(fields); err != nil || set.FromJSON(bytes.NewReader(raw)) != nil {
 		return e
 	}
-	e.FieldsV1 = metav1.NewFieldsV1(string(raw))
+	if raw, err := set.ToJSON(); err == nil {
+		e.FieldsV1 = metav1.NewFieldsV1(string(raw))
+	}
 	return e
 }
 
