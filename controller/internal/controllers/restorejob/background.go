@@ -91,8 +91,8 @@ func (t *Tools) recordShutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	process := t.Background.ActiveSince(t.Now()).UnixNano()
-	records, err := t.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
-	for _, cp := range records {
+	checkpoints, err := t.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	for _, cp := range checkpoints {
 		if cp.Attempt.Process == process && cp.Outcome == nil {
 			cp.Attempt.Process = 0
 			err = errors.Join(err, t.Checkpoints.Save(ctx, cp))

@@ -66,8 +66,7 @@ func decideOnError(s state.Observed, d decision, f actionError) (decision, bool)
 	case s.RollingBack():
 		end = recordOutcome(rollbackFailedOutcome(s, f.Message))
 	default:
-		o := state.Outcome{Reason: f.Reason, Resume: s.Bootstrapped(), Keep: !s.Bootstrapped()}
-		o.Message = f.Message
+		o := state.Outcome{Reason: f.Reason, Message: f.Message, Resume: s.Bootstrapped(), Keep: !s.Bootstrapped()}
 		if !o.Resume {
 			o.Message = fmt.Sprintf("%s. %s", f.Message, remedy(s))
 		}

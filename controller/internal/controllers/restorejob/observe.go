@@ -47,8 +47,7 @@ func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 			return nil, err
 		}
 	}
-	application := rc.application()
-	if application == "" {
+	if rc.application() == "" {
 		return rc, nil
 	}
 	for _, observe := range []func(context.Context) error{

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -255,10 +256,7 @@ func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, err
 	if release == nil {
 		return nil, nil
 	}
-	namespace := rc.Release.Typed.Status.StorageNamespace
-	if namespace == "" {
-		namespace = rc.Job.Namespace
-	}
+	namespace := cmp.Or(rc.Release.Typed.Status.StorageNamespace, rc.Job.Namespace)
 	if namespace != rc.Job.Namespace {
 		return nil, nil
 	}

@@ -257,7 +257,8 @@ func (rc *reconcileContext) writtenSince(ctx context.Context, member etcd.Target
 	defer func() { _ = changes.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	return changes.WrittenSince(ctx, etcd.Baseline{Revision: rc.Checkpoint.Verified.Revision, UnleasedKeys: rc.Checkpoint.Verified.UnleasedKeys})
+	verified := rc.Checkpoint.Verified
+	return changes.WrittenSince(ctx, etcd.Baseline{Revision: verified.Revision, UnleasedKeys: verified.UnleasedKeys})
 }
 
 // observeLeftovers lists the remaining objects of the previous cluster, between its deletion and the recreation.

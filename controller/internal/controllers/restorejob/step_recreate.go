@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,10 +180,7 @@ func nextToDefragment(s state.Observed) string {
 			next = m.Name
 		}
 	}
-	if next == "" {
-		return leader
-	}
-	return next
+	return cmp.Or(next, leader)
 }
 
 // defragment defragments one member and records that, so that a file that stays large is not defragmented again. After a timeout the

@@ -170,7 +170,7 @@ func (rc *reconcileContext) priorSuspension() any {
 // the ReleaseUninstaller is added.
 func (rc *reconcileContext) leaveSuspended(ctx context.Context) error {
 	finalizers := flux.ForeignFinalizers(rc.Release.Object)
-	if rc.State.Release.Suspended && rc.State.Release.SuspendedByJob && !rc.State.Release.Deleting { // a deleted object accepts no new finalizer
+	if r := rc.State.Release; r.Suspended && r.SuspendedByJob && !r.Deleting { // a deleted object accepts no new finalizer
 		finalizers = append(finalizers, backupsv1alpha1.UninstallFinalizer)
 	}
 	if err := rc.patchRelease(ctx, map[string]any{"metadata": map[string]any{"finalizers": finalizers}},

@@ -39,9 +39,7 @@ var reportRules = []rule{
 		}},
 }
 
-var (
-	actionReport = action{Name: "Report", Do: (*reconcileContext).writeReport}
-)
+var actionReport = action{Name: "Report", Do: (*reconcileContext).writeReport}
 
 // reportIsDue is also true for a dry run that fails the checks. A refused restore leaves no report.
 func reportIsDue(s state.Observed) bool {

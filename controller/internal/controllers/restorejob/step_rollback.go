@@ -48,9 +48,7 @@ var rollbackRules = []rule{
 		}},
 }
 
-var (
-	actionRollBack = action{Name: "RollBack", Retry: retryForever, Do: (*reconcileContext).beginRollback}
-)
+var actionRollBack = action{Name: "RollBack", Retry: retryForever, Do: (*reconcileContext).beginRollback}
 
 func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
 

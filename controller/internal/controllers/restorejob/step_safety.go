@@ -231,22 +231,22 @@ func (rc *reconcileContext) planSafety(ctx context.Context) error {
 
 func (rc *reconcileContext) planFinalSafety(ctx context.Context) error {
 	rc.setStoppedAt()
-	renewed := rc.Checkpoint.Safety.Retakes + 1
-	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Final: true, Retakes: renewed, Snapshot: renewedName(rc.Job, renewed)})
+	retakes := rc.Checkpoint.Safety.Retakes + 1
+	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Final: true, Retakes: retakes, Snapshot: retakeName(rc.Job, retakes)})
 }
 
 // renewSafety plans another safety snapshot. The previous Backup stays; its staged copy is replaced.
 func (rc *reconcileContext) renewSafety(ctx context.Context) error {
 	before := rc.Checkpoint.Safety
 	return rc.planSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
-		Retakes: before.Retakes + 1, Snapshot: renewedName(rc.Job, before.Retakes+1),
+		Retakes: before.Retakes + 1, Snapshot: retakeName(rc.Job, before.Retakes+1),
 		Staged: &verifier.StagedSnapshot{Key: before.Staged.Key},
 	})
 }
 
-// renewedName is built like the first snapshot's name, from a different UID each time.
-func renewedName(job metav1.Object, renewed int) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", job.GetUID(), renewed))
+// retakeName is built like the first snapshot's name, from a different UID each time.
+func retakeName(job metav1.Object, retakes int) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", job.GetUID(), retakes))
 	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: types.UID(hex.EncodeToString(sum[:]))})
 }
 

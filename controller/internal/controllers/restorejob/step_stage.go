@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -68,8 +66,7 @@ func (rc *reconcileContext) stageSnapshot(ctx context.Context) error {
 	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Verified,
 		*rc.Checkpoint.Staged
 	if verified.Minor == "" {
-		version, _, _ := unstructured.NestedString(rc.Checkpoint.Cluster, "spec", "version")
-		verified.Minor = database.MinorOf(version)
+		verified.Minor = database.MinorOf(rc.etcdVersion())
 	}
 	return rc.runUntilDeadline(ctx, stepStage, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)

@@ -92,10 +92,10 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 
 // verifySnapshotLive also compares the values below the prefix.
 func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
-	order, version, reviewer := rc.syncOrder(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
-	order.Skip = reviewer.skip
+	req, version, reviewer := rc.syncRequest(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
+	req.Skip = reviewer.skip
 	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		e, err := rc.KeySync.Preview(ctx, order)
+		e, err := rc.KeySync.Preview(ctx, req)
 		if err != nil {
 			return nil, err
 		}

@@ -97,11 +97,11 @@ var (
 // syncKeys downloads and compares in the background, and writes there once the control planes have stopped. If the controller restarts, it
 // starts over: keys that were already written no longer differ.
 func (rc *reconcileContext) syncKeys(ctx context.Context) error {
-	job, order := rc.Job.DeepCopy(), rc.syncOrder()
+	job, req := rc.Job.DeepCopy(), rc.syncRequest()
 	// The first write may extend the deadline, and the work must not end before the job does.
 	limit := rc.State.Deadline().Sub(rc.State.Now) + state.GraceAfterRecreate
 	err := rc.runInBackground(ctx, stepSyncKeys, limit, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		written, err := rc.KeySync.Run(ctx, order, func() { rc.Background.Enqueue(job) })
+		written, err := rc.KeySync.Run(ctx, req, func() { rc.Background.Enqueue(job) })
 		return func(cp *checkpoint.Checkpoint) { cp.Written = written }, err
 	})
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonNotRunning)
@@ -115,8 +115,8 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 	return err
 }
 
-// syncOrder describes what this restore writes into the running etcd.
-func (rc *reconcileContext) syncOrder() keysync.Request {
+// syncRequest describes what this restore writes into the running etcd.
+func (rc *reconcileContext) syncRequest() keysync.Request {
 	o := keysync.Request{
 		JobUID: rc.Job.UID, Members: rc.members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source, Prefix: rc.Checkpoint.Prefix,
 		QuotaBytes:  rc.State.Cluster.QuotaBytes,

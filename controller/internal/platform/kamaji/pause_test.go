@@ -44,7 +44,8 @@ func setReplicasBack(t *testing.T, s Scaler) {
 func TestKamajiIsPausedOnlyWhileTheDeploymentIsAtZero(t *testing.T) {
 	s, deploy := withDeployment(t, nil)
 	p := stop(t, s)
-	require.False(t, p.Observed.WantsServers || p.Observed.Paused || p.Observed.Stopped(), "a paused Kamaji would never scale the Deployment down")
+	require.False(t, p.Observed.WantsServers || p.Observed.Paused || p.Observed.Stopped(),
+		"a paused Kamaji would never scale the Deployment down")
 	deploy(0)
 	require.True(t, stop(t, s).Observed.Stopped())
 

@@ -52,8 +52,9 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			require.NoError(t, s.PauseOwner(ctx, current()))
 			require.NoError(t, s.ScaleToZero(ctx, current()))
 			scaledDown := current().Observed
-			require.Equal(t, observed.ControlPlane{Name: "a/kube", Owner: running.Owner, OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true},
-				scaledDown)
+			require.Equal(t, observed.ControlPlane{
+				Name: "a/kube", Owner: running.Owner, OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true,
+			}, scaledDown)
 			require.Error(t, s.ScaleToZero(ctx, stale), "a stale object is not patched")
 			other, err := Scaler{Client: c, Reader: c, Job: "another"}.Get(ctx, "a/kube")
 			require.NoError(t, err)

@@ -151,7 +151,7 @@ type Release struct {
 }
 
 // WasSuspended reports whether the release was already suspended before the restore.
-func (cp *Release) WasSuspended() bool { return cp != nil && cp.Suspend != nil && *cp.Suspend }
+func (r *Release) WasSuspended() bool { return r != nil && r.Suspend != nil && *r.Suspend }
 
 // Outcome is the result of a restore.
 type Outcome struct {
