@@ -14,11 +14,11 @@ import (
 // user is the controller's identity in the audit log.
 const user = "system:serviceaccount:cozy-etcd-system:etcd-controller"
 
-// leaderLease is renewed every few seconds, whatever happens.
+// leaderLease is renewed every few seconds, even when the controller is idle.
 const leaderLease = "etcd-controller.cozy-etcd.io"
 
-// calls counts the controller's requests in a stretch of the audit log by verb and resource. The renewals of the leader's Lease and watches stand
-// apart: neither grows with the number of jobs. Leases that are locks count.
+// calls counts the controller's requests in a part of the audit log, by verb and resource. Watches and renewals of the leader's Lease are
+// counted separately, because they do not grow with the number of jobs. Lock Leases are included.
 type calls struct {
 	counted map[string]int
 	leases  int
@@ -33,13 +33,14 @@ func (c calls) total() int {
 	return n
 }
 
-// ofProof are the calls that the proof of a Backup makes, and no BackupJob: nobody waits for them. Of Secrets it reads one a minute, which counts as the job's.
-var ofProof = []string{"get backups", "patch backups", "list datastores", "list tenantcontrolplanes"}
+// verificationCalls are made only to verify a Backup, so no job waits for them. Verification also reads one Secret per minute, which is
+// attributed to the jobs.
+var verificationCalls = []string{"get backups", "patch backups", "list datastores", "list tenantcontrolplanes"}
 
-// proofs counts those among them.
-func (c calls) proofs() int {
+// verification returns the number of verificationCalls.
+func (c calls) verification() int {
 	n := 0
-	for _, name := range ofProof {
+	for _, name := range verificationCalls {
 		n += c.counted[name]
 	}
 	return n

@@ -23,7 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// start brings up an environment with an audit log, the shipped controller and one tenant. Without `make bench` nothing of it runs.
+// start starts an environment with an audit log, the controller binary and one tenant.
 func start(b *testing.B) *harness.Tenant {
 	b.Helper()
 	t, _ := startWith(b, harness.Quick(1))
@@ -50,22 +50,22 @@ func startWith(b *testing.B, values map[string]any) (*harness.Tenant, *harness.C
 	return t, c
 }
 
-// number reads a size from the environment.
-func number(b *testing.B, name string, otherwise int) int {
+// envInt reads an integer from an environment variable.
+func envInt(b *testing.B, name string, fallback int) int {
 	b.Helper()
 	s := os.Getenv(name)
 	if s == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(s)
 	require.NoError(b, err, name)
 	return n
 }
 
-// BenchmarkBackupJob measures the time from the arrival of a snapshot's Complete to the arrival of its job's Succeeded, both seen by watches of this
-// process, the controller's API calls per job, and its calls while nothing happens.
+// BenchmarkBackupJob measures the time from a snapshot's Complete to its job's Succeeded, both as seen by watches of this process. It also
+// counts the controller's API calls per job and while idle.
 func BenchmarkBackupJob(b *testing.B) {
-	jobs := number(b, "BENCH_JOBS", 200)
+	jobs := envInt(b, "BENCH_JOBS", 200)
 	t := start(b)
 	ctx := b.Context()
 	arrivals, err := watchArrivals(ctx, t)
@@ -79,7 +79,7 @@ func BenchmarkBackupJob(b *testing.B) {
 		_, err = t.AwaitBackup(ctx, name, time.Minute)
 		require.NoError(b, err)
 	}
-	awaitProofs(b, t, jobs)
+	awaitVerification(b, t, jobs)
 	during, offset, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
 	overheads := arrivals.overheads(jobs)
@@ -87,35 +87,36 @@ func BenchmarkBackupJob(b *testing.B) {
 	slices.Sort(overheads)
 	report(b, milliseconds(overheads[len(overheads)/2]), "p50-ms", "at most 50")
 	report(b, milliseconds(overheads[len(overheads)*99/100]), "p99-ms", "at most 250")
-	reportCalls(b, during, jobs, "", "at most 10, without the proof that follows")
+	reportCalls(b, during, jobs, "", "at most 10, excluding verification")
 	b.Logf("%d jobs, calls: %s; leases %d, watches %d", jobs, during, during.leases, during.watches)
 
-	idle := time.Duration(number(b, "BENCH_IDLE_SECONDS", 60)) * time.Second
+	idle := time.Duration(envInt(b, "BENCH_IDLE_SECONDS", 60)) * time.Second
 	time.Sleep(idle)
 	quiet, _, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
 	report(b, float64(quiet.total()), "idle-calls", "0")
-	b.Logf("%s idle with %d finished jobs: %d calls (%s), %d Lease calls, %d watches opened", idle, jobs, quiet.total(), quiet, quiet.leases, quiet.watches)
+	b.Logf("%s idle with %d finished jobs: %d calls (%s), %d Lease calls, %d watches opened", idle, jobs, quiet.total(), quiet,
+		quiet.leases, quiet.watches)
 }
 
-// report gives a figure, and prints it beside its goal.
+// report reports a metric and logs it with its goal.
 func report(b *testing.B, figure float64, unit, goal string) {
 	b.Helper()
 	b.ReportMetric(figure, unit)
 	b.Logf("%-24s %8.1f   goal: %s", unit, figure, goal)
 }
 
-// reportCalls tells the calls of jobs apart from those of the proofs that follow.
+// reportCalls reports the calls of jobs and of the subsequent verification separately.
 func reportCalls(b *testing.B, c calls, jobs int, prefix, goal string) {
 	b.Helper()
 	each := func(n int) float64 { return float64(n) / float64(jobs) }
-	report(b, each(c.total()-c.proofs()), prefix+"calls/job", goal)
-	report(b, each(c.proofs()), prefix+"proof-calls/job", "none")
+	report(b, each(c.total()-c.verification()), prefix+"calls/job", goal)
+	report(b, each(c.verification()), prefix+"verify-calls/job", "none")
 	report(b, each(c.total()), prefix+"all-calls/job", "none")
 }
 
-// awaitProofs waits until the Backups of jobs are proven as far as the class wants it.
-func awaitProofs(b *testing.B, t *harness.Tenant, jobs int) {
+// awaitVerification waits until the jobs' Backups have reached the verification level of the class.
+func awaitVerification(b *testing.B, t *harness.Tenant, jobs int) {
 	b.Helper()
 	for i := range jobs {
 		require.NoError(b, t.AwaitProof(b.Context(), fmt.Sprintf("job-%04d", i), backupsv1alpha1.ProofStored, time.Minute))
@@ -124,8 +125,8 @@ func awaitProofs(b *testing.B, t *harness.Tenant, jobs int) {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// BenchmarkRestore compares a RestoreJob, from the deletion of the cluster to the job's end, with the same deletion and re-creation by hand: until then the
-// cluster serves. BENCH_RESTORE_MIB lists what the database is filled with.
+// BenchmarkRestore compares a RestoreJob's downtime, from the cluster's deletion to the job's end, with a manual deletion and recreation.
+// BENCH_RESTORE_MIB lists the database sizes.
 func BenchmarkRestore(b *testing.B) {
 	sizes := os.Getenv("BENCH_RESTORE_MIB")
 	if sizes == "" {
@@ -153,8 +154,8 @@ func measureRestores(b *testing.B, mib int) {
 	require.NoError(b, t.Client.Get(ctx, client.ObjectKey{Namespace: t.Namespace, Name: "b"}, backup))
 	source, err := backupstrategy.RestoreSource(backup)
 	require.NoError(b, err)
-	var whole, away, byHand []time.Duration
-	for i := range number(b, "BENCH_RESTORES", 5) {
+	var totals, downtimes, manual []time.Duration
+	for i := range envInt(b, "BENCH_RESTORES", 5) {
 		gone := awaitDeletion(b, t)
 		began := time.Now()
 		name := fmt.Sprintf("r-%d", i)
@@ -162,14 +163,14 @@ func measureRestores(b *testing.B, mib int) {
 		require.NoError(b, err)
 		_, err = t.AwaitRestore(ctx, name, 5*time.Minute)
 		require.NoError(b, err)
-		whole, away = append(whole, time.Since(began)), append(away, time.Since(<-gone))
-		byHand = append(byHand, recreate(b, t, source.Key))
+		totals, downtimes = append(totals, time.Since(began)), append(downtimes, time.Since(<-gone))
+		manual = append(manual, recreate(b, t, source.Key))
 	}
-	total, down, operator := median(whole), median(away), median(byHand)
+	total, down, operator := median(totals), median(downtimes), median(manual)
 	b.ReportMetric(total.Seconds(), "job-s")
 	b.ReportMetric(down.Seconds(), "from-deletion-s")
 	b.ReportMetric(operator.Seconds(), "operator-s")
-	report(b, (down - operator).Seconds(), "overhead-s", "at most 2, with 100 MiB 3")
+	report(b, (down - operator).Seconds(), "overhead-s", "at most 2, or 3 with 100 MiB")
 }
 
 func median(d []time.Duration) time.Duration {
@@ -192,7 +193,7 @@ func fill(b *testing.B, t *harness.Tenant, mib int) {
 	}
 }
 
-// awaitDeletion gives the moment at which a watch sees that the cluster is deleted.
+// awaitDeletion delivers the time at which a watch sees the cluster's deletion.
 func awaitDeletion(b *testing.B, t *harness.Tenant) <-chan time.Time {
 	b.Helper()
 	w, err := t.Client.Watch(b.Context(), &etcdv1alpha2.EtcdClusterList{}, client.InNamespace(t.Namespace))
@@ -210,7 +211,7 @@ func awaitDeletion(b *testing.B, t *harness.Tenant) <-chan time.Time {
 	return gone
 }
 
-// recreate deletes the cluster and makes it again from an object in its own destination, and waits until it is whole.
+// recreate deletes the cluster, recreates it from the S3 object with the given key, and waits until it is healthy.
 func recreate(b *testing.B, t *harness.Tenant, key string) time.Duration {
 	b.Helper()
 	ctx := b.Context()
@@ -222,10 +223,11 @@ func recreate(b *testing.B, t *harness.Tenant, key string) time.Duration {
 	require.Eventually(b, func() bool {
 		var members etcdv1alpha2.EtcdMemberList
 		_, err := t.Cluster(ctx)
-		return client.IgnoreNotFound(err) == nil && err != nil && t.Client.List(ctx, &members, client.InNamespace(t.Namespace)) == nil && len(members.Items) == 0
+		return client.IgnoreNotFound(err) == nil && err != nil && t.Client.List(ctx, &members, client.InNamespace(t.Namespace)) == nil &&
+			len(members.Items) == 0
 	}, time.Minute, 20*time.Millisecond)
 	again := &etcdv1alpha2.EtcdCluster{Spec: *old.Spec.DeepCopy()}
-	again.Spec.Bootstrap.Restore.Source.S3.Key = key // the prepared copy is gone
+	again.Spec.Bootstrap.Restore.Source.S3.Key = key // the staged snapshot has been deleted
 	again.Namespace, again.Name, again.Labels, again.Annotations = old.Namespace, old.Name, old.Labels, old.Annotations
 	require.Eventually(b, func() bool { return t.Client.Create(ctx, again) == nil }, time.Minute, 20*time.Millisecond)
 	_, err = t.AwaitWhole(ctx, 1, 2*time.Minute)
@@ -256,7 +258,8 @@ func watchArrivals(ctx context.Context, t *harness.Tenant) (*arrivals, error) {
 	}
 	go func() {
 		for e := range snapshots.ResultChan() {
-			if s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot); ok && s.Status.Phase == etcdv1alpha2.SnapshotComplete && len(s.OwnerReferences) == 1 {
+			if s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot); ok && s.Status.Phase == etcdv1alpha2.SnapshotComplete &&
+				len(s.OwnerReferences) == 1 {
 				a.complete <- arrival{s.OwnerReferences[0].Name, time.Now()}
 			}
 		}
@@ -271,7 +274,7 @@ func watchArrivals(ctx context.Context, t *harness.Tenant) (*arrivals, error) {
 	return a, nil
 }
 
-// overheads waits for the ends of n jobs and returns the first arrival of each job's Succeeded after that of its snapshot's Complete.
+// overheads waits for n jobs and returns, for each, the time from its snapshot's Complete to its Succeeded.
 func (a *arrivals) overheads(n int) []time.Duration {
 	complete, done := map[string]time.Time{}, map[string]time.Time{}
 	for len(complete) < n || len(done) < n {

@@ -17,14 +17,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// BenchmarkLive undoes the same damage to a control plane by both methods, Live and Replace. Live also undoes ten times as much.
+// BenchmarkLive repairs the same damage to a control plane with the methods Live and Replace, and ten times as much with Live.
 func BenchmarkLive(b *testing.B) {
 	for _, c := range []struct{ keys, size int }{{10_000, 2_000}, {100_000, 10_800}} {
 		b.Run(fmt.Sprintf("%dkeys/%dMiB", c.keys, c.keys*c.size>>20), func(b *testing.B) {
 			p := backedUpPlane(b, c.keys, c.size)
-			alone := map[string]any{"controlPlane": "kube"}
-			live, replace := p.undo("live", 1000, alone), p.undo("replace", 1000, nil)
-			report(b, p.writing(live), "live-write-s", "at most 5")
+			onePlane := map[string]any{"controlPlane": "kube"}
+			live, replace := p.undo("live", 1000, onePlane), p.undo("replace", 1000, nil)
+			report(b, p.writeSeconds(live), "live-write-s", "at most 5")
 			report(b, live.mib, "live-anon-MiB", "below 256")
 			b.ReportMetric(replace.mib, "replace-anon-MiB")
 			b.ReportMetric(live.job.Seconds(), "live-job-s")
@@ -33,12 +33,12 @@ func BenchmarkLive(b *testing.B) {
 			b.ReportMetric(live.gap.Seconds(), "live-others-wait-s")
 			b.ReportMetric(replace.gap.Seconds(), "replace-others-wait-s")
 			b.ReportMetric(live.gap.Seconds()/replace.gap.Seconds(), "others-wait-live/replace")
-			b.ReportMetric(p.writing(p.undo("tenfold", 10_000, alone)), "tenfold-write-s")
+			b.ReportMetric(p.writeSeconds(p.undo("tenfold", 10_000, onePlane)), "tenfold-write-s")
 		})
 	}
 }
 
-// plane is a control plane with its objects, and Backup "b" of them.
+// plane is a control plane with its objects and their Backup "b".
 type plane struct {
 	b          *testing.B
 	tenant     *harness.Tenant
@@ -64,13 +64,13 @@ func backedUpPlane(b *testing.B, keys, size int) *plane {
 	return p
 }
 
-// write gives n of the objects, evenly spread, values that nobody had before.
+// write sets n evenly spread objects to new random values.
 func (p *plane) write(n int) {
-	const together = 100
+	const perTxn = 100
 	value := make([]byte, p.size)
-	for first := 0; first < n; first += together {
+	for first := 0; first < n; first += perTxn {
 		var puts []clientv3.Op
-		for i := first; i < first+together; i++ {
+		for i := first; i < first+perTxn; i++ {
 			_, _ = p.noise.Read(value)
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("%sdefault/%07d", objects, i*(p.keys/n)), string(value)))
 		}
@@ -94,14 +94,14 @@ func (p *plane) digest() []byte {
 	return sum.Sum(nil)
 }
 
-// cost is that of one RestoreJob.
+// cost holds the measurements of one RestoreJob.
 type cost struct {
-	job, gap time.Duration // gap: the longest in which another client of the etcd got no write through
+	job, gap time.Duration // gap is the longest time in which another client could not write
 	mib      float64       // of the controller and its etcdutl
 	message  string
 }
 
-// undo damages so many objects, and restores them.
+// undo damages the given number of objects and restores them.
 func (p *plane) undo(name string, damaged int, options map[string]any) cost {
 	p.write(damaged)
 	gap, peak, began := p.neighbour(), memory.Anonymous(p.controller.PID()), time.Now()
@@ -110,18 +110,18 @@ func (p *plane) undo(name string, damaged int, options map[string]any) cost {
 	job, err := p.tenant.AwaitRestore(p.b.Context(), name, 15*time.Minute)
 	require.NoError(p.b, err)
 	c := cost{job: time.Since(began), gap: gap(), mib: float64(peak()) / 1024, message: job.Status.Message}
-	require.Equal(p.b, p.saved, p.digest(), "the objects are those of the Backup")
+	require.Equal(p.b, p.saved, p.digest(), "the objects differ from the Backup")
 	return c
 }
 
-// neighbour writes beside the control plane, up to the first write that gets through after stop.
+// neighbour writes outside the control plane's prefix, until the first successful write after stop.
 func (p *plane) neighbour() (stop func() time.Duration) {
 	running, end := context.WithCancel(p.b.Context())
 	longest := make(chan time.Duration, 1)
 	go func() {
 		gap, last := time.Duration(0), time.Now()
 		for ; p.b.Context().Err() == nil; time.Sleep(20 * time.Millisecond) {
-			p.etcd.ActiveConnection().ResetConnectBackoff() // which would count as time without etcd
+			p.etcd.ActiveConnection().ResetConnectBackoff() // the backoff would count as downtime
 			ctx, cancel := context.WithTimeout(p.b.Context(), time.Second)
 			_, err := p.etcd.Put(ctx, "/neighbour/key", "v")
 			if cancel(); err != nil {
@@ -138,8 +138,8 @@ func (p *plane) neighbour() (stop func() time.Duration) {
 
 var writtenIn = regexp.MustCompile(`written back in (\d+ms)`)
 
-// writing is the time from the first look at the keys to the last write, in seconds.
-func (p *plane) writing(c cost) float64 {
+// writeSeconds returns the time from the first read of the keys to the last write.
+func (p *plane) writeSeconds(c cost) float64 {
 	found := writtenIn.FindStringSubmatch(c.message)
 	require.NotNil(p.b, found, c.message)
 	took, err := time.ParseDuration(found[1])

@@ -14,13 +14,14 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// BenchmarkPlans lets many Plans fall due in the same minute, whose class spreads their runs and bounds the snapshots to a store. Each snapshot takes a second.
+// BenchmarkPlans schedules many Plans for the same minute. Their class spreads the runs and limits concurrent snapshots, which take one
+// second each.
 func BenchmarkPlans(b *testing.B) {
 	const atOnce = 5
-	plans := number(b, "BENCH_PLANS", 300)
-	g := newGrown(b, plans)
-	g.takes = time.Second
-	g.operate(b)
+	plans := envInt(b, "BENCH_PLANS", 300)
+	g := newLargePlatform(b, plans)
+	g.snapshotTime = time.Second
+	g.runFakeOperator(b)
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(b, g.Client.Get(b.Context(), types.NamespacedName{Name: "etcd-s3"}, class))
 	class.Spec.Strategies[0].Parameters["schedule.window"] = "3m"
@@ -35,11 +36,12 @@ func BenchmarkPlans(b *testing.B) {
 	}
 	c := g.start(b)
 	require.Less(b, time.Until(due), 3*time.Minute)
-	require.Positive(b, time.Until(due), "the Plans were not made in time")
+	require.Positive(b, time.Until(due), "the Plans were not created in time")
 
 	jobs := &backupsv1alpha1.BackupJobList{}
 	succeeded := func(j backupsv1alpha1.BackupJob) bool { return j.Status.Phase == backupsv1alpha1.BackupJobSucceeded }
-	for end := due.Add(15 * time.Minute); len(jobs.Items) < plans || slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return !succeeded(j) }); time.Sleep(time.Second) {
+	for end := due.Add(15 * time.Minute); len(jobs.Items) < plans ||
+		slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return !succeeded(j) }); time.Sleep(time.Second) {
 		require.True(b, time.Now().Before(end), "%d jobs after %s", len(jobs.Items), time.Since(due))
 		require.NoError(b, g.Client.List(b.Context(), jobs))
 	}
@@ -47,8 +49,8 @@ func BenchmarkPlans(b *testing.B) {
 	for i := range jobs.Items {
 		minutes[int(jobs.Items[i].Status.StartedAt.Sub(due).Minutes())]++
 	}
-	b.Logf("%d Plans of one minute: runs that started in each minute from then on: %v", plans, minutes)
-	report(b, float64(g.most.Load()), "snapshots-at-once", fmt.Sprintf("at most %d", atOnce))
+	b.Logf("%d Plans due in the same minute; runs started per minute: %v", plans, minutes)
+	report(b, float64(g.maxRunning.Load()), "snapshots-at-once", fmt.Sprintf("at most %d", atOnce))
 	report(b, time.Since(due).Seconds(), "all-done-s", "at most 300")
 	report(b, peak(b, c), "MiB", "at most 200")
 	c.Stop(time.Minute)

@@ -33,21 +33,23 @@ const (
 	writers   = 32
 )
 
-// grown is a platform of many applications, whose clusters are played: one etcd answers for all, and snapshots are complete at once.
-type grown struct {
+// largePlatform has many applications with fake clusters: one etcd answers for all, and no real snapshots are taken.
+type largePlatform struct {
 	*harness.Platform
 	applications int
 	resolve      string
-	takes        time.Duration // a snapshot
-	running      atomic.Int32  // snapshots that are being taken, and the most that ever were
-	most         atomic.Int32
+	snapshotTime time.Duration // how long each snapshot takes
+	running      atomic.Int32  // snapshots in progress
+	maxRunning   atomic.Int32
 }
 
-func newGrown(b *testing.B, applications int) *grown {
+func newLargePlatform(b *testing.B, applications int) *largePlatform {
 	b.Helper()
 	stage.Silence()
 	ctx := b.Context()
-	e, err := env.Start(ctx, env.Options{Name: "scale", APIServerHeap: "8GiB", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true})
+	e, err := env.Start(ctx, env.Options{
+		Name: "scale", APIServerHeap: "8GiB", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true,
+	})
 	require.NoError(b, err)
 	b.Cleanup(e.Stop)
 	p, err := harness.Prepare(ctx, e)
@@ -59,7 +61,7 @@ func newGrown(b *testing.B, applications int) *grown {
 	server, err := etcdserver.Start(ctx, binaries[0], filepath.Join(b.TempDir(), "data"))
 	require.NoError(b, err)
 	b.Cleanup(server.Stop)
-	g := &grown{Platform: p, applications: applications, resolve: "--etcd-resolve=*=" + server.Address}
+	g := &largePlatform{Platform: p, applications: applications, resolve: "--etcd-resolve=*=" + server.Address}
 	g.each(b, (applications+perTenant-1)/perTenant, func(ctx context.Context, i int) error {
 		if err := e.Namespace(ctx, tenantOf(i*perTenant)); err != nil {
 			return err
@@ -76,8 +78,8 @@ func tenantOf(application int) string { return fmt.Sprintf("tenant-%04d", applic
 
 func nameOf(application int) string { return fmt.Sprintf("etcd-%d", application%perTenant) }
 
-// each makes n things with many workers.
-func (g *grown) each(b *testing.B, n int, do func(ctx context.Context, i int) error) {
+// each calls do n times, concurrently.
+func (g *largePlatform) each(b *testing.B, n int, do func(ctx context.Context, i int) error) {
 	b.Helper()
 	group, ctx := errgroup.WithContext(b.Context())
 	group.SetLimit(writers)
@@ -87,10 +89,12 @@ func (g *grown) each(b *testing.B, n int, do func(ctx context.Context, i int) er
 	require.NoError(b, group.Wait())
 }
 
-// install makes one application's cluster of one member.
-func (g *grown) install(ctx context.Context, i int) error {
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"}}
-	// What a chart, Helm and Flux write beside it.
+// install creates one application's single-member cluster.
+func (g *largePlatform) install(ctx context.Context, i int) error {
+	cluster := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
+	}
+	// Stands in for the metadata that a chart, Helm and Flux add.
 	cluster.Annotations = map[string]string{"example.com/values": strings.Repeat("x", 4<<10)}
 	if err := g.Client.Create(ctx, cluster); err != nil {
 		return err
@@ -106,12 +110,14 @@ func (g *grown) install(ctx context.Context, i int) error {
 		return err
 	}
 	member.Status.IsVoter = true
-	meta.SetStatusCondition(&member.Status.Conditions, metav1.Condition{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady"})
+	meta.SetStatusCondition(&member.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady",
+	})
 	return g.Client.Status().Update(ctx, member)
 }
 
-// operate plays the operator until the benchmark ends: each snapshot is complete at once. The API server ends a watch that cannot keep up, so it is begun again.
-func (g *grown) operate(b *testing.B) {
+// runFakeOperator completes snapshots until the benchmark ends. It reopens its watch, which the API server closes if it falls behind.
+func (g *largePlatform) runFakeOperator(b *testing.B) {
 	b.Helper()
 	ctx := b.Context()
 	go func() {
@@ -123,8 +129,8 @@ func (g *grown) operate(b *testing.B) {
 			for e := range snapshots.ResultChan() {
 				if s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot); ok && s.Status.Phase == "" && s.DeletionTimestamp == nil {
 					go func() {
-						g.most.Store(max(g.most.Load(), g.running.Add(1)))
-						time.Sleep(g.takes)
+						g.maxRunning.Store(max(g.maxRunning.Load(), g.running.Add(1)))
+						time.Sleep(g.snapshotTime)
 						g.running.Add(-1)
 						_ = g.complete(ctx, s)
 					}()
@@ -134,36 +140,40 @@ func (g *grown) operate(b *testing.B) {
 	}()
 }
 
-func (g *grown) complete(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) error {
+func (g *largePlatform) complete(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) error {
 	place, ok := backupstrategy.DestinationOf(s.Spec)
 	if !ok {
 		return fmt.Errorf("%s has no destination", s.Name)
 	}
 	s.Status.Phase = etcdv1alpha2.SnapshotComplete
-	s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{URI: place.URI(s.Name), SizeBytes: 20512, Checksum: "sha256:" + strings.Repeat("5a", 32)}
+	s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{
+		URI: place.URI(s.Name), SizeBytes: 20512, Checksum: "sha256:" + strings.Repeat("5a", 32),
+	}
 	meta.SetStatusCondition(&s.Status.Conditions, metav1.Condition{
-		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonSnapshotStored, Message: "snapshot captured and stored",
+		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonSnapshotStored,
+		Message: "snapshot captured and stored",
 	})
 	return g.Client.Status().Update(ctx, s)
 }
 
-// job makes a BackupJob of an application.
-func (g *grown) job(ctx context.Context, application int, name string) (*backupsv1alpha1.BackupJob, error) {
+// job creates a BackupJob for an application.
+func (g *largePlatform) job(ctx context.Context, application int, name string) (*backupsv1alpha1.BackupJob, error) {
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(application), Name: name}}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: nameOf(application)}
 	job.Spec.BackupClassName = "etcd-s3"
 	return job, g.Client.Create(ctx, job)
 }
 
-// batch is how many jobs are planted at once: etcd takes 128 writes in a transaction.
+// batch is the number of jobs written at once: etcd allows 128 writes per transaction.
 const batch = 40
 
-// age makes what years of backups leave behind, after the pattern of one that the controller has made, as an earlier version has left it: without labels. It goes straight
-// into the API server's etcd, which takes 20,000 of each in half a minute.
-func (g *grown) age(b *testing.B, like *backupsv1alpha1.BackupJob, finished int) {
+// createHistory creates years of finished backups as copies of a real one, without labels, as an earlier version left them. For speed, it
+// writes directly to the API server's storage.
+func (g *largePlatform) createHistory(b *testing.B, like *backupsv1alpha1.BackupJob, finished int) {
 	b.Helper()
 	snapshot, backup := &etcdv1alpha2.EtcdSnapshot{}, &backupsv1alpha1.Backup{}
-	require.NoError(b, g.Client.Get(b.Context(), client.ObjectKey{Namespace: like.Namespace, Name: backupstrategy.SnapshotName(like)}, snapshot))
+	require.NoError(b, g.Client.Get(b.Context(), client.ObjectKey{Namespace: like.Namespace, Name: backupstrategy.SnapshotName(like)},
+		snapshot))
 	require.NoError(b, g.Client.Get(b.Context(), client.ObjectKeyFromObject(like), backup))
 	ended := metav1.NewTime(time.Now().Add(-time.Hour).Truncate(time.Second))
 	for first := 0; first < finished; first += batch {
@@ -184,7 +194,7 @@ func (g *grown) age(b *testing.B, like *backupsv1alpha1.BackupJob, finished int)
 			job.UID, s.UID, kept.UID = uuid.NewUUID(), uuid.NewUUID(), uuid.NewUUID()
 			job.Spec.ApplicationRef.Name, kept.Spec.ApplicationRef.Name = nameOf(application), nameOf(application)
 			job.Status.StartedAt, job.Status.CompletedAt = &ended, &ended
-			kept.Labels, kept.Annotations = nil, nil // what asks for a proof is newer
+			kept.Labels, kept.Annotations = nil, nil // earlier versions did not request verification
 			plant("backupjobs", "BackupJob", backupsv1alpha1.GroupVersion, job, fmt.Sprintf("%s-%05d", nameOf(application), i), application)
 			plant("backups", "Backup", backupsv1alpha1.GroupVersion, kept, job.Name, application)
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))}

@@ -20,13 +20,13 @@ import (
 // chartLimit is the memory limit of charts/etcd-controller, which the controller gets as GOMEMLIMIT.
 const chartLimit = "GOMEMLIMIT=512MiB"
 
-// BenchmarkScale measures the shipped controller on a platform with many applications and years of backups: its memory, how soon it works after a start, and how many
-// jobs it runs in a second.
+// BenchmarkScale runs the controller binary on a platform with many applications and years of backups. It measures memory, the time to the
+// first job after a start, and jobs per second.
 func BenchmarkScale(b *testing.B) {
-	finished := number(b, "BENCH_FINISHED", 20_000)
-	g := newGrown(b, number(b, "BENCH_APPLICATIONS", 2_000))
+	finished := envInt(b, "BENCH_FINISHED", 20_000)
+	g := newLargePlatform(b, envInt(b, "BENCH_APPLICATIONS", 2_000))
 	g.Variables = []string{chartLimit}
-	g.operate(b)
+	g.runFakeOperator(b)
 
 	c := g.start(b)
 	pattern, err := g.job(b.Context(), 0, "pattern")
@@ -34,13 +34,15 @@ func BenchmarkScale(b *testing.B) {
 	g.await(b, []*backupsv1alpha1.BackupJob{pattern}, time.Minute)
 	c.Stop(time.Minute)
 	began := time.Now()
-	g.age(b, pattern, finished)
-	b.Logf("made %d backups in %s", finished, time.Since(began).Round(time.Second))
+	g.createHistory(b, pattern, finished)
+	b.Logf("created %d backups in %s", finished, time.Since(began).Round(time.Second))
 
 	began = time.Now()
-	c, took := g.restart(b, "upgrade") // which puts away what an earlier version has left
+	c, took := g.restart(b, "upgrade") // labels the jobs that an earlier version left
 	b.ReportMetric(took.Seconds(), "upgrade-first-job-s")
-	require.Eventually(b, func() bool { return strings.Contains(c.LogTail(1<<20), "put BackupJobs of an earlier version away") }, 20*time.Minute, 100*time.Millisecond)
+	require.Eventually(b, func() bool {
+		return strings.Contains(c.LogTail(1<<20), "labelled old BackupJobs as finished")
+	}, 20*time.Minute, 100*time.Millisecond)
 	b.ReportMetric(time.Since(began).Seconds(), "upgrade-labelled-s")
 	report(b, peak(b, c), "upgrade-MiB", "at most 200")
 	c.Stop(time.Minute)
@@ -53,14 +55,15 @@ func BenchmarkScale(b *testing.B) {
 	report(b, 300/took.Seconds(), "jobs/s", "at least 10")
 	select {
 	case <-c.Done():
-		b.Fatalf("the controller has ended: %v\n%s", c.Err(), c.LogTail(4096))
+		b.Fatalf("the controller exited: %v\n%s", c.Err(), c.LogTail(4096))
 	default:
 	}
 	c.Stop(time.Minute)
 }
 
-// restart starts the controller while a job waits for it, and returns when that has succeeded. It gives the controller time to read the ages of backups, too.
-func (g *grown) restart(b *testing.B, name string) (*harness.Controller, time.Duration) {
+// restart starts the controller with one job pending, and measures the time until that job succeeds. It then gives the controller time to
+// read the ages of backups.
+func (g *largePlatform) restart(b *testing.B, name string) (*harness.Controller, time.Duration) {
 	b.Helper()
 	first, err := g.job(b.Context(), 1, "first-after-"+name)
 	require.NoError(b, err)
@@ -73,7 +76,7 @@ func (g *grown) restart(b *testing.B, name string) (*harness.Controller, time.Du
 }
 
 // start runs the controller as its chart does.
-func (g *grown) start(b *testing.B) *harness.Controller {
+func (g *largePlatform) start(b *testing.B) *harness.Controller {
 	b.Helper()
 	c, err := g.StartController(b.Context(), "--leader-elect=true", g.resolve)
 	require.NoError(b, err)
@@ -81,8 +84,8 @@ func (g *grown) start(b *testing.B) *harness.Controller {
 	return c
 }
 
-// burst makes jobs at once, over some applications, and returns how long all of them took.
-func (g *grown) burst(b *testing.B, name string, jobs, applications int) time.Duration {
+// burst creates jobs for several applications at once, and returns how long they took in total.
+func (g *largePlatform) burst(b *testing.B, name string, jobs, applications int) time.Duration {
 	b.Helper()
 	all := make([]*backupsv1alpha1.BackupJob, jobs)
 	began := time.Now()
@@ -94,8 +97,8 @@ func (g *grown) burst(b *testing.B, name string, jobs, applications int) time.Du
 	return time.Since(began)
 }
 
-// await waits for the success of all jobs.
-func (g *grown) await(b *testing.B, jobs []*backupsv1alpha1.BackupJob, timeout time.Duration) {
+// await waits until all jobs have succeeded.
+func (g *largePlatform) await(b *testing.B, jobs []*backupsv1alpha1.BackupJob, timeout time.Duration) {
 	b.Helper()
 	end := time.Now().Add(timeout)
 	for _, job := range jobs {
@@ -110,7 +113,7 @@ func (g *grown) await(b *testing.B, jobs []*backupsv1alpha1.BackupJob, timeout t
 
 var highWater = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
 
-// peak is the most memory that a process ever had, in MiB.
+// peak returns the controller's peak resident memory in MiB.
 func peak(b *testing.B, c *harness.Controller) float64 {
 	b.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.PID()))
@@ -122,9 +125,9 @@ func peak(b *testing.B, c *harness.Controller) float64 {
 	return kib / 1024
 }
 
-// BenchmarkQueue counts the controller's calls for jobs that wait for one application.
+// BenchmarkQueue counts the controller's API calls for jobs that are queued for one application.
 func BenchmarkQueue(b *testing.B) {
-	jobs := number(b, "BENCH_QUEUE", 20)
+	jobs := envInt(b, "BENCH_QUEUE", 20)
 	t := start(b)
 	_, offset, err := readCalls(t.AuditLog, 0)
 	require.NoError(b, err)
@@ -136,10 +139,10 @@ func BenchmarkQueue(b *testing.B) {
 		_, err := t.AwaitBackup(b.Context(), fmt.Sprintf("job-%04d", i), 10*time.Minute)
 		require.NoError(b, err)
 	}
-	awaitProofs(b, t, jobs)
-	time.Sleep(5 * time.Second) // events come late
+	awaitVerification(b, t, jobs)
+	time.Sleep(5 * time.Second) // events are sent asynchronously
 	during, _, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
-	reportCalls(b, during, jobs, "queue-", "at most 12, without the proof that follows")
-	b.Logf("%d jobs that wait for one application, calls: %s", jobs, during)
+	reportCalls(b, during, jobs, "queue-", "at most 12, excluding verification")
+	b.Logf("%d jobs queued for one application, calls: %s", jobs, during)
 }

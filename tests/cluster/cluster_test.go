@@ -28,7 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
 )
 
-// patience limits each wait. It detects a hang, and is no speed goal.
+// patience limits each wait. It detects hangs and is not a performance goal.
 const patience = 8 * time.Minute
 
 // setting reads a variable of `make test-cluster`.

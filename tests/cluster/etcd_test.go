@@ -73,7 +73,7 @@ func (tn *tenant) status(member string) (status *clientv3.StatusResponse) {
 	return status
 }
 
-// follower returns a member that does not lead, or the only member.
+// follower returns a member that is not the leader, or the only member.
 func (tn *tenant) follower() string {
 	tn.t.Helper()
 	pods := tn.members()
@@ -141,7 +141,7 @@ func (tn *tenant) backUpThenChange(data store) (backup string) {
 	return job.name
 }
 
-// checkData checks that the store has the data of the Backup or the later ones, and that it takes a write.
+// checkData checks that the store has the data from the Backup or from after it, and that it accepts a write.
 func (tn *tenant) checkData(data store, restored bool) {
 	tn.t.Helper()
 	want := []string{"after", "after"}

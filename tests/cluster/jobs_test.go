@@ -23,7 +23,7 @@ type job struct {
 	progress func(context.Context) (progress, error)
 }
 
-// progress is what a job's status says.
+// progress summarizes a job's status.
 type progress struct {
 	ended, succeeded bool
 	reason, message  string
@@ -121,6 +121,7 @@ func (tn *tenant) awaitVerified(name string) {
 		if err := tn.Get(ctx, tn.key(name), backup); err != nil {
 			return err
 		}
-		return unless(meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionVerified), "%v", backup.Status.Conditions)
+		return unless(meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionVerified), "%v",
+			backup.Status.Conditions)
 	})
 }

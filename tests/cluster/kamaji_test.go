@@ -26,7 +26,7 @@ import (
 
 const controlPlaneName = "kubernetes"
 
-// The CPU request and the patient probes let the API server start in time on a busy node.
+// The CPU request and the lenient probes let the API server start in time on a busy node.
 const controlPlaneManifest = `
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: TenantControlPlane
@@ -138,7 +138,8 @@ func (tn *tenant) removeControlPlane() {
 		}
 		if tn.t.Failed() {
 			config := &corev1.Secret{ObjectMeta: tn.meta(controlPlaneName + "-datastore-config")}
-			return errors.Join(errors.New("it still exists"), tn.Patch(ctx, config, removeFinalizers), tn.Patch(ctx, plane, removeFinalizers))
+			return errors.Join(errors.New("it still exists"), tn.Patch(ctx, config, removeFinalizers),
+				tn.Patch(ctx, plane, removeFinalizers))
 		}
 		return errors.New("it still exists")
 	})
@@ -158,7 +159,7 @@ func (tn *tenant) awaitUnusedDataStore() {
 	})
 }
 
-// removeDataStore finishes the deletion that Kamaji before 26.4.4-edge leaves half done; see docs/maintenance.md.
+// removeDataStore finishes the deletion that Kamaji before 26.4.4-edge leaves half done; see docs/guides/uninstall.md.
 func (tn *tenant) removeDataStore() {
 	if !tn.hasKamaji() {
 		return

@@ -23,11 +23,11 @@ import (
 // heldFor is how long a job must wait with the cause and a remedy in its message to count as refused.
 const heldFor = 45 * time.Second
 
-// cell is one operation in one state, on a tenant of its own.
+// cell is one operation in one state, with its own tenant.
 type cell struct {
 	*tenant
 	state state
-	node  *seat
+	node  *nodeUser
 	// member is the one that the state breaks and that ReplaceMember replaces.
 	member string
 	backup string
@@ -54,8 +54,8 @@ func TestMatrix(t *testing.T) {
 			var cells sync.WaitGroup
 			for _, op := range operations {
 				cells.Go(func() {
-					seat := node.seat()
-					defer seat.leave()
+					seat := node.newUser()
+					defer seat.release()
 					t.Run(op.name, func(t *testing.T) {
 						result := "skipped"
 						t.Cleanup(func() {
@@ -73,7 +73,7 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-func runCell(t *testing.T, cl *cluster, s state, op operation, node *seat) string {
+func runCell(t *testing.T, cl *cluster, s state, op operation, node *nodeUser) string {
 	if op.controlPlane {
 		cl.needKamaji(t)
 	}
@@ -84,7 +84,7 @@ func runCell(t *testing.T, cl *cluster, s state, op operation, node *seat) strin
 	}
 	maps.Copy(values, s.values)
 	c := &cell{tenant: cl.install(t, values), state: s, node: node, options: map[string]any{}}
-	defer node.leave() // before the cleanup, which needs the node
+	defer node.release() // before the cleanup, which needs the node
 	var data store = c.tenant
 	if op.controlPlane {
 		data = c.startControlPlane()

@@ -11,8 +11,8 @@ type sharedNode struct {
 	broken, repaired chan struct{}
 }
 
-// seat is one cell's part in that. In a state without a node, its methods do not wait.
-type seat struct {
+// nodeUser is one cell's handle on the shared node. In a state without a node, its methods do not block.
+type nodeUser struct {
 	node          *sharedNode
 	setUp, tested func()
 }
@@ -42,17 +42,17 @@ func newSharedNode(t *testing.T, c *cluster, s state, cells int) *sharedNode {
 	return n
 }
 
-func (n *sharedNode) seat() *seat {
-	return &seat{n, sync.OnceFunc(n.setUp.Done), sync.OnceFunc(n.tested.Done)}
+func (n *sharedNode) newUser() *nodeUser {
+	return &nodeUser{n, sync.OnceFunc(n.setUp.Done), sync.OnceFunc(n.tested.Done)}
 }
 
-func (s *seat) awaitBroken() {
+func (s *nodeUser) awaitBroken() {
 	s.setUp()
 	<-s.node.broken
 }
 
-// leave gives up the broken node, and waits until it is repaired.
-func (s *seat) leave() {
+// release signals that the cell no longer needs the broken node, and waits until it is repaired.
+func (s *nodeUser) release() {
 	s.setUp()
 	s.tested()
 	<-s.node.repaired

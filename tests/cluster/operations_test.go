@@ -23,9 +23,9 @@ const (
 // operation is a column of the matrix.
 type operation struct {
 	name string
-	// restores is set where the data must be those of the Backup afterwards.
+	// restores is set if the data must match the Backup afterwards.
 	restores bool
-	// controlPlane is set where the data are those of a real control plane.
+	// controlPlane is set if the data belongs to a real control plane.
 	controlPlane bool
 	start        func(*cell) job
 	// check verifies the operation's own effect, beyond what its status says.
@@ -95,7 +95,9 @@ func checkQuota(c *cell, _ job) {
 func checkRestarted(c *cell, _ job) {
 	c.awaitHealthy()
 	for _, pod := range c.members() {
-		require.False(c.t, slices.ContainsFunc(c.before, func(p corev1.Pod) bool { return p.UID == pod.UID }), "%s was not restarted", pod.Name)
+		require.False(c.t, slices.ContainsFunc(c.before, func(p corev1.Pod) bool {
+			return p.UID == pod.UID
+		}), "%s was not restarted", pod.Name)
 	}
 }
 

@@ -13,7 +13,7 @@ type remedy struct {
 	follow func(*cell)
 }
 
-// bringBack is advice that the suite can follow only where it has stopped a node.
+// bringBack is advice that the suite can follow only if it has stopped a node.
 const bringBack = `(?i)bring (the node|(node|member) \S+|it) back`
 
 var remedies = []remedy{
@@ -21,8 +21,8 @@ var remedies = []remedy{
 	{"replace the member", `ReplaceMember`, func(c *cell) {
 		c.mustSucceed(c.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.ReplaceMember, Member: c.member}))
 	}},
-	{"uncordon the node", `(?i)uncordon`, func(c *cell) { c.node.leave() }},
-	{"start the node", bringBack, func(c *cell) { c.node.leave() }},
+	{"uncordon the node", `(?i)uncordon`, func(c *cell) { c.node.release() }},
+	{"start the node", bringBack, func(c *cell) { c.node.release() }},
 	{"allow downtime", `allowDowntime`, func(c *cell) { c.upgrade("allowDowntime", true) }},
 	{"scale to three", `(?i)scale (it )?to (three|3)`, func(c *cell) {
 		c.upgrade("replicas", 3)

@@ -47,7 +47,9 @@ func states() []state {
 			mustSucceed: []string{"backup", "replace-member"},
 		},
 		{
-			name: "member-pending", enter: makePending, cause: func(c *cell) string { return c.member + ".*(be scheduled|nodes are available)" },
+			name: "member-pending", enter: makePending, cause: func(c *cell) string {
+				return c.member + ".*(be scheduled|nodes are available)"
+			},
 			mustSucceed: []string{"backup", "replace-restore", "live-restore", "replace-member"},
 		},
 		{
@@ -55,8 +57,9 @@ func states() []state {
 			mustSucceed: []string{"backup", "replace-restore", "restart", "quota", "defragment", "replace-member"},
 		},
 		{
-			name: "node-cordoned", needs: []string{"NODE", "LOCAL_CLASS"}, values: map[string]any{"storageClass": setting("LOCAL_CLASS", "")},
-			node: cordonNode, enter: func(*cell) {}, cause: node,
+			name: "node-cordoned", needs: []string{"NODE", "LOCAL_CLASS"},
+			values: map[string]any{"storageClass": setting("LOCAL_CLASS", "")},
+			node:   cordonNode, enter: func(*cell) {}, cause: node,
 			mustSucceed: []string{"backup", "replace-restore", "live-restore", "defragment", "replace-member"},
 		},
 		{name: "corrupt", enter: raiseCorrupt, cause: matching("CORRUPT"), mustSucceed: []string{"replace-restore", "replace-member"}},
@@ -107,7 +110,8 @@ func (c *cell) awaitNoneReady() {
 // makePending recreates one member's Pod with an affinity that no node satisfies.
 func makePending(c *cell) {
 	c.patch(&etcdv1alpha2.EtcdMember{ObjectMeta: c.meta(c.member)}, `{"spec":{"affinity":{"nodeAffinity":{
-		"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"no-such-label","operator":"Exists"}]}]}}}}}`)
+		"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[
+		{"matchExpressions":[{"key":"no-such-label","operator":"Exists"}]}]}}}}}`)
 	eventually(c.t, "the member to be unschedulable", func(ctx context.Context) error {
 		pod := &corev1.Pod{}
 		if err := c.Get(ctx, c.key(c.member), pod); err != nil {

@@ -29,7 +29,7 @@ const (
 	suiteLabel = "cozy-etcd.io/test-cluster"
 )
 
-// tenant is a namespace of its own with one release of charts/etcd.
+// tenant is a dedicated namespace with one release of charts/etcd.
 type tenant struct {
 	*cluster
 	t         *testing.T
@@ -146,7 +146,7 @@ func (tn *tenant) awaitHealthy() {
 	})
 }
 
-// remove deletes all that the tenant has: jobs, control planes, Backups with their objects, the release and the namespace.
+// remove deletes the tenant's jobs, control planes, Backups with their objects, release and namespace.
 func (tn *tenant) remove() {
 	if tn.t.Failed() && setting("KEEP", "") != "" {
 		tn.t.Logf("keeping namespace %s", tn.namespace)
@@ -160,7 +160,8 @@ func (tn *tenant) remove() {
 		if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
 			return err
 		}
-		mark := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
+		mark := client.RawPatch(types.MergePatchType,
+			fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
 		for i := range backups.Items {
 			if err := client.IgnoreNotFound(tn.Patch(ctx, &backups.Items[i], mark)); err != nil {
 				return err

@@ -19,7 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// API stands between the controller and the API server. Besides what the journal asks for it can delay watches and refuse status writes.
+// API is a proxy between the controller and the API server. It applies the journal's disturbance, and can delay watches and reject status
+// writes.
 type API struct {
 	URL string
 
@@ -27,15 +28,15 @@ type API struct {
 	server  *http.Server
 	mu      sync.Mutex
 	lag     time.Duration
-	refused map[string]bool // by path, whether its last status write was; nil: no conflicts
+	refused map[string]bool // by path, whether the last status write was rejected; nil disables conflicts
 	count   int
 
 	before, after func(write string)
 	reads         func(read string)
 }
 
-// NewAPI forwards to the API server of config with the bearer token of the controller: a kubeconfig without TLS would drop it. It listens on loopback until
-// Close.
+// NewAPI forwards to the API server of config, and listens on loopback until Close. It adds the controller's bearer token, which a
+// kubeconfig without TLS would drop.
 func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 	target, err := url.Parse(config.Host)
 	if err != nil {
@@ -49,7 +50,7 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(ca) {
-		return nil, errors.New("the API server's CA is no PEM certificate")
+		return nil, errors.New("the API server's CA is not a PEM certificate")
 	}
 	a := &API{journal: j, before: func(string) {}, after: func(string) {}, reads: func(string) {}}
 	forward := &httputil.ReverseProxy{
@@ -57,25 +58,28 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 			r.SetURL(target)
 			r.Out.Header.Set("Authorization", "Bearer "+token)
 		},
-		Transport:      &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true},
+		Transport: &http.Transport{
+			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true,
+		},
 		FlushInterval:  -1,
-		ModifyResponse: a.answer,
+		ModifyResponse: a.onResponse,
 		ErrorHandler:   fail,
 		ErrorLog:       log.New(io.Discard, "", 0),
 	}
 	a.server, a.URL, err = serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !isWrite(r):
-			a.tell(&a.reads, r)
+			a.callHook(&a.reads, r)
 		case a.conflicts(r):
 			w.WriteHeader(http.StatusConflict)
-			_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","message":"a conflict on request","code":409}`)
+			_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure",`+
+				`"reason":"Conflict","message":"injected conflict","code":409}`)
 			return
-		case j.before(named(r)) != nil:
+		case j.before(journalName(r)) != nil:
 			fail(w, r, errDisturbed)
 			return
 		default:
-			a.tell(&a.before, r)
+			a.callHook(&a.before, r)
 		}
 		forward.ServeHTTP(w, r)
 	}))
@@ -96,45 +100,45 @@ func fail(w http.ResponseWriter, _ *http.Request, _ error) {
 	w.WriteHeader(http.StatusInternalServerError)
 }
 
-// Close ends the proxy.
+// Close stops the proxy.
 func (a *API) Close() { _ = a.server.Close() }
 
-// Around tells of each write from now on, such as "DELETE pods/NAME": before it is carried out, and after that, before the controller hears of it.
+// Around sets hooks for each write, such as "DELETE pods/NAME". The second runs after the write, before the controller gets the response.
 func (a *API) Around(before, after func(write string)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.before, a.after = before, after
 }
 
-// BeforeReads tells of all other calls from now on.
+// BeforeReads sets a hook for all other calls.
 func (a *API) BeforeReads(reads func(read string)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.reads = reads
 }
 
-func (a *API) tell(hook *func(string), r *http.Request) {
+func (a *API) callHook(hook *func(string), r *http.Request) {
 	a.mu.Lock()
 	call := *hook
 	a.mu.Unlock()
-	call(spelled(r))
+	call(requestName(r))
 }
 
-// Lag delays every watch from now on: the controller's caches are that much behind.
+// Lag delays the events of new watches, so that the controller's caches are stale.
 func (a *API) Lag(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lag = d
 }
 
-// Conflict refuses every other write of a status from now on, as if somebody else had been faster.
+// Conflict rejects every other status write from now on, as if another client had written first.
 func (a *API) Conflict() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refused = map[string]bool{}
 }
 
-// Conflicts tells how many writes were refused since Conflict.
+// Conflicts returns the number of writes rejected since Conflict.
 func (a *API) Conflicts() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -154,7 +158,7 @@ func (a *API) conflicts(r *http.Request) bool {
 	return a.refused[r.URL.Path]
 }
 
-func (a *API) answer(r *http.Response) error {
+func (a *API) onResponse(r *http.Response) error {
 	a.mu.Lock()
 	lag := a.lag
 	a.mu.Unlock()
@@ -164,8 +168,8 @@ func (a *API) answer(r *http.Response) error {
 	if !isWrite(r.Request) || r.StatusCode >= 300 {
 		return nil
 	}
-	a.tell(&a.after, r.Request)
-	return a.journal.after(named(r.Request))
+	a.callHook(&a.after, r.Request)
+	return a.journal.after(journalName(r.Request))
 }
 
 func isWrite(r *http.Request) bool {
@@ -175,17 +179,19 @@ func isWrite(r *http.Request) bool {
 		return false
 	}
 	path := r.URL.Path
-	return r.URL.Query().Get("dryRun") == "" && !strings.Contains(path, "/events") && !strings.HasSuffix(path, "/leases/etcd-controller.cozy-etcd.io") &&
-		!strings.Contains(path, "/authorization.k8s.io/") && (r.Method != http.MethodPatch || !putAway.MatchString(path))
+	return r.URL.Query().Get("dryRun") == "" && !strings.Contains(path, "/events") &&
+		!strings.HasSuffix(path, "/leases/etcd-controller.cozy-etcd.io") &&
+		!strings.Contains(path, "/authorization.k8s.io/") && (r.Method != http.MethodPatch || !finishedLabelTargets.MatchString(path))
 }
 
-// putAway are the objects that get a label half a minute after the end of a job. Its own tests disturb those writes, which come at any time here.
-var putAway = regexp.MustCompile(`/(backupjobs|etcdsnapshots)/[^/]+$`)
+// finishedLabelTargets matches the objects that are labelled 30 seconds after a job ends. Those writes occur at unpredictable times here,
+// and have their own tests.
+var finishedLabelTargets = regexp.MustCompile(`/(backupjobs|etcdsnapshots)/[^/]+$`)
 
-// named is what the journal calls a write.
-func named(r *http.Request) string { return Normalize(spelled(r)) }
+// journalName returns the name of a write in the journal.
+func journalName(r *http.Request) string { return Normalize(requestName(r)) }
 
-func spelled(r *http.Request) string { return r.Method + " " + shortPath(r.URL.Path) }
+func requestName(r *http.Request) string { return r.Method + " " + shortPath(r.URL.Path) }
 
 // shortPath drops what is the same in every path: /apis/GROUP/VERSION/ and namespaces/NAMESPACE/.
 func shortPath(path string) string {
@@ -201,7 +207,7 @@ func shortPath(path string) string {
 	return strings.Join(parts, "/")
 }
 
-// delay hands on what it reads when it is that old.
+// delay passes on the data of body after the given time.
 func delay(body io.ReadCloser, by time.Duration) io.ReadCloser {
 	out, in := io.Pipe()
 	type piece struct {
@@ -231,7 +237,7 @@ func delay(body io.ReadCloser, by time.Duration) io.ReadCloser {
 			}
 		}
 		_ = body.Close()
-		for range pieces { //nolint:revive // whoever reads the body must get to its end
+		for range pieces { //nolint:revive // drain the channel, so that the reading goroutine can end
 		}
 	}()
 	return out

@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// kinds is everything that a restore or a backup touches or makes, and what hangs on it.
+// kinds lists everything that a backup or a restore creates or changes, and its dependents.
 var kinds = []schema.GroupVersionKind{
 	{Group: "backups.cozystack.io", Version: "v1alpha1", Kind: "BackupJob"},
 	{Group: "backups.cozystack.io", Version: "v1alpha1", Kind: "Backup"},
@@ -38,13 +38,13 @@ var kinds = []schema.GroupVersionKind{
 	{Group: "coordination.k8s.io", Version: "v1", Kind: "Lease"},
 }
 
-// clusterKinds belong to a tenant although they live in no namespace: a volume by its claim, a DataStore by its name.
+// clusterKinds are cluster-scoped but belong to a tenant: a volume by its claim, a DataStore by its name.
 var clusterKinds = []schema.GroupVersionKind{
 	{Version: "v1", Kind: "PersistentVolume"},
 	{Group: "kamaji.clastix.io", Version: "v1alpha1", Kind: "DataStore"},
 }
 
-// Dump is the canonical form of everything in the tenant's namespace, of what belongs to it elsewhere, and of the controller's records, one line an object.
+// Dump returns the canonical form of the tenant's objects and of the controller's checkpoints, one line per object.
 func Dump(ctx context.Context, t *harness.Tenant) ([]string, error) {
 	var lines []string
 	for _, namespace := range []string{t.Namespace, harness.SystemNamespace} {
@@ -88,7 +88,7 @@ func dump(ctx context.Context, t *harness.Tenant, gvk schema.GroupVersionKind, o
 	return lines, nil
 }
 
-// belongs tells whether an object without a namespace is of the tenant.
+// belongs reports whether a cluster-scoped object belongs to the tenant.
 func belongs(o *unstructured.Unstructured, namespace string) bool {
 	claimed, _, _ := unstructured.NestedString(o.Object, "spec", "claimRef", "namespace")
 	return claimed == namespace || o.GetName() == namespace
@@ -104,7 +104,7 @@ func canonical(o *unstructured.Unstructured, namespace string) (string, error) {
 	sortConditions(o)
 	managers := make([]string, 0, len(o.GetManagedFields()))
 	for _, m := range o.GetManagedFields() {
-		if m.Subresource == "status" { // the conditions of an EtcdCluster are one field, of whoever has changed one of them last
+		if m.Subresource == "status" { // an EtcdCluster's conditions are one field, owned by the last writer
 			continue
 		}
 		managers = append(managers, fmt.Sprintf("%s %s %s %s", m.Manager, m.Operation, m.Subresource, m.FieldsV1.GetRawString()))
@@ -119,11 +119,12 @@ func canonical(o *unstructured.Unstructured, namespace string) (string, error) {
 	if o.GetKind() == "EtcdCluster" || o.GetKind() == "HelmRelease" {
 		line += " managers: " + strings.Join(managers, "; ")
 	}
-	names := strings.NewReplacer(namespace, "<namespace>", strings.ReplaceAll(namespace, "-", "_"), "<namespace>") // so Kamaji writes it in logins
+	// Kamaji uses underscores in user names.
+	names := strings.NewReplacer(namespace, "<namespace>", strings.ReplaceAll(namespace, "-", "_"), "<namespace>")
 	return Normalize(names.Replace(line)), nil
 }
 
-// sortConditions drops the order in which conditions appeared: they are a set.
+// sortConditions sorts the conditions, because their order has no meaning.
 func sortConditions(o *unstructured.Unstructured) {
 	list, found, err := unstructured.NestedSlice(o.Object, "status", "conditions")
 	if err != nil || !found {
@@ -137,7 +138,7 @@ func sortConditions(o *unstructured.Unstructured) {
 	_ = unstructured.SetNestedSlice(o.Object, list, "status", "conditions")
 }
 
-// Difference lists the objects that only one of two dumps has. Where both have an object of that name, it shows the first place where they part.
+// Difference lists the objects that only one of two dumps has. If both have an object of that name, it shows the first difference.
 func Difference(want, got []string) string {
 	var b strings.Builder
 	missing, extra := without(want, got), without(got, want)
@@ -160,7 +161,7 @@ func Difference(want, got []string) string {
 	return b.String()
 }
 
-// without takes one line away for each of the others: two members may read the same.
+// without removes one line for each of the others, because two members may have identical lines.
 func without(lines, others []string) []string {
 	left := slices.Clone(lines)
 	for _, other := range others {
@@ -171,7 +172,7 @@ func without(lines, others []string) []string {
 	return left
 }
 
-// identity is the kind and the name at the head of a line.
+// identity returns the kind and the name in a line.
 func identity(line string) string {
 	kind, rest, _ := strings.Cut(line, " ")
 	name := namePattern.FindString(rest)

@@ -8,26 +8,44 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// What a kill could leave behind makes a difference, and what differs from run to run does not.
-func TestTheDumpSeesWhatIsLeftBehind(t *testing.T) {
+// Leftovers of a kill count as a difference, but values that vary between runs do not.
+func TestDumpDetectsLeftovers(t *testing.T) {
 	for _, c := range []struct{ name, one, other, left string }{
 		{
 			"a lock",
-			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-1, labels: {}}, spec: {renewTime: '2026-03-01T12:00:00.000001Z'}}",
-			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-2, labels: {}}, spec: {renewTime: '2026-03-01T13:30:00.250000Z'}}",
-			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-2, labels: {cozy-etcd.io/fence: 'on'}}, spec: {renewTime: '2026-03-01T13:30:00.250000Z'}}",
+			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-1, labels: {}}, " +
+				"spec: {renewTime: '2026-03-01T12:00:00.000001Z'}}",
+			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-2, labels: {}}, " +
+				"spec: {renewTime: '2026-03-01T13:30:00.250000Z'}}",
+			"{kind: Lease, metadata: {name: etcd-lock.cozy-etcd.io, namespace: tenant-2, labels: {cozy-etcd.io/fence: 'on'}}, " +
+				"spec: {renewTime: '2026-03-01T13:30:00.250000Z'}}",
 		},
 		{
 			"a volume",
-			"{kind: PersistentVolume, metadata: {name: pv-11111111-1111-1111-1111-111111111111, labels: {}}, spec: {claimRef: {namespace: tenant-1, name: data-etcd-bbbbb}}}",
-			"{kind: PersistentVolume, metadata: {name: pv-22222222-2222-2222-2222-222222222222, labels: {}}, spec: {claimRef: {namespace: tenant-2, name: data-etcd-ccccc}}}",
-			"{kind: PersistentVolume, metadata: {name: pv-22222222-2222-2222-2222-222222222222, labels: {cozy-etcd.io/kept-by: x}}, spec: {claimRef: {namespace: tenant-2, name: data-etcd-ccccc}}}",
+			"{kind: PersistentVolume, metadata: {name: pv-11111111-1111-1111-1111-111111111111, labels: {}}, " +
+				"spec: {claimRef: {namespace: tenant-1, name: data-etcd-bbbbb}}}",
+			"{kind: PersistentVolume, metadata: {name: pv-22222222-2222-2222-2222-222222222222, labels: {}}, " +
+				"spec: {claimRef: {namespace: tenant-2, name: data-etcd-ccccc}}}",
+			"{kind: PersistentVolume, metadata: {name: pv-22222222-2222-2222-2222-222222222222, labels: {cozy-etcd.io/kept-by: x}}, " +
+				"spec: {claimRef: {namespace: tenant-2, name: data-etcd-ccccc}}}",
 		},
 		{
 			"a report",
-			`{kind: ConfigMap, metadata: {name: r-report}, data: {report.json: "{\"writtenAt\": \"2026-03-01T12:00:00Z\", \"objectBytes\": 1, \"keys\": 5}", report.txt: "written 2026-03-01 12:00:00 UTC, 1 bytes"}}`,
-			`{kind: ConfigMap, metadata: {name: r-report}, data: {report.json: "{\"writtenAt\": \"2026-03-01T13:30:00Z\", \"objectBytes\": 2, \"keys\": 5}", report.txt: "written 2026-03-01 13:30:00 UTC, 2 bytes"}}`,
-			`{kind: ConfigMap, metadata: {name: r-report}, data: {report.json: "{\"writtenAt\": \"2026-03-01T13:30:00Z\", \"objectBytes\": 2, \"keys\": 6}", report.txt: "written 2026-03-01 13:30:00 UTC, 2 bytes"}}`,
+			`{kind: ConfigMap, metadata: {name: r-report}, data: {` +
+				`report.json: "{\"writtenAt\": \"2026-03-01T12:00:00Z\", \"objectBytes\": 1, \"keys\": 5}", ` +
+				`report.txt: "written 2026-03-01 12:00:00 UTC, 1 bytes"}}`,
+			`{kind: ConfigMap, metadata: {name: r-report}, data: {` +
+				`report.json: "{\"writtenAt\": \"2026-03-01T13:30:00Z\", \"objectBytes\": 2, \"keys\": 5}", ` +
+				`report.txt: "written 2026-03-01 13:30:00 UTC, 2 bytes"}}`,
+			`{kind: ConfigMap, metadata: {name: r-report}, data: {` +
+				`report.json: "{\"writtenAt\": \"2026-03-01T13:30:00Z\", \"objectBytes\": 2, \"keys\": 6}", ` +
+				`report.txt: "written 2026-03-01 13:30:00 UTC, 2 bytes"}}`,
+		},
+		{
+			"durations in a report",
+			`{kind: ConfigMap, data: {report.txt: "Downtime:  last 45s, median 119s, maximum 119s (2 restores measured)"}}`,
+			`{kind: ConfigMap, data: {report.txt: "Downtime:  last 2m, median 2m5s, maximum 2m5s (2 restores measured)"}}`,
+			`{kind: ConfigMap, data: {report.txt: "Downtime:  last 2m, median 2m5s, maximum 2m5s (3 restores measured)"}}`,
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,6 +65,6 @@ func canon(t *testing.T, text, namespace string) []string {
 	return []string{line}
 }
 
-func TestObjectsThatReadTheSameAreCounted(t *testing.T) {
+func TestDifferenceCountsIdenticalObjects(t *testing.T) {
 	require.Equal(t, "- Pod a\n+ Secret b\n", Difference([]string{"Pod a", "Pod a", "Secret b"}, []string{"Pod a", "Secret b", "Secret b"}))
 }

@@ -1,5 +1,5 @@
-// Package crash disturbs the shipped controller at each of its writes, to the API server and to S3, and compares what is left in the end with an undisturbed
-// run.
+// Package crash disturbs the controller binary at each of its writes to the API server and to S3, and compares the final state with that of
+// an undisturbed run.
 package crash
 
 import (
@@ -11,8 +11,8 @@ import (
 // Mode is what happens at the n-th write.
 type Mode string
 
-// Modes. Kill: the write is carried out, and the controller is killed before it hears of that. Lose: the write is carried out, and its answer is an error.
-// Refuse: the write is not carried out, and its answer is an error. KillBefore: the write is not carried out, and the controller is killed.
+// Kill performs the write and kills the controller before it gets the response. Lose performs the write and returns an error. Refuse
+// returns an error without writing. KillBefore kills the controller without writing.
 const (
 	Kill       Mode = "kill"
 	Lose       Mode = "lose"
@@ -20,20 +20,22 @@ const (
 	KillBefore Mode = "kill-before"
 )
 
+// Kills reports whether the mode kills the controller.
 func (m Mode) Kills() bool { return m == Kill || m == KillBefore }
 
-func (m Mode) withholds() bool { return m == Refuse || m == KillBefore }
+func (m Mode) skipsWrite() bool { return m == Refuse || m == KillBefore }
 
-// errDisturbed is the answer of a disturbed write.
+// errDisturbed is the response to a disturbed write.
 var errDisturbed = errors.New("disturbed")
 
-// Point is a write to disturb: the nth of its name. The number in the order of all writes would not do, as how many there are of a status varies by a few.
+// Point identifies a write to disturb as the nth with its name. Its position among all writes is not stable, because the number of status
+// writes varies.
 type Point struct {
 	Write string
 	Nth   int // from 1
 }
 
-// Journal lists the controller's writes, wherever they go, in one order. Events and the Lease of the leader election do not count: losing one loses nothing.
+// Journal lists the controller's writes to all targets in order. It ignores Events and the leader election Lease, which are safe to lose.
 type Journal struct {
 	mu     sync.Mutex
 	writes []string
@@ -45,14 +47,14 @@ type Journal struct {
 	hooks  map[string]func()
 }
 
-// Arm forgets the writes so far and disturbs one from now on, once; the zero Point disturbs none. Kill is called in the modes that kill.
+// Arm clears the journal and sets the one write to disturb; the zero Point disturbs none. The modes that kill call kill.
 func (j *Journal) Arm(at Point, mode Mode, kill func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.writes, j.at, j.left, j.mode, j.kill, j.done = nil, at, at.Nth, mode, kill, false
 }
 
-// On calls f once, as soon as a write that begins with the prefix is carried out, and before the controller hears of it.
+// On calls f once, after the first write that has the prefix and before the controller gets the response.
 func (j *Journal) On(prefix string, f func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -66,18 +68,18 @@ func (j *Journal) Writes() []string {
 	return append([]string(nil), j.writes...)
 }
 
-// Disturbed tells whether the armed disturbance has happened.
+// Disturbed reports whether the armed disturbance has happened.
 func (j *Journal) Disturbed() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.done
 }
 
-// before tells whether a write that is about to be carried out must not be.
+// before returns an error if a write must not be performed.
 func (j *Journal) before(write string) error {
 	j.mu.Lock()
 	mode, kill := j.mode, j.kill
-	due := mode.withholds() && !j.done && j.at.Write == write && j.left == 1
+	due := mode.skipsWrite() && !j.done && j.at.Write == write && j.left == 1
 	j.done = j.done || due
 	j.mu.Unlock()
 	if !due {
@@ -89,7 +91,7 @@ func (j *Journal) before(write string) error {
 	return errDisturbed
 }
 
-// after notes a write that was carried out; an error says that its answer must be lost.
+// after records a completed write. It returns an error if the response must be lost.
 func (j *Journal) after(write string) error {
 	j.mu.Lock()
 	j.writes = append(j.writes, write)
@@ -103,7 +105,7 @@ func (j *Journal) after(write string) error {
 		}
 	}
 	var err error
-	if !j.mode.withholds() && !j.done && j.at.Write == write && j.left == 0 {
+	if !j.mode.skipsWrite() && !j.done && j.at.Write == write && j.left == 0 {
 		err, j.done = errDisturbed, true
 		if j.mode.Kills() {
 			kill = j.kill

@@ -4,25 +4,27 @@ import "regexp"
 
 // volatile are the paths that differ between two undisturbed runs.
 var volatile = [][]string{
-	{"metadata", "uid"}, {"metadata", "resourceVersion"}, {"metadata", "creationTimestamp"}, {"metadata", "generation"}, {"metadata", "generateName"},
-	{"status", "startedAt"}, {"status", "completedAt"}, {"spec", "takenAt"}, {"spec", "clusterIP"}, {"spec", "clusterIPs"}, {"spec", "volumeName"},
+	{"metadata", "uid"}, {"metadata", "resourceVersion"}, {"metadata", "creationTimestamp"}, {"metadata", "generation"},
+	{"metadata", "generateName"},
+	{"status", "startedAt"}, {"status", "completedAt"}, {"spec", "takenAt"}, {"spec", "clusterIP"}, {"spec", "clusterIPs"},
+	{"spec", "volumeName"},
 	{"status", "history"}, {"status", "lastAttemptedConfigDigest"},
-	{"status", "revision"}, // cert-manager issues a certificate twice where its cache is behind
+	{"status", "revision"}, // cert-manager issues a certificate twice if its cache is stale
 }
 
-// noise are values that differ between two undisturbed runs, wherever they stand.
+// noise matches values that differ between two undisturbed runs, in any field.
 var noise = []struct {
 	pattern *regexp.Regexp
 	as      string
 }{
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "<uid>"},
-	// Half a minute after its end, a job is put away: that may be before the dump or after it.
+	// A job is labelled as finished 30 seconds after it ends, which may be before or after the dump.
 	{regexp.MustCompile(`"labels":{"cozy-etcd\.io/finished":"<uid>"},`), ""},
 	{regexp.MustCompile(`,"cozy-etcd\.io/finished":"<uid>"`), ""},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z`), "<time>"},
 	{regexp.MustCompile(`sha256:[0-9a-f]{64}`), "<sha256>"},
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<sha256>"},
-	// A control plane has Pods, and a login of which Kamaji notes the checksum.
+	// A control plane has Pods, and a login whose checksum Kamaji records.
 	{regexp.MustCompile(`\b[0-9a-f]{32}\b`), "<md5>"},
 	{regexp.MustCompile(`\b(kube|kube-api-access)-[b-df-hj-np-tv-z0-9]{5}\b`), "$1-<pod>"},
 	{regexp.MustCompile(`\betcd-[b-df-hj-np-tv-z0-9]{5}\b`), "etcd-<member>"},
@@ -31,14 +33,17 @@ var noise = []struct {
 	{regexp.MustCompile(`127\.0\.0\.1:[0-9]+`), "<address>"},
 	{regexp.MustCompile(`-snapshot-[b-df-hj-np-tv-z0-9]{5}\b`), "-snapshot-<pod>"},
 	{regexp.MustCompile(`\b[0-9]+(\.[0-9]+)?m?s\b`), "<duration>"},
+	// From two minutes on, the report prints durations such as 2m and 2m5s. Elsewhere 2m may be a CPU quantity.
+	{regexp.MustCompile(`(Downtime:  (?:about |last )?|, median |, maximum )[0-9]+m([0-9]+s)?\b`), "$1<duration>"},
 	{regexp.MustCompile(`("modifiedAt":)"[0-9]+"`), `$1"<time>"`},
-	// etcd allocates pages as its own timing has it.
+	// etcd's page allocation depends on timing.
 	{regexp.MustCompile(`("sizeBytes":)[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`\b[0-9]+ bytes\b`), "<bytes>"},
-	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds)\\": )[0-9]+`), `$1<bytes>`}, // of the report, a document within a string
+	// In the report, which is JSON within a string.
+	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds)\\": )[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8} UTC`), "<time>"},
 	{regexp.MustCompile(`("resourceVersion":)"[0-9]+"`), `$1"<rv>"`},
-	// One who must try again gives the lock back meanwhile.
+	// A job that retries releases the lock in between.
 	{regexp.MustCompile(`("leaseTransitions":)[0-9]+`), `$1<n>`},
 	{regexp.MustCompile(`("observedGeneration":)[0-9]+`), `$1<n>`},
 }

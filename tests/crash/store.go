@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Store stands between everybody and the S3 server. Only the controller writes prepared copies, so its writes are told by their keys.
+// Store is a proxy in front of the S3 server. It recognizes the controller's writes by their keys, since only the controller stages
+// snapshots.
 type Store struct {
 	URL    string
 	server *http.Server
@@ -27,17 +28,17 @@ func NewStore(endpoint string, j *Journal) (*Store, error) {
 			r.Out.Host = r.In.Host // the signature covers the host that the client dialled
 		},
 		ModifyResponse: func(r *http.Response) error {
-			if !writesCopy(r.Request) || r.StatusCode >= 300 {
+			if !isControllerWrite(r.Request) || r.StatusCode >= 300 {
 				return nil
 			}
-			return j.after(copyWrite(r.Request))
+			return j.after(storeWriteName(r.Request))
 		},
 		ErrorHandler: fail,
 		ErrorLog:     log.New(io.Discard, "", 0),
 	}
 	s := &Store{}
 	s.server, s.URL, err = serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if writesCopy(r) && j.before(copyWrite(r)) != nil {
+		if isControllerWrite(r) && j.before(storeWriteName(r)) != nil {
 			fail(w, r, errDisturbed)
 			return
 		}
@@ -46,19 +47,19 @@ func NewStore(endpoint string, j *Journal) (*Store, error) {
 	return s, err
 }
 
-// Close ends the proxy.
+// Close stops the proxy.
 func (s *Store) Close() { _ = s.server.Close() }
 
-// writesCopy also finds the deletion of any other object, which is the controller's alone, too.
-func writesCopy(r *http.Request) bool {
-	return r.Method != http.MethodGet && r.Method != http.MethodHead && isCopy(r) || r.Method == http.MethodDelete
+// isControllerWrite matches writes of staged snapshots, and the deletion of any object, which only the controller does.
+func isControllerWrite(r *http.Request) bool {
+	return r.Method != http.MethodGet && r.Method != http.MethodHead && isStagedSnapshot(r) || r.Method == http.MethodDelete
 }
 
-func isCopy(r *http.Request) bool { return strings.Contains(r.URL.Path, ".prepared-") }
+func isStagedSnapshot(r *http.Request) bool { return strings.Contains(r.URL.Path, ".prepared-") }
 
-func copyWrite(r *http.Request) string {
-	if isCopy(r) {
-		return r.Method + " s3 prepared copy"
+func storeWriteName(r *http.Request) string {
+	if isStagedSnapshot(r) {
+		return r.Method + " s3 staged snapshot"
 	}
 	return r.Method + " s3 object"
 }

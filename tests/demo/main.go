@@ -1,5 +1,5 @@
-// Command demo shows the main job on the local environment: a tenant's etcd is installed, filled, backed up to S3, damaged and restored in place. It exits
-// with 0 only if every proof held.
+// Command demo installs a tenant's etcd in the local environment, fills it, backs it up to S3, damages it and restores it in place. It
+// exits with 0 only if every check passed.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	// The libraries of the environment log to nowhere: the terminal belongs to the demo, and each part has a log file.
+	// Discard library logs to keep the output readable. Each component has its own log file.
 	ctrl.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
 	err := run(ctx, os.Stdout)
@@ -36,7 +36,7 @@ func run(ctx context.Context, out io.Writer) error {
 	for _, s := range d.stages() {
 		if err := d.report.stage(s.title, func() error { return s.do(ctx) }); err != nil {
 			if ctx.Err() != nil {
-				return errors.New("interrupted; everything that was started is stopped")
+				return errors.New("interrupted; all components are being stopped")
 			}
 			return err
 		}

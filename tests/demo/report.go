@@ -16,7 +16,7 @@ type report struct {
 type row struct {
 	title  string
 	took   time.Duration
-	proofs int
+	checks int
 }
 
 func (r *report) stage(title string, do func() error) error {
@@ -37,18 +37,18 @@ func (r *report) note(format string, args ...any) {
 	fmt.Fprintf(r.out, "    %5.1fs  %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// proof prints a claim that was checked and held.
-func (r *report) proof(format string, args ...any) {
-	r.rows[len(r.rows)-1].proofs++
+// passed prints a check that passed.
+func (r *report) passed(format string, args ...any) {
+	r.rows[len(r.rows)-1].checks++
 	fmt.Fprintf(r.out, "  ✓ %5.1fs  %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
 func (r *report) summary() {
-	fmt.Fprintf(r.out, "\n%-58s %8s %8s\n", "stage", "seconds", "proofs")
-	proofs := 0
+	fmt.Fprintf(r.out, "\n%-58s %8s %8s\n", "stage", "seconds", "checks")
+	checks := 0
 	for _, row := range r.rows {
-		fmt.Fprintf(r.out, "%-58s %8.1f %8d\n", row.title, row.took.Seconds(), row.proofs)
-		proofs += row.proofs
+		fmt.Fprintf(r.out, "%-58s %8.1f %8d\n", row.title, row.took.Seconds(), row.checks)
+		checks += row.checks
 	}
-	fmt.Fprintf(r.out, "%-58s %8.1f %8d\n", "all", time.Since(r.began).Seconds(), proofs)
+	fmt.Fprintf(r.out, "%-58s %8.1f %8d\n", "total", time.Since(r.began).Seconds(), checks)
 }

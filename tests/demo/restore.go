@@ -35,31 +35,32 @@ func (d *demo) restore(ctx context.Context) error {
 	if d.newUID == d.oldUID {
 		return fmt.Errorf("the EtcdCluster still has its old UID %s: nothing was restored", d.oldUID)
 	}
-	d.report.proof("a new EtcdCluster, 3 of 3 members ready, cluster ID %s", cluster.Status.ClusterID)
-	if err := d.sameKeys(ctx); err != nil {
+	d.report.passed("a new EtcdCluster, 3 of 3 members ready, cluster ID %s", cluster.Status.ClusterID)
+	if err := d.checkKeys(ctx); err != nil {
 		return err
 	}
-	d.report.proof("exactly the %d keys of the backup", len(d.backedUp))
-	return d.noRewind(ctx, before)
+	d.report.passed("exactly the %d keys of the backup", len(d.backedUp))
+	return d.checkRevisions(ctx, before)
 }
 
-// noRewind proves that no member is behind what clients have seen before the restore: a revision that comes again would make API servers serve stale state.
-func (d *demo) noRewind(ctx context.Context, before int64) error {
+// checkRevisions checks that no member is behind the revision that clients saw before the restore. A reused revision would make API servers
+// serve stale state.
+func (d *demo) checkRevisions(ctx context.Context, before int64) error {
 	revisions, err := d.tenant.Revisions(ctx)
 	if err != nil {
 		return err
 	}
 	for member, revision := range revisions {
 		if revision < before {
-			return fmt.Errorf("member %s is at revision %d, but clients have seen %d before the restore", member, revision, before)
+			return fmt.Errorf("member %s is at revision %d, but clients saw %d before the restore", member, revision, before)
 		}
 	}
-	d.report.proof("no rewind: revision %d before, now %v", before, revisions)
-	return d.noCopies(ctx)
+	d.report.passed("the revision did not go back: %d before, now %v", before, revisions)
+	return d.checkStagedSnapshots(ctx)
 }
 
-// noCopies waits for the prepared copies to go: that is the last thing a restore does, after it has succeeded.
-func (d *demo) noCopies(ctx context.Context) error {
+// checkStagedSnapshots waits until the staged snapshots are deleted, which a restore does last, after it has succeeded.
+func (d *demo) checkStagedSnapshots(ctx context.Context) error {
 	left := ""
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
 		stored, err := d.env.S3.List(ctx, "")
@@ -75,14 +76,14 @@ func (d *demo) noCopies(ctx context.Context) error {
 		return left == "", nil
 	})
 	if err != nil {
-		return fmt.Errorf("the prepared copy %s is still in the bucket: %w", left, err)
+		return fmt.Errorf("the staged snapshot %s is still in the bucket: %w", left, err)
 	}
-	d.report.proof("the prepared copies are gone from the bucket, the Backup's object is there")
+	d.report.passed("the staged snapshots were deleted from the bucket")
 	return nil
 }
 
-// sameKeys proves that the key space equals the one that was backed up.
-func (d *demo) sameKeys(ctx context.Context) error {
+// checkKeys checks that the key space equals the one that was backed up.
+func (d *demo) checkKeys(ctx context.Context) error {
 	now, err := harness.ReadKeys(ctx, d.client)
 	if err != nil {
 		return err

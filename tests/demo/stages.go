@@ -44,15 +44,15 @@ type stage struct {
 
 func (d *demo) stages() []stage {
 	return []stage{
-		{"local environment: API server, cert-manager, S3, doubles", d.startEnvironment},
-		{"controller: the shipped binary with its chart's rights", d.startController},
+		{"local environment: API server, cert-manager, S3, fakes", d.startEnvironment},
+		{"controller: the binary with its chart's RBAC permissions", d.startController},
 		{"install: HelmRelease etcd of charts/etcd, 3 members", d.install},
-		{"connect: a client made only from the live DataStore", d.connect},
+		{"connect: a client built only from the live DataStore", d.connect},
 		{"back up: keys written, BackupJob to S3", d.backUp},
 		{"damage: keys deleted, changed and added", d.damage},
 		{"restore: RestoreJob in place", d.restore},
-		{"quiet: three Flux intervals change nothing", d.quiet},
-		{"upgrade: replicas 3 to 1 still takes effect", d.scaleDown},
+		{"stability: three Flux intervals change nothing", d.checkStable},
+		{"upgrade: scaling from 3 to 1 members still works", d.scaleDown},
 	}
 }
 
@@ -85,7 +85,7 @@ func (d *demo) startController(ctx context.Context) error {
 	if err := d.platform.InstallBackupClass(ctx); err != nil {
 		return err
 	}
-	d.report.proof("ready; strategy and BackupClass of examples/ are accepted")
+	d.report.passed("ready; the strategy and BackupClass from examples/ were accepted")
 	return nil
 }
 
@@ -94,13 +94,13 @@ func (d *demo) install(ctx context.Context) error {
 	if d.tenant, err = d.platform.InstallTenant(ctx, tenantNamespace, fluxInterval, map[string]any{"replicas": 3}); err != nil {
 		return err
 	}
-	// Five RSA keys of 4096 bits take seconds as a rule, and now and then a minute.
+	// Generating five 4096-bit RSA keys usually takes seconds, but occasionally a minute.
 	cluster, err := d.tenant.AwaitWhole(ctx, 3, 3*time.Minute)
 	if err != nil {
 		return err
 	}
 	d.oldUID = cluster.UID
-	d.report.proof("3 of 3 members ready, etcd %s, cluster ID %s", cluster.Spec.Version, cluster.Status.ClusterID)
+	d.report.passed("3 of 3 members ready, etcd %s, cluster ID %s", cluster.Spec.Version, cluster.Status.ClusterID)
 	return nil
 }
 
@@ -119,14 +119,14 @@ func (d *demo) connect(ctx context.Context) error {
 		return err
 	}
 	if len(got.Kvs) != 1 || string(got.Kvs[0].Value) != "hello-00000" {
-		return fmt.Errorf("the key written is not the key read: %v", got.Kvs)
+		return fmt.Errorf("the key read back differs from the key written: %v", got.Kvs)
 	}
-	d.report.proof("writes and reads with a fresh certificate signed by the DataStore's CA key")
-	return d.refuseOthers(ctx)
+	d.report.passed("writes and reads with a fresh certificate signed by the DataStore's CA key")
+	return d.checkClientAuth(ctx)
 }
 
-// refuseOthers proves that the door is locked: etcd itself ends the handshake of a client without a certificate, and of one with a certificate of the peer CA.
-func (d *demo) refuseOthers(ctx context.Context) error {
+// checkClientAuth checks that etcd rejects the handshake of a client without a certificate, and of one with a certificate from the peer CA.
+func (d *demo) checkClientAuth(ctx context.Context) error {
 	own, endpoints, err := kamaji.TLSFromDataStore(ctx, d.env.Client, tenantNamespace, kamaji.RootUser)
 	if err != nil {
 		return err
@@ -135,7 +135,9 @@ func (d *demo) refuseOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peer, _, err := kamaji.TLSOfOtherCA(ctx, d.env.Client, tenantNamespace, types.NamespacedName{Namespace: tenantNamespace, Name: "etcd-peer-ca-tls"})
+	peer, _, err := kamaji.TLSOfOtherCA(ctx, d.env.Client, tenantNamespace, types.NamespacedName{
+		Namespace: tenantNamespace, Name: "etcd-peer-ca-tls",
+	})
 	if err != nil {
 		return err
 	}
@@ -144,19 +146,19 @@ func (d *demo) refuseOthers(ctx context.Context) error {
 		config *tls.Config
 		alert  string
 	}{
-		{"a client with a certificate of the DataStore's CA", own, ""},
+		{"a client with a certificate from the DataStore's CA", own, ""},
 		{"a client without a certificate", bare, "tls: certificate required"},
-		{"a client with a certificate of the peer CA", peer, "tls: unknown certificate authority"},
+		{"a client with a certificate from the peer CA", peer, "tls: unknown certificate authority"},
 	} {
 		alert, err := kamaji.Refusal(ctx, c.config, endpoints, d.platform.Resolve)
 		if err != nil {
-			return fmt.Errorf("%s: etcd neither speaks to it nor refuses it: %w", c.who, err)
+			return fmt.Errorf("%s: etcd neither accepted nor rejected it: %w", c.who, err)
 		}
 		if alert != c.alert {
-			return fmt.Errorf("%s: etcd ends the handshake with %q, expected %q (empty: it does not)", c.who, alert, c.alert)
+			return fmt.Errorf("%s: etcd ended the handshake with alert %q, expected %q (empty means accepted)", c.who, alert, c.alert)
 		}
 		if alert != "" {
-			d.report.proof("%s is refused: %s", c.who, alert)
+			d.report.passed("%s is rejected: %s", c.who, alert)
 		}
 	}
 	return nil
@@ -195,9 +197,9 @@ func (d *demo) backUp(ctx context.Context) error {
 		return err
 	}
 	if int64(len(stored)) != artifact.SizeBytes {
-		return fmt.Errorf("the object has %d bytes, its record says %d", len(stored), artifact.SizeBytes)
+		return fmt.Errorf("the object has %d bytes, but the Backup records %d", len(stored), artifact.SizeBytes)
 	}
-	d.report.proof("Backup %s is Ready: %s, %d bytes, %.19s…", backup.Name, artifact.URI, artifact.SizeBytes, artifact.Checksum)
+	d.report.passed("Backup %s is Ready: %s, %d bytes, %.19s…", backup.Name, artifact.URI, artifact.SizeBytes, artifact.Checksum)
 	return nil
 }
 
@@ -219,11 +221,11 @@ func (d *demo) damage(ctx context.Context) error {
 	if diff == "" {
 		return errors.New("nothing was damaged")
 	}
-	d.report.proof("against the backup: %s", diff)
+	d.report.passed("compared with the backup: %s", diff)
 	return nil
 }
 
-func (d *demo) quiet(ctx context.Context) error {
+func (d *demo) checkStable(ctx context.Context) error {
 	before, err := d.tenant.Cluster(ctx)
 	if err != nil {
 		return err
@@ -240,7 +242,8 @@ func (d *demo) quiet(ctx context.Context) error {
 		return err
 	}
 	if after.UID != before.UID || after.Generation != before.Generation || after.Spec.Bootstrap == nil {
-		return fmt.Errorf("the EtcdCluster changed: generation %d, was %d; bootstrap kept: %v", after.Generation, before.Generation, after.Spec.Bootstrap != nil)
+		return fmt.Errorf("the EtcdCluster changed: generation %d, was %d; bootstrap kept: %v", after.Generation, before.Generation,
+			after.Spec.Bootstrap != nil)
 	}
 	release := &fluxv2.HelmRelease{}
 	if err := d.env.Client.Get(ctx, types.NamespacedName{Namespace: tenantNamespace, Name: harness.ReleaseName}, release); err != nil {
@@ -249,10 +252,10 @@ func (d *demo) quiet(ctx context.Context) error {
 	if release.Spec.Suspend {
 		return errors.New("the HelmRelease is still suspended")
 	}
-	if err := d.sameKeys(ctx); err != nil {
+	if err := d.checkKeys(ctx); err != nil {
 		return err
 	}
-	d.report.proof("EtcdCluster at generation %d, HelmRelease active, same keys", after.Generation)
+	d.report.passed("EtcdCluster at generation %d, HelmRelease active, same keys", after.Generation)
 	return nil
 }
 
@@ -268,11 +271,11 @@ func (d *demo) scaleDown(ctx context.Context) error {
 		return err == nil && len(members.Members) == 1, nil
 	})
 	if err != nil {
-		return fmt.Errorf("etcd itself does not count one member: %w", err)
+		return fmt.Errorf("etcd's member list does not have exactly one member: %w", err)
 	}
-	if err := d.sameKeys(ctx); err != nil {
+	if err := d.checkKeys(ctx); err != nil {
 		return err
 	}
-	d.report.proof("1 member by the operator and by etcd's own list, same keys")
+	d.report.passed("the operator and etcd both report 1 member, same keys")
 	return nil
 }

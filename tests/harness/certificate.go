@@ -16,7 +16,7 @@ import (
 // SnapshotHost is the name that the operator's snapshot Jobs dial.
 func (t *Tenant) SnapshotHost() string { return ReleaseName + "-client." + t.Namespace + ".svc" }
 
-// serverCertificate reads the Certificate of the tenant's etcd, and its names.
+// serverCertificate returns the server Certificate of the tenant's etcd and its DNS names.
 func (t *Tenant) serverCertificate(ctx context.Context) (*unstructured.Unstructured, []string, error) {
 	c := &unstructured.Unstructured{}
 	c.SetAPIVersion("cert-manager.io/v1")
@@ -28,13 +28,14 @@ func (t *Tenant) serverCertificate(ctx context.Context) (*unstructured.Unstructu
 	return c, names, err
 }
 
-// ServerNames are those that the tenant's Certificate asks for.
+// ServerNames returns the DNS names in the tenant's server Certificate.
 func (t *Tenant) ServerNames(ctx context.Context) ([]string, error) {
 	_, names, err := t.serverCertificate(ctx)
 	return names, err
 }
 
-// DropSnapshotHost takes the name off the server certificate as each upgrade of Cozystack's own chart does, and waits until that is issued.
+// DropSnapshotHost removes that name from the server certificate, as every upgrade of Cozystack's own chart does, and waits until the
+// certificate is reissued.
 func (t *Tenant) DropSnapshotHost(ctx context.Context) error {
 	live, names, err := t.serverCertificate(ctx)
 	if err != nil {
@@ -45,10 +46,12 @@ func (t *Tenant) DropSnapshotHost(ctx context.Context) error {
 		return err
 	}
 	applied := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": live.GetAPIVersion(), "kind": live.GetKind(), "metadata": map[string]any{"namespace": live.GetNamespace(), "name": live.GetName()}, "spec": live.Object["spec"],
+		"apiVersion": live.GetAPIVersion(), "kind": live.GetKind(),
+		"metadata": map[string]any{"namespace": live.GetNamespace(), "name": live.GetName()}, "spec": live.Object["spec"],
 	}}
-	if err := t.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(applied), client.FieldOwner("helm-controller"), client.ForceOwnership); err != nil {
-		return fmt.Errorf("take %s off the server certificate: %w", t.SnapshotHost(), err)
+	if err := t.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(applied), client.FieldOwner("helm-controller"),
+		client.ForceOwnership); err != nil {
+		return fmt.Errorf("remove %s from the server certificate: %w", t.SnapshotHost(), err)
 	}
 	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
 		secret := &corev1.Secret{}

@@ -1,5 +1,5 @@
-// Package harness drives the product in the local environment as a platform would: the shipped binary with the rights of its chart, tenants installed
-// through Flux, jobs as tenants write them.
+// Package harness runs the product in the local environment as a platform would: the controller binary with its chart's RBAC permissions,
+// tenants installed through Flux, and jobs from examples/.
 package harness
 
 import (
@@ -29,27 +29,27 @@ import (
 // SystemNamespace is where the controller runs.
 const SystemNamespace = "cozy-etcd-system"
 
-// Platform is an environment with the controller's chart installed in it. The controller itself is a child process with the chart's ServiceAccount.
+// Platform is an environment with the controller's chart installed. The controller is a child process with its ServiceAccount.
 type Platform struct {
 	*env.Env
 	Root   string
 	Binary string
 	Token  string // of the controller's ServiceAccount
-	// Variables are those of the controller's environment.
+	// Variables are the controller's environment variables.
 	Variables []string
 
 	kubeconfig string
-	flags      []string // of the Deployment, where there is one
+	flags      []string // of the Deployment, if there is one
 	mu         sync.Mutex
 	starts     int
 }
 
-// Prepare installs the platform chart's rights into a running environment and builds the controller.
+// Prepare installs the RBAC objects of the controller's chart in a running environment and builds the controller.
 func Prepare(ctx context.Context, e *env.Env) (*Platform, error) {
-	return prepare(ctx, e, (*Platform).installRights)
+	return prepare(ctx, e, (*Platform).installRBAC)
 }
 
-// PrepareInstalled builds the controller for an environment in which somebody else has installed its chart, and runs it with the flags of that Deployment.
+// PrepareInstalled builds the controller for an environment that already has its chart, and uses the flags of that Deployment.
 func PrepareInstalled(ctx context.Context, e *env.Env) (*Platform, error) {
 	return prepare(ctx, e, (*Platform).readFlags)
 }
@@ -91,7 +91,7 @@ func (p *Platform) build(ctx context.Context) error {
 	return nil
 }
 
-// writeKubeconfig gives the child the token of the chart's ServiceAccount, so that a missing right fails here and not on a cluster.
+// writeKubeconfig gives the controller the token of the chart's ServiceAccount, so that a missing permission fails in tests.
 func (p *Platform) writeKubeconfig(ctx context.Context) error {
 	var err error
 	if p.Token, err = p.token(ctx, "etcd-controller"); err != nil {
@@ -115,7 +115,7 @@ func (p *Platform) token(ctx context.Context, name string) (string, error) {
 	return request.Status.Token, nil
 }
 
-// KubeconfigVia writes a kubeconfig of the controller's identity that goes through a proxy on loopback. Its path is for --kubeconfig.
+// KubeconfigVia writes a kubeconfig for the controller that goes through a proxy on loopback, and returns its path.
 func (p *Platform) KubeconfigVia(url string) (string, error) {
 	file := filepath.Join(p.Dir, "controller-via-proxy.kubeconfig")
 	return file, p.write(file, p.Token, &clientcmdapi.Cluster{Server: url})
@@ -130,19 +130,19 @@ func (p *Platform) write(file, token string, cluster *clientcmdapi.Cluster) erro
 	return clientcmd.WriteToFile(*k, file)
 }
 
-// Controller is the running child.
+// Controller is a running controller process.
 type Controller struct {
 	*process.Process
 	Metrics string // base URL
 	Health  string // base URL
 }
 
-// StartController runs the shipped binary until it is ready. Extra flags win over the defaults.
+// StartController starts the controller binary and waits until it is ready. Extra flags override the defaults.
 func (p *Platform) StartController(ctx context.Context, extra ...string) (*Controller, error) {
 	return p.launch(ctx, "/readyz", extra...)
 }
 
-// StartUnreadyController runs the shipped binary until it is alive, for tests of what keeps it from being ready.
+// StartUnreadyController starts the controller binary and waits only until it is live.
 func (p *Platform) StartUnreadyController(ctx context.Context, extra ...string) (*Controller, error) {
 	return p.launch(ctx, "/healthz", extra...)
 }
@@ -166,7 +166,7 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 		"--metrics-bind-address="+metrics, "--health-probe-bind-address="+health,
 		"--zap-devel=false",
 		"--etcdutl-dir="+p.Bin, "--scratch-dir="+filepath.Join(p.Dir, "scratch"),
-	), append(extra, "--etcd-resolve=*="+p.Front.Addr())...) // of these the first wins
+	), append(extra, "--etcd-resolve=*="+p.Front.Addr())...) // the first matching --etcd-resolve wins
 	c.Process, err = process.Start(ctx, process.Spec{
 		Name: name, Path: p.Binary, Args: args, Dir: p.Dir, Env: p.Variables,
 		Ready: process.AnswersOK(http.DefaultClient, c.Health+until),
@@ -177,7 +177,6 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 	return c, nil
 }
 
-// key names an object for error messages and look-ups.
 func key(namespace, name string) types.NamespacedName {
 	return types.NamespacedName{Namespace: namespace, Name: name}
 }

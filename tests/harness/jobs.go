@@ -20,7 +20,7 @@ func (p *Platform) InstallBackupClass(ctx context.Context) error {
 	return p.InstallBackupClassAt(ctx, p.S3.Endpoint)
 }
 
-// InstallBackupClassAt is InstallBackupClass with another way to that server, such as a proxy's.
+// InstallBackupClassAt is InstallBackupClass with another endpoint, such as a proxy.
 func (p *Platform) InstallBackupClassAt(ctx context.Context, endpoint string) error {
 	strategy, err := Example(p.Root, "backup", "strategy.yaml")
 	if err != nil {
@@ -32,7 +32,7 @@ func (p *Platform) InstallBackupClassAt(ctx context.Context, endpoint string) er
 	}
 	parameters := class.Spec.Strategies[0].Parameters
 	parameters["endpoint"], parameters["bucket"], parameters["region"] = endpoint, p.S3.Bucket, p.S3.Region
-	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored // more takes time that only tests of it have
+	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored // higher levels are slow, so only their own tests use them
 	for _, o := range strategy {
 		if err := p.Apply(ctx, o); err != nil {
 			return err
@@ -45,7 +45,7 @@ func (p *Platform) InstallBackupClassAt(ctx context.Context, endpoint string) er
 	return p.Apply(ctx, toApply(raw))
 }
 
-// Backup creates the BackupJob of examples/ under a name of its own.
+// Backup creates the BackupJob from examples/ with the given name.
 func (t *Tenant) Backup(ctx context.Context, name string) (*backupsv1alpha1.BackupJob, error) {
 	job, err := exampleObject[backupsv1alpha1.BackupJob](t.Root, "backup", "backupjob.yaml")
 	if err != nil {
@@ -55,7 +55,7 @@ func (t *Tenant) Backup(ctx context.Context, name string) (*backupsv1alpha1.Back
 	return job, t.Client.Create(ctx, job)
 }
 
-// Restore creates the RestoreJob of examples/ under a name of its own.
+// Restore creates the RestoreJob from examples/ with the given name.
 func (t *Tenant) Restore(ctx context.Context, name, backup string, options map[string]any) (*backupsv1alpha1.RestoreJob, error) {
 	job, err := exampleObject[backupsv1alpha1.RestoreJob](t.Root, "backup", "restorejob.yaml")
 	if err != nil {
@@ -72,22 +72,24 @@ func (t *Tenant) Restore(ctx context.Context, name, backup string, options map[s
 	return job, t.Client.Create(ctx, job)
 }
 
-// AwaitBackup waits for the end of a BackupJob; a failed one is an error with its message.
+// AwaitBackup waits until a BackupJob ends. If it fails, the error has its message.
 func (t *Tenant) AwaitBackup(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.BackupJob, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
 		return job.Status.Phase.Terminal(), t.Client.Get(ctx, key(t.Namespace, name), job)
 	})
-	return job, outcome("BackupJob", name, string(job.Status.Phase), string(backupsv1alpha1.BackupJobSucceeded), job.Status.Message, job.Status.Conditions, err)
+	return job, outcome("BackupJob", name, string(job.Status.Phase), string(backupsv1alpha1.BackupJobSucceeded), job.Status.Message,
+		job.Status.Conditions, err)
 }
 
-// AwaitRestore waits for the end of a RestoreJob; a failed one is an error with its message.
+// AwaitRestore waits until a RestoreJob ends. If it fails, the error has its message.
 func (t *Tenant) AwaitRestore(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.RestoreJob, error) {
 	job := &backupsv1alpha1.RestoreJob{}
 	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
 		return job.Status.Phase.Terminal(), t.Client.Get(ctx, key(t.Namespace, name), job)
 	})
-	return job, outcome("RestoreJob", name, string(job.Status.Phase), string(backupsv1alpha1.RestoreJobSucceeded), job.Status.Message, job.Status.Conditions, err)
+	return job, outcome("RestoreJob", name, string(job.Status.Phase), string(backupsv1alpha1.RestoreJobSucceeded), job.Status.Message,
+		job.Status.Conditions, err)
 }
 
 func outcome(kind, name, phase, wanted, message string, conditions []metav1.Condition, err error) error {
@@ -110,14 +112,15 @@ func (t *Tenant) BackupJob(ctx context.Context, name string) (*backupsv1alpha1.B
 	return job, t.Client.Get(ctx, key(t.Namespace, name), job)
 }
 
-// AwaitProof waits until a Backup is proven as far as that, by its label.
+// AwaitProof waits until a Backup's label shows the given verification level.
 func (t *Tenant) AwaitProof(ctx context.Context, name, proof string, timeout time.Duration) error {
 	backup := &backupsv1alpha1.Backup{}
 	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
 		return backup.Labels[backupsv1alpha1.LabelProof] == proof, t.Client.Get(ctx, key(t.Namespace, name), backup)
 	})
 	if err != nil {
-		return fmt.Errorf("the proof of Backup %s is %q, not %q: %+v: %w", name, backup.Labels[backupsv1alpha1.LabelProof], proof, backup.Status.Conditions, err)
+		return fmt.Errorf("the verification level of Backup %s is %q, not %q: %+v: %w", name, backup.Labels[backupsv1alpha1.LabelProof],
+			proof, backup.Status.Conditions, err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func ReadKeys(ctx context.Context, c *clientv3.Client) (Keys, error) {
 	return keys, nil
 }
 
-// Write puts n keys below a prefix; their values tell the round.
+// Write puts n keys under a prefix. Their values begin with round.
 func Write(ctx context.Context, c *clientv3.Client, prefix, round string, n int) error {
 	for i := range n {
 		if _, err := c.Put(ctx, fmt.Sprintf("%s/%05d", prefix, i), fmt.Sprintf("%s-%05d", round, i)); err != nil {
@@ -44,7 +44,7 @@ func Write(ctx context.Context, c *clientv3.Client, prefix, round string, n int)
 	return nil
 }
 
-// Diff says how two key spaces differ, or nothing.
+// Diff describes how two key spaces differ. It returns "" if they are equal.
 func (k Keys) Diff(other Keys) string {
 	var lost, added, changed []string
 	for _, key := range slices.Sorted(maps.Keys(k)) {
@@ -63,7 +63,8 @@ func (k Keys) Diff(other Keys) string {
 	if len(lost)+len(added)+len(changed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d keys lost%s, %d added%s, %d changed%s", len(lost), first(lost), len(added), first(added), len(changed), first(changed))
+	return fmt.Sprintf("%d keys lost%s, %d added%s, %d changed%s", len(lost), first(lost), len(added), first(added), len(changed),
+		first(changed))
 }
 
 func first(keys []string) string {
@@ -73,10 +74,10 @@ func first(keys []string) string {
 	return fmt.Sprintf(" (first %q)", keys[0])
 }
 
-// Resolve maps every name of a tenant's etcd to the environment's front, which routes by the name that the TLS client asks for.
+// Resolve maps every name of a tenant's etcd to the environment's front proxy, which routes by TLS server name.
 func (p *Platform) Resolve(string) string { return p.Front.Addr() }
 
-// Revisions asks each member of the tenant's etcd for its revision, by its own name.
+// Revisions returns the revision of each member of the tenant's etcd.
 func (t *Tenant) Revisions(ctx context.Context) (map[string]int64, error) {
 	config, _, err := kamaji.TLSFromDataStore(ctx, t.Client, t.Namespace, kamaji.RootUser)
 	if err != nil {
@@ -104,7 +105,9 @@ func (t *Tenant) revision(ctx context.Context, host string, config *tls.Config) 
 	dialer := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", t.Front.Addr())
 	}
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, TLS: config, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)}})
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{endpoint}, TLS: config, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -118,7 +121,7 @@ func (t *Tenant) revision(ctx context.Context, host string, config *tls.Config) 
 	return status.Header.Revision, nil
 }
 
-// DataStoreClient is a client made only from the tenant's live DataStore.
+// DataStoreClient returns a client built only from the tenant's live DataStore.
 func (t *Tenant) DataStoreClient(ctx context.Context) (*clientv3.Client, error) {
 	return kamaji.ClientFromDataStore(ctx, t.Client, t.Namespace, t.Resolve)
 }

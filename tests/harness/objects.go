@@ -23,7 +23,7 @@ func exampleObject[T any](root string, path ...string) (*T, error) {
 	return typed, nil
 }
 
-// toApply drops what a configuration to apply must not carry.
+// toApply removes the fields that an apply configuration must not have.
 func toApply(raw map[string]any) *unstructured.Unstructured {
 	o := &unstructured.Unstructured{Object: raw}
 	unstructured.RemoveNestedField(o.Object, "metadata", "creationTimestamp")

@@ -14,10 +14,10 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// RootSecret is the Secret with root's password, once AskForPassword has made it.
+// RootSecret is the Secret with the root password, which AskForPassword creates.
 const RootSecret = "etcd-root"
 
-// AskForPassword makes the tenant's etcd anew, empty and with spec.auth: the chart does not set that, and nobody can add it later.
+// AskForPassword recreates the tenant's etcd, empty and with spec.auth. The chart does not set that field, and it cannot be added later.
 func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password string) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: RootSecret}, Type: corev1.SecretTypeBasicAuth}
 	secret.Data = map[string][]byte{corev1.BasicAuthUsernameKey: []byte("root"), corev1.BasicAuthPasswordKey: []byte(password)}
@@ -28,18 +28,21 @@ func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password st
 	if err := t.Client.Delete(ctx, before); err != nil {
 		return err
 	}
-	after := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: before.Name, Labels: before.Labels, Annotations: before.Annotations}, Spec: before.Spec}
+	after := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: before.Name, Labels: before.Labels, Annotations: before.Annotations},
+		Spec:       before.Spec,
+	}
 	after.Spec.Replicas = &replicas
 	after.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: RootSecret}}
 	err = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := t.Client.Create(ctx, after)
-		if apierrors.IsAlreadyExists(err) { // the former one is on its way out
+		if apierrors.IsAlreadyExists(err) { // the previous cluster is still being deleted
 			return false, nil
 		}
 		return err == nil, err
 	})
 	if err != nil {
-		return fmt.Errorf("make the etcd anew: %w", err)
+		return fmt.Errorf("recreate the cluster: %w", err)
 	}
 	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		c, err := t.Cluster(ctx)
@@ -62,7 +65,7 @@ func (t *Tenant) GrantPassword(ctx context.Context) error {
 	return nil
 }
 
-// RootPassword is what stands in the Secret now. The error says that etcd does not take it.
+// RootPassword returns the password in the Secret, and an error if etcd rejects it.
 func (t *Tenant) RootPassword(ctx context.Context) (string, error) {
 	secret := &corev1.Secret{}
 	if err := t.Client.Get(ctx, key(t.Namespace, RootSecret), secret); err != nil {

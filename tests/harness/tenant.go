@@ -28,12 +28,12 @@ type Tenant struct {
 	Namespace string
 }
 
-// InstallTenant makes a namespace with S3 credentials and a HelmRelease of charts/etcd in it. It does not wait.
+// InstallTenant creates a namespace with S3 credentials and a HelmRelease of charts/etcd. It does not wait.
 func (p *Platform) InstallTenant(ctx context.Context, namespace string, interval time.Duration, values map[string]any) (*Tenant, error) {
 	if err := p.Env.Namespace(ctx, namespace); err != nil {
 		return nil, err
 	}
-	if err := p.CredentialsSecret(ctx, namespace, credentialsOfExamples); err != nil {
+	if err := p.CredentialsSecret(ctx, namespace, exampleCredentials); err != nil {
 		return nil, err
 	}
 	t := &Tenant{Platform: p, Namespace: namespace}
@@ -52,16 +52,19 @@ func (p *Platform) InstallTenant(ctx context.Context, namespace string, interval
 	return t, nil
 }
 
-// Uninstall deletes the release, as a tenant's end does, and does not wait: an etcd that nobody looks at any more costs the next test time.
+// Uninstall deletes the release without waiting. An unused etcd would slow down the next test.
 func (t *Tenant) Uninstall(ctx context.Context) error {
 	release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: ReleaseName}}
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }
 
-// Quick are values that make a tenant start fast: elliptic keys instead of the default RSA 4096, whose generation takes seconds of a core each. Edits wait for
-// a word, so that no member restarts unless a test wants it.
+// Quick returns values that make a tenant start fast: ECDSA keys instead of the default RSA 4096, which take seconds each to generate.
+// Changes need approval, so no member restarts unless a test asks for it.
 func Quick(replicas int) map[string]any {
-	return map[string]any{"replicas": replicas, "changes": "Manual", "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}}
+	return map[string]any{
+		"replicas": replicas, "changes": "Manual",
+		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
+	}
 }
 
 // SetValues edits the release's values, as a tenant's commit does.
@@ -102,11 +105,13 @@ func (t *Tenant) AwaitWhole(ctx context.Context, replicas int32, timeout time.Du
 		}
 		last = c
 		p := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
-		return p != nil && p.Status == metav1.ConditionFalse && p.Reason == etcdv1alpha2.ReasonReconciled && p.ObservedGeneration == c.Generation &&
+		return p != nil && p.Status == metav1.ConditionFalse && p.Reason == etcdv1alpha2.ReasonReconciled &&
+			p.ObservedGeneration == c.Generation &&
 			c.Status.ReadyMembers == replicas, nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the etcd of %s is not whole with %d members after %s: %w; last seen: %s", t.Namespace, replicas, timeout, err, describe(last))
+		return nil, fmt.Errorf("the etcd of %s does not have %d healthy members after %s: %w; last seen: %s", t.Namespace, replicas,
+			timeout, err, describe(last))
 	}
 	return last, nil
 }
@@ -122,8 +127,8 @@ func describe(c *etcdv1alpha2.EtcdCluster) string {
 	return s
 }
 
-// credentialsOfExamples is the Secret that examples/backup/strategy.yaml names.
-const credentialsOfExamples = "etcd-backup-credentials"
+// exampleCredentials is the Secret that examples/backup/strategy.yaml names.
+const exampleCredentials = "etcd-backup-credentials"
 
 // Example reads a file of examples/ as objects.
 func Example(root string, path ...string) ([]*unstructured.Unstructured, error) {

@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
 )
 
-// BenchmarkArtifact compares the hash stage with sha256sum and the preparation with a plain restore by etcdutl, best of BENCH_SNAPSHOT_ROUNDS rounds that
-// alternate. BENCH_SNAPSHOT_MIB lists sizes, by default those that the goals are stated for, BENCH_SNAPSHOT_FREE parts in a hundred of free pages.
+// BenchmarkArtifact compares hashing with sha256sum, and staging with a plain etcdutl restore, as the best of BENCH_SNAPSHOT_ROUNDS
+// alternating rounds. BENCH_SNAPSHOT_MIB lists the sizes, and BENCH_SNAPSHOT_FREE the percentages of free pages.
 func BenchmarkArtifact(b *testing.B) {
 	sizes := os.Getenv("BENCH_SNAPSHOT_MIB")
 	if sizes == "" {
@@ -42,21 +42,21 @@ func BenchmarkArtifact(b *testing.B) {
 	}
 }
 
-// stage is a step's best round. The processor's time, of this process and its children, holds also where others use the machine.
+// stage holds a step's best round. The CPU time, of this process and its children, is also meaningful on a busy machine.
 type stage struct {
 	best, cpu time.Duration
 	kib       int64
 }
 
-// take runs a stage and keeps the shortest times and the highest memory.
-func (s *stage) take(b *testing.B, run func() error) {
+// measure runs a stage and keeps the shortest times and the highest memory usage.
+func (s *stage) measure(b *testing.B, run func() error) {
 	b.Helper()
 	debug.FreeOSMemory()
-	stop, began, used := memory.Anonymous(os.Getpid()), time.Now(), processor()
+	stop, began, used := memory.Anonymous(os.Getpid()), time.Now(), cpuTime()
 	err := run()
 	took, kib := time.Since(began), stop()
 	require.NoError(b, err)
-	if used = processor() - used; s.cpu == 0 || used < s.cpu {
+	if used = cpuTime() - used; s.cpu == 0 || used < s.cpu {
 		s.cpu = used
 	}
 	if s.best == 0 || took < s.best {
@@ -85,11 +85,11 @@ func measure(b *testing.B, size int64, freePercent int) {
 	var facts product.Facts
 	b.ResetTimer()
 	for range rounds {
-		sum.take(b, func() error { return exec.CommandContext(ctx, "sha256sum", path).Run() })
-		hash.take(b, func() (err error) { sums, err = product.HashFile(ctx, path); return err })
-		inspect.take(b, func() (err error) { facts, err = product.Inspect(ctx, path, product.Options{}); return err })
-		restore.take(b, func() error { return plainRestore(ctx, bin, dir, path) })
-		prepare.take(b, func() error { return prepared(ctx, bin, dir, product.File{Path: path, Sums: sums}, facts) })
+		sum.measure(b, func() error { return exec.CommandContext(ctx, "sha256sum", path).Run() })
+		hash.measure(b, func() (err error) { sums, err = product.HashFile(ctx, path); return err })
+		inspect.measure(b, func() (err error) { facts, err = product.Inspect(ctx, path, product.Options{}); return err })
+		restore.measure(b, func() error { return plainRestore(ctx, bin, dir, path) })
+		prepare.measure(b, func() error { return stageSnapshot(ctx, bin, dir, product.File{Path: path, Sums: sums}, facts) })
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(sum.best.Seconds(), "sha256sum-s")
@@ -103,7 +103,7 @@ func measure(b *testing.B, size int64, freePercent int) {
 	b.ReportMetric(inspect.best.Seconds(), "inspect-s")
 	b.ReportMetric(inspect.cpu.Seconds(), "inspect-cpu-s")
 	b.ReportMetric(float64(max(hash.kib, inspect.kib, prepare.kib))/1024, "anon-MiB")
-	// A proof of a Backup is both: the sums on the way to the disk, and then every page and entry.
+	// Verifying a Backup takes both: the checksums during the download, and then a check of every page and entry.
 	b.ReportMetric(sum.best.Seconds()/(hash.best+inspect.best).Seconds(), "verify-speed/sha256sum")
 	b.ReportMetric(sum.cpu.Seconds()/(hash.cpu+inspect.cpu).Seconds(), "verify-speed/sha256sum-cpu")
 	b.ReportMetric(float64(max(hash.kib, inspect.kib))/1024, "verify-anon-MiB")
@@ -115,7 +115,7 @@ func plainRestore(ctx context.Context, bin, dir, path string) error {
 	return exec.CommandContext(ctx, filepath.Join(bin, "etcdutl-3.6.16"), "snapshot", "restore", path, "--data-dir", data).Run()
 }
 
-func prepared(ctx context.Context, bin, dir string, f product.File, facts product.Facts) error {
+func stageSnapshot(ctx context.Context, bin, dir string, f product.File, facts product.Facts) error {
 	scratch, err := product.NewScratch(filepath.Join(dir, "scratch"), 0, 1)
 	if err != nil {
 		return err

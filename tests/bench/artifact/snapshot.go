@@ -1,4 +1,4 @@
-// Package artifact measures the proof and the preparation of a snapshot against the tools that do less.
+// Package artifact benchmarks the verification and staging of a snapshot against sha256sum and etcdutl.
 package artifact
 
 import (
@@ -23,8 +23,8 @@ const (
 	namespaces = 200
 )
 
-// makeSnapshot takes an empty snapshot from a real etcd and fills its key space straight through bbolt, as no client could in reasonable time. Of what is
-// written, the given part in a hundred is deleted again and leaves free pages.
+// makeSnapshot takes an empty snapshot from a real etcd and fills it directly through bbolt, because a client would be too slow. It then
+// deletes freePercent of the entries to leave free pages.
 func makeSnapshot(ctx context.Context, bin, dir string, size int64, freePercent int) (string, error) {
 	seed, err := emptySnapshot(ctx, bin, dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func emptySnapshot(ctx context.Context, bin, dir string) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// fill writes entries of the key space until the file has the size, then deletes every so many of the last ones.
+// fill writes entries until the file has the given size, then deletes the oldest freePercent of them.
 func fill(db *bbolt.DB, size int64, freePercent int) error {
 	value, noise := make([]byte, valueSize), rand.NewChaCha8([32]byte{1})
 	entries := uint64(size / (valueSize + 120)) //nolint:gosec // positive
@@ -100,7 +100,8 @@ func revision(main uint64) []byte {
 }
 
 func keyValue(rev uint64, value []byte) []byte {
-	m := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), fmt.Sprintf("/registry/kind-%d/ns-%d/%d", rev%30, rev%namespaces, rev))
+	m := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType),
+		fmt.Sprintf("/registry/kind-%d/ns-%d/%d", rev%30, rev%namespaces, rev))
 	for field := protowire.Number(2); field <= 3; field++ {
 		m = protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), rev)
 	}

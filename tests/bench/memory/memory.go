@@ -1,4 +1,4 @@
-// Package memory measures what counts against a container's limit, and cannot be given back like the pages of a file.
+// Package memory measures anonymous memory, which counts against a container's limit and, unlike the page cache, cannot be reclaimed.
 package memory
 
 import (

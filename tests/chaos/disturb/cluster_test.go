@@ -16,10 +16,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-func (r *run) newRequest(name string, what opsv1alpha1.Type) *opsv1alpha1.EtcdOpsRequest {
+func (r *run) newRequest(name string, kind opsv1alpha1.Type) *opsv1alpha1.EtcdOpsRequest {
 	return &opsv1alpha1.EtcdOpsRequest{
 		ObjectMeta: metav1.ObjectMeta{Namespace: r.tenant.Namespace, Name: name},
-		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: what},
+		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: kind},
 	}
 }
 
@@ -41,18 +41,19 @@ func (r *run) members() []etcdv1alpha2.EtcdMember {
 
 func (r *run) pods() []corev1.Pod {
 	list := &corev1.PodList{}
-	require.NoError(r, platform.Client.List(r.Context(), list, client.InNamespace(r.tenant.Namespace), client.HasLabels{etcdv1alpha2.LabelRole}))
+	require.NoError(r, platform.Client.List(r.Context(), list, client.InNamespace(r.tenant.Namespace),
+		client.HasLabels{etcdv1alpha2.LabelRole}))
 	require.Len(r, list.Items, 3)
 	return list.Items
 }
 
 func (r *run) kill(member string) {
-	if platform.Operator.KillMember(r.tenant.Namespace, member) == nil { // else it has just ended by itself
-		r.killed++
+	if platform.Operator.KillMember(r.tenant.Namespace, member) == nil { // it may have exited already
+		r.memberKills++
 	}
 }
 
-// keepDown lets members crash whenever they start.
+// keepDown makes the selected members crash whenever they start.
 func (r *run) keepDown(down func(member string) bool) {
 	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
 		p.HoldContainer = func(namespace, pod, container string) bool {
@@ -61,12 +62,13 @@ func (r *run) keepDown(down func(member string) bool) {
 	})
 }
 
-// awaitWhole waits until etcd and the operator both say that all members are there.
-func (r *run) awaitWhole() (now view) {
+// awaitHealthy waits until both etcd and the operator report all members healthy.
+func (r *run) awaitHealthy() (now view) {
 	require.Eventually(r, func() bool {
 		cluster, err := r.tenant.Cluster(r.Context())
-		now = r.outside.look()
-		return err == nil && now.whole() && len(now.voters) == int(*cluster.Spec.Replicas) && cluster.Status.ReadyMembers == *cluster.Spec.Replicas
-	}, patience, 100*time.Millisecond, "the etcd is not whole")
+		now = r.observer.probe()
+		return err == nil && now.healthy() && len(now.voters) == int(*cluster.Spec.Replicas) &&
+			cluster.Status.ReadyMembers == *cluster.Spec.Replicas
+	}, waitTimeout, 100*time.Millisecond, "the cluster did not become healthy")
 	return now
 }

@@ -1,4 +1,4 @@
-// Package disturb runs each type of EtcdOpsRequest on real members while a client writes, disturbs it, and watches the quorum from outside.
+// Package disturb injects faults into each type of EtcdOpsRequest, on real members and while a client writes, and monitors the quorum.
 package disturb
 
 import (
@@ -18,14 +18,16 @@ import (
 
 var platform *harness.Platform
 
-// StorageClasses that members begin with, and that a migration leads to.
+// The initial StorageClass of members, and the target of a migration.
 const firstClass, otherClass = "first", "other"
 
 func TestMain(m *testing.M) {
 	os.Exit(stage.Main(m, "disturb", func(ctx context.Context, p *harness.Platform) error {
 		platform = p
 		for _, name := range []string{firstClass, otherClass} {
-			class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true)}
+			class := &storagev1.StorageClass{
+				ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true),
+			}
 			if err := p.Client.Create(ctx, class); err != nil {
 				return err
 			}
@@ -35,19 +37,20 @@ func TestMain(m *testing.M) {
 }
 
 // sample is what runs without DISTURB=all.
-var sample = []string{"UpdateVersion 3.5 to 3.6/undisturbed", "Reconfigure/controller killed", "StorageMigration/never back"}
+var sample = []string{"UpdateVersion 3.5 to 3.6/undisturbed", "Reconfigure/controller killed", "StorageMigration/member stays down"}
 
-// Each request reaches its end, or stops with a reason. No acknowledged write is lost, and the controller takes away no member that leads or that the quorum needs.
+// Each request succeeds or fails with an expected reason. No acknowledged write is lost, and the controller never stops the leader or a
+// member that the quorum needs.
 func TestDisturbedRequests(t *testing.T) {
 	var table strings.Builder
-	table.WriteString("| request | disturbance | end | writes acknowledged | refused | longest gap | looks at the quorum | without one |\n")
+	table.WriteString("| request | disturbance | result | writes acknowledged | refused | longest gap | quorum probes | without quorum |\n")
 	for _, c := range changes {
 		t.Run(c.name(), func(t *testing.T) {
 			for _, d := range disturbances {
 				if d.applies != nil && !d.applies(c) || os.Getenv("DISTURB") == "" && !slices.Contains(sample, c.name()+"/"+d.name) {
 					continue
 				}
-				t.Run(d.name, func(t *testing.T) { fmt.Fprintf(&table, "| %s | %s | %s |\n", c.name(), d.name, play(t, c, d)) })
+				t.Run(d.name, func(t *testing.T) { fmt.Fprintf(&table, "| %s | %s | %s |\n", c.name(), d.name, runCase(t, c, d)) })
 			}
 		})
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// observer asks members itself, with no code of the controller. It speaks plain gRPC: etcd's client would wait for a member that is down.
+// observer queries members without using the controller's code. It uses plain gRPC, because etcd's client waits for a member that is down.
 type observer struct {
 	t           *testing.T
 	namespace   string
@@ -32,12 +32,12 @@ type observer struct {
 
 // view is the cluster at one moment.
 type view struct {
-	voters []string                                // by etcd's own list
-	up     map[string]*etcdserverpb.StatusResponse // those of them that answer
+	voters []string                                // from etcd's own member list
+	up     map[string]*etcdserverpb.StatusResponse // the voters that respond
 	leader string
 }
 
-func (v view) whole() bool { return v.leader != "" && len(v.up) == len(v.voters) }
+func (v view) healthy() bool { return v.leader != "" && len(v.up) == len(v.voters) }
 
 func observe(t *testing.T, tenant *harness.Tenant) *observer {
 	config, _, err := kamaji.TLSFromDataStore(t.Context(), tenant.Client, tenant.Namespace, kamaji.RootUser)
@@ -53,26 +53,26 @@ func observe(t *testing.T, tenant *harness.Tenant) *observer {
 	return o
 }
 
-// watch looks ten times a second, whether or not the look before has its answers, until count is called.
-func (o *observer) watch() (count func() (looks, withoutQuorum int64)) {
+// watch probes the quorum ten times per second, without waiting for the previous probe, until count is called.
+func (o *observer) watch() (count func() (probes, withoutQuorum int64)) {
 	ctx, cancel := context.WithCancel(o.t.Context())
 	var all sync.WaitGroup
-	var looks, without atomic.Int64
+	var probes, without atomic.Int64
 	all.Go(func() {
 		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
 			all.Go(func() {
-				looks.Add(1)
-				if now := o.look(); len(now.up) <= len(now.voters)/2 {
+				probes.Add(1)
+				if now := o.probe(); len(now.up) <= len(now.voters)/2 {
 					without.Add(1)
 				}
 			})
 		}
 	})
-	return func() (int64, int64) { cancel(); all.Wait(); return looks.Load(), without.Load() }
+	return func() (int64, int64) { cancel(); all.Wait(); return probes.Load(), without.Load() }
 }
 
-// look takes only the names from Kubernetes. Who votes is told by the member that is furthest ahead.
-func (o *observer) look() view {
+// probe takes only the member names from Kubernetes. The list of voters comes from the most up-to-date member.
+func (o *observer) probe() view {
 	ctx, cancel := context.WithTimeout(o.t.Context(), 15*time.Second)
 	defer cancel()
 	now, members := view{up: map[string]*etcdserverpb.StatusResponse{}}, &etcdv1alpha2.EtcdMemberList{}
@@ -101,7 +101,7 @@ func (o *observer) look() view {
 	return now
 }
 
-// answer is empty where the member gives none.
+// answer is empty if the member does not respond.
 type answer struct {
 	status *etcdserverpb.StatusResponse
 	voters []string
@@ -115,7 +115,7 @@ func (o *observer) ask(ctx context.Context, member string) (a answer) {
 	if a.status, err = etcdserverpb.NewMaintenanceClient(c).Status(ctx, &etcdserverpb.StatusRequest{}); err != nil {
 		return answer{}
 	}
-	list, _ := etcdserverpb.NewClusterClient(c).MemberList(ctx, &etcdserverpb.MemberListRequest{}) // a learner tells none
+	list, _ := etcdserverpb.NewClusterClient(c).MemberList(ctx, &etcdserverpb.MemberListRequest{}) // fails on a learner
 	for _, m := range list.GetMembers() {
 		if !m.IsLearner {
 			a.voters = append(a.voters, m.Name)
@@ -124,7 +124,7 @@ func (o *observer) ask(ctx context.Context, member string) (a answer) {
 	return a
 }
 
-// dial begins anew where a connection has failed: its back-off would hide that the member is back.
+// dial replaces a failed connection, because its backoff would hide that the member is back.
 func (o *observer) dial(member string) (*grpc.ClientConn, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -27,12 +27,12 @@ import (
 )
 
 const (
-	patience = 3 * time.Minute
-	// Ends of a request, beside the reasons for which it stops.
-	successful, gone = string(opsv1alpha1.Successful), "gone"
+	waitTimeout = 3 * time.Minute
+	// Results of a request, in addition to its failure reasons.
+	successful, gone = string(opsv1alpha1.Successful), "deleted"
 )
 
-// run is one request with one disturbance, in a namespace of its own.
+// run is one request with one disturbance, in its own namespace.
 type run struct {
 	*testing.T
 	change      change
@@ -40,29 +40,29 @@ type run struct {
 	tenant      *harness.Tenant
 	etcd        *clientv3.Client
 	writer      *writer
-	outside     *observer
+	observer    *observer
 	plane       *kamajiv1alpha1.TenantControlPlane
-	request     *opsv1alpha1.EtcdOpsRequest // as it was made
+	request     *opsv1alpha1.EtcdOpsRequest // as created
 	kubeconfig  string
-	givenUp     atomic.Value // UID of a cluster
+	failingUID  atomic.Value // of the recreated cluster that is made to fail
 
-	mu         sync.Mutex          // the controller's writes come beside each other
-	controller *harness.Controller // nil while it is dead
-	second     *opsv1alpha1.EtcdOpsRequest
-	steps      map[string]bool
-	halfway    bool
-	over       bool
-	killed     int // members
-	deaths     int // of the controller
+	mu              sync.Mutex          // the controller writes concurrently
+	controller      *harness.Controller // nil while it is dead
+	second          *opsv1alpha1.EtcdOpsRequest
+	steps           map[string]bool
+	acted           bool
+	finished        bool
+	memberKills     int // members
+	controllerKills int // of the controller
 }
 
 var runs int
 
-// play gives the cells of the table.
-func play(t *testing.T, c change, d disturbance) string {
+// runCase runs one request with one disturbance and returns its table cells.
+func runCase(t *testing.T, c change, d disturbance) string {
 	r := &run{T: t, change: c, disturbance: d, steps: map[string]bool{}}
 	r.install()
-	r.request = r.newRequest("first", c.what)
+	r.request = r.newRequest("first", c.kind)
 	if c.edit != "" {
 		r.edit(c.edit)
 	}
@@ -71,34 +71,34 @@ func play(t *testing.T, c change, d disturbance) string {
 			prepare(r)
 		}
 	}
-	count := r.outside.watch()
+	count := r.observer.watch()
 	require.NoError(t, platform.Client.Create(t.Context(), r.request))
 	r.connect()
 	end, status := r.await(r.request)
-	require.True(t, end == successful || d.stops != nil && slices.Contains(d.stops(c), end), "%+v", status)
+	require.True(t, end == successful || d.failureReasons != nil && slices.Contains(d.failureReasons(c), end), "%+v", status)
 	r.mu.Lock()
-	r.over = true
+	r.finished = true
 	r.mu.Unlock()
-	require.True(t, r.halfway, "the request came to its first deed")
+	require.True(t, r.acted, "the request did not reach its first action")
 	if r.second != nil {
 		end, status := r.await(r.second)
 		require.Equal(t, successful, end, "the second request: %+v", status)
 	}
-	looks, without := count()
-	if !c.anew() && !d.costsQuorum {
-		require.Zero(t, without, "of %d looks found no quorum", looks)
+	probes, without := count()
+	if !c.recreates() && !d.costsQuorum {
+		require.Zero(t, without, "probes without quorum, out of %d", probes)
 	}
 	r.writer.stop()
-	r.mend(end, status)
+	r.repair(end, status)
 	r.requireNothingLost()
 	if end == successful {
-		c.arrived(r)
+		c.verify(r)
 	}
 	if d.each != nil {
-		require.NotZero(t, r.killed+r.deaths)
-		end += fmt.Sprintf(", %d kills", max(r.killed, r.deaths))
+		require.NotZero(t, r.memberKills+r.controllerKills)
+		end += fmt.Sprintf(", %d kills", max(r.memberKills, r.controllerKills))
 	}
-	return fmt.Sprintf("%s | %s | %d | %d", end, r.writer, looks, without)
+	return fmt.Sprintf("%s | %s | %d | %d", end, r.writer, probes, without)
 }
 
 func (r *run) install() {
@@ -108,11 +108,11 @@ func (r *run) install() {
 	maps.Copy(values, r.change.values)
 	r.tenant = stage.Tenant(r.T, platform, fmt.Sprint("disturb-", runs), time.Hour, values)
 	r.Cleanup(platform.Operator.Faults.Clear)
-	r.etcd, r.outside = stage.Login(r.T, r.tenant), observe(r.T, r.tenant)
+	r.etcd, r.observer = stage.Login(r.T, r.tenant), observe(r.T, r.tenant)
 	r.writer = write(r.T, r.etcd)
 }
 
-// connect leads the controller's writes past the disturbance.
+// connect routes the controller's API calls through a proxy that injects the disturbance.
 func (r *run) connect() {
 	api, err := crash.NewAPI(platform.Config, platform.Token, &crash.Journal{})
 	require.NoError(r, err)
@@ -125,25 +125,25 @@ func (r *run) connect() {
 		if r.Failed() && r.controller != nil {
 			r.Logf("the controller's log ends with:\n%s", r.controller.LogTail(2048))
 		}
-		r.over = true
+		r.finished = true
 		r.killController()
 		api.Close()
 	})
 }
 
-// takesAway are the writes that end a member.
-var takesAway = regexp.MustCompile(`^(?:POST pods|DELETE pods|DELETE etcdmembers)/(etcd-\w+)`)
+// stopsMember matches the writes that stop a member.
+var stopsMember = regexp.MustCompile(`^(?:POST pods|DELETE pods|DELETE etcdmembers)/(etcd-\w+)`)
 
 func (r *run) beforeWrite(write string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if strings.HasPrefix(write, "PATCH tenantcontrolplanes") {
-		r.writer.stop() // it stands for the API server
+		r.writer.stop() // the writer stands in for the tenant API server
 	}
-	if m := takesAway.FindStringSubmatch(write); m != nil {
-		if now := r.outside.look(); now.up[m[1]] != nil {
-			assert.Greater(r, len(now.up)-1, len(now.voters)/2, "%s: the quorum needs it", write)
-			assert.NotEqual(r, now.leader, m[1], "%s: it leads", write)
+	if m := stopsMember.FindStringSubmatch(write); m != nil {
+		if now := r.observer.probe(); now.up[m[1]] != nil {
+			assert.Greater(r, len(now.up)-1, len(now.voters)/2, "%s: the quorum needs this member", write)
+			assert.NotEqual(r, now.leader, m[1], "%s: this member is the leader", write)
 		}
 	}
 }
@@ -152,12 +152,12 @@ func (r *run) afterWrite(write string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := &opsv1alpha1.EtcdOpsRequest{}
-	if r.over || platform.Client.Get(context.Background(), client.ObjectKeyFromObject(r.request), now) != nil {
+	if r.finished || platform.Client.Get(context.Background(), client.ObjectKeyFromObject(r.request), now) != nil {
 		return
 	}
-	if !r.halfway && now.Status.StartedAt != nil && strings.Contains(write, r.change.middle) {
-		if r.halfway = true; r.disturbance.middle != nil {
-			r.disturbance.middle(r)
+	if !r.acted && now.Status.StartedAt != nil && strings.Contains(write, r.change.firstAction) {
+		if r.acted = true; r.disturbance.midway != nil {
+			r.disturbance.midway(r)
 		}
 	}
 	if r.disturbance.each != nil && (now.Status.StartedAt != nil || !r.disturbance.costsQuorum) {
@@ -169,12 +169,12 @@ func (r *run) killController() {
 	if r.controller != nil {
 		r.controller.Kill()
 		r.controller = nil
-		r.deaths++
+		r.controllerKills++
 	}
 }
 
-// revive starts a controller where there is none. Its first write waits for that.
-func (r *run) revive() {
+// ensureController starts a controller if none is running. The lock holds back its first write until it is recorded.
+func (r *run) ensureController() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.controller == nil {
@@ -184,10 +184,10 @@ func (r *run) revive() {
 	}
 }
 
-// await keeps a controller running until it has let a request go, and says how that has ended.
+// await keeps a controller running until the request has ended and has no finalizer, and returns the result.
 func (r *run) await(request *opsv1alpha1.EtcdOpsRequest) (string, opsv1alpha1.EtcdOpsRequestStatus) {
-	for end := time.Now().Add(2 * patience); ; time.Sleep(100 * time.Millisecond) {
-		r.revive()
+	for end := time.Now().Add(2 * waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+		r.ensureController()
 		now := &opsv1alpha1.EtcdOpsRequest{}
 		err := platform.Client.Get(r.Context(), client.ObjectKeyFromObject(request), now)
 		require.NoError(r, client.IgnoreNotFound(err))
@@ -195,7 +195,7 @@ func (r *run) await(request *opsv1alpha1.EtcdOpsRequest) (string, opsv1alpha1.Et
 		case apierrors.IsNotFound(err):
 			return gone, now.Status
 		case !now.Status.Phase.Terminal() || len(now.Finalizers) > 0:
-			require.True(r, time.Now().Before(end), "it does not end: %+v", now.Status)
+			require.True(r, time.Now().Before(end), "the request did not end: %+v", now.Status)
 		case now.Status.Phase == opsv1alpha1.Successful:
 			return successful, now.Status
 		default:
@@ -205,42 +205,42 @@ func (r *run) await(request *opsv1alpha1.EtcdOpsRequest) (string, opsv1alpha1.Et
 	}
 }
 
-// mend ends the disturbance. An etcd that had lost its quorum has no way back: the request names the Backup that has its data.
-func (r *run) mend(end string, status opsv1alpha1.EtcdOpsRequestStatus) {
-	r.revive()
+// repair ends the disturbance. A recovery from quorum loss has no rollback, so the Backup that the request names is restored manually.
+func (r *run) repair(end string, status opsv1alpha1.EtcdOpsRequestStatus) {
+	r.ensureController()
 	switch {
-	case r.change.what != opsv1alpha1.RecoverFromQuorumLoss:
+	case r.change.kind != opsv1alpha1.RecoverFromQuorumLoss:
 		platform.Operator.Faults.Clear()
 	case end == opsv1alpha1.ReasonRestoreFailed:
-		_, err := r.tenant.Restore(r.Context(), "by-hand", status.RestoreJob, nil)
+		_, err := r.tenant.Restore(r.Context(), "manual", status.RestoreJob, nil)
 		require.NoError(r, err)
-		_, err = r.tenant.AwaitRestore(r.Context(), "by-hand", patience)
+		_, err = r.tenant.AwaitRestore(r.Context(), "manual", waitTimeout)
 		require.NoError(r, err)
 	}
-	r.awaitWhole()
+	r.awaitHealthy()
 }
 
 func (r *run) requireNothingLost() {
-	stage.Backup(r.T, r.tenant, "afterwards") // nobody has kept the lock
+	stage.Backup(r.T, r.tenant, "afterwards") // shows that the lock was released
 	keys, err := harness.ReadKeys(r.Context(), r.etcd)
 	require.NoError(r, err)
 	for _, key := range r.writer.acknowledged {
-		require.NotEmpty(r, keys[key], "%s was acknowledged, and is lost", key)
+		require.NotEmpty(r, keys[key], "%s was acknowledged but is lost", key)
 	}
 	for _, m := range r.members() {
 		require.Empty(r, m.Annotations[opsv1alpha1.AnnotationUnderWay], m.Name)
 	}
 	if r.plane != nil {
 		require.NoError(r, platform.Client.Get(r.Context(), client.ObjectKeyFromObject(r.plane), r.plane))
-		require.EqualValues(r, 1, *r.plane.Spec.ControlPlane.Deployment.Replicas, "the control plane is awake")
+		require.EqualValues(r, 1, *r.plane.Spec.ControlPlane.Deployment.Replicas, "the control plane was not scaled back up")
 	}
-	if r.change.what == opsv1alpha1.RotateAuth {
+	if r.change.kind == opsv1alpha1.RotateAuth {
 		_, err := r.tenant.RootPassword(r.Context())
-		require.NoError(r, err, "etcd takes the password in the Secret")
+		require.NoError(r, err, "etcd rejects the password in the Secret")
 	}
-	if r.change.anew() && r.givenUp.Load() != nil {
+	if r.change.recreates() && r.failingUID.Load() != nil {
 		spec := r.cluster().Spec
-		require.Equal(r, firstClass, *spec.Storage.StorageClassName, "the way back")
-		require.NotEqual(r, otherPeers, spec.TLS.Peer.SecretRef.Name, "the way back")
+		require.Equal(r, firstClass, *spec.Storage.StorageClassName, "not rolled back")
+		require.NotEqual(r, otherPeerSecret, spec.TLS.Peer.SecretRef.Name, "not rolled back")
 	}
 }

@@ -11,9 +11,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const written = "/written/"
+const keyPrefix = "/written/"
 
-// writer puts 100 keys a second, each once, whether or not those before have their answer. Its fields are for after stop.
+// writer puts 100 new keys per second, without waiting for earlier responses. Read its fields only after stop.
 type writer struct {
 	stop func()
 
@@ -21,10 +21,10 @@ type writer struct {
 	acknowledged []string
 	refused      int
 	last         time.Time
-	gap          time.Duration // the longest without an acknowledged write
+	gap          time.Duration // the longest time without an acknowledged write
 }
 
-// write returns once there is something to lose.
+// write starts a writer and returns once some writes have been acknowledged.
 func write(t *testing.T, c *clientv3.Client) *writer {
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
@@ -32,14 +32,14 @@ func write(t *testing.T, c *clientv3.Client) *writer {
 	all.Go(func() {
 		for i, tick := 0, time.Tick(10*time.Millisecond); ctx.Err() == nil; i++ {
 			<-tick
-			all.Go(func() { w.put(t.Context(), c, fmt.Sprintf("%s%06d", written, i)) })
+			all.Go(func() { w.put(t.Context(), c, fmt.Sprintf("%s%06d", keyPrefix, i)) })
 		}
 	})
 	require.Eventually(t, func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return len(w.acknowledged) >= 20
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 	return w
 }
 

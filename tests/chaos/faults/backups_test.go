@@ -26,29 +26,29 @@ import (
 
 func TestBackups(t *testing.T) {
 	c := stage.Controller(t, platform)
-	together(t, map[string]func(*testing.T){
-		"a refused snapshot is tried with pauses":       func(t *testing.T) { aRefusedSnapshotIsTriedWithPauses(t, c) },
-		"those that wait cost nothing":                  thoseThatWaitCostNothing,
-		"a corrected Plan runs at no time of before":    aCorrectedPlanRunsAtNoTimeOfBefore,
-		"a slow store keeps nobody else from a restore": aSlowStoreKeepsNobodyWaiting,
+	runParallel(t, map[string]func(*testing.T){
+		"a rejected snapshot is retried with backoff": func(t *testing.T) { rejectedSnapshotBacksOff(t, c) },
+		"queued jobs are not rewritten":               queuedJobsAreNotRewritten,
+		"a corrected Plan does not catch up":          correctedPlanDoesNotCatchUp,
+		"a slow store does not block other restores":  slowStoreDoesNotBlockOthers,
 	})
 }
 
-// limit puts a ResourceQuota into the tenant's namespace that counts nothing yet. The controller that counts does not run here.
-func limit(t *testing.T, namespace string, name corev1.ResourceName, value string) *corev1.ResourceQuota {
+// createQuota creates a ResourceQuota with zero usage. The quota controller does not run in this environment.
+func createQuota(t *testing.T, namespace string, name corev1.ResourceName, value string) *corev1.ResourceQuota {
 	t.Helper()
 	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "limit"}}
 	quota.Spec.Hard = corev1.ResourceList{name: resource.MustParse(value)}
-	put(t, quota)
+	create(t, quota)
 	quota.Status = corev1.ResourceQuotaStatus{Hard: quota.Spec.Hard, Used: corev1.ResourceList{name: resource.MustParse("0")}}
 	require.NoError(t, platform.Client.Status().Update(t.Context(), quota))
 	return quota
 }
 
-// Each attempt takes a lock and gives it back, which wakes the job and its neighbour. With that, two jobs made 1,500 attempts a minute.
-func aRefusedSnapshotIsTriedWithPauses(t *testing.T, c *harness.Controller) {
+// Each attempt acquires and releases a lock, which triggers a reconcile of both jobs. That must not bypass the backoff.
+func rejectedSnapshotBacksOff(t *testing.T, c *harness.Controller) {
 	tenant := stage.Tenant(t, platform, "full", time.Hour, harness.Quick(1))
-	limit(t, tenant.Namespace, "count/etcdsnapshots.etcd-operator.cozystack.io", "0")
+	createQuota(t, tenant.Namespace, "count/etcdsnapshots.etcd-operator.cozystack.io", "0")
 	for _, name := range []string{"b1", "b2"} {
 		_, err := tenant.Backup(t.Context(), name)
 		require.NoError(t, err)
@@ -56,15 +56,15 @@ func aRefusedSnapshotIsTriedWithPauses(t *testing.T, c *harness.Controller) {
 	attempts := func() float64 {
 		return metric(t, c, `controller_runtime_reconcile_errors_total{controller="backupjob"}`)
 	}
-	// Pauses double from 5 ms: whichever job has made these, few more fit into the time below, however slow the machine is.
-	require.Eventually(t, func() bool { return attempts() >= 22 }, patience, 100*time.Millisecond)
+	// The delay doubles from 5 ms, so after these attempts only a few more fit into the time below, however slow the machine is.
+	require.Eventually(t, func() bool { return attempts() >= 22 }, waitTimeout, 100*time.Millisecond)
 	before := attempts()
-	time.Sleep(10 * time.Second) // more attempts than that can only come sooner
+	time.Sleep(10 * time.Second) // a slow machine can only lower the count
 	require.Less(t, attempts()-before, 15.0)
 }
 
-// Each end of a job lets the next one go on. Where all others were written, too, 20 of them took 47 calls each.
-func thoseThatWaitCostNothing(t *testing.T) {
+// When a job ends, only the next one in the queue may be updated.
+func queuedJobsAreNotRewritten(t *testing.T) {
 	const jobs = 8
 	tenant := stage.Tenant(t, platform, "queue", time.Hour, harness.Quick(1))
 	changes, err := platform.Client.Watch(t.Context(), &backupsv1alpha1.BackupJobList{}, client.InNamespace(tenant.Namespace))
@@ -75,7 +75,7 @@ func thoseThatWaitCostNothing(t *testing.T) {
 		require.NoError(t, err)
 	}
 	waiting, ended := map[string]int{}, map[string]bool{}
-	for end := time.After(patience); len(ended) < jobs; {
+	for end := time.After(waitTimeout); len(ended) < jobs; {
 		select {
 		case change := <-changes.ResultChan():
 			job, ok := change.Object.(*backupsv1alpha1.BackupJob)
@@ -87,49 +87,52 @@ func thoseThatWaitCostNothing(t *testing.T) {
 				ended[job.Name] = true
 			}
 		case <-end:
-			require.Fail(t, "the jobs do not end", "%v", ended)
+			require.Fail(t, "the jobs did not end", "%v", ended)
 		}
 	}
 	for name, changes := range waiting {
-		assert.LessOrEqual(t, changes, 3, "%s was made, and changed so often before its turn", name)
+		assert.LessOrEqual(t, changes, 3, "changes of %s while it was queued, including its creation", name)
 	}
 }
 
-// A Plan never had a run at the times that it could not name.
-func aCorrectedPlanRunsAtNoTimeOfBefore(t *testing.T) {
+// A Plan does not make up for the times that passed while its schedule was invalid.
+func correctedPlanDoesNotCatchUp(t *testing.T) {
 	const namespace = "planned"
 	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
 	release, err := harness.Example(platform.Root, "flux", "helmrelease.yaml")
 	require.NoError(t, err)
 	release[0].SetNamespace(namespace)
 	require.NoError(t, unstructured.SetNestedField(release[0].Object, true, "spec", "suspend"))
-	put(t, release[0])
+	create(t, release[0])
 	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "nightly"}}
-	plan.Spec = backupsv1alpha1.PlanSpec{ApplicationRef: application(), BackupClassName: "etcd-s3", Schedule: backupsv1alpha1.PlanSchedule{Cron: "every night"}}
-	put(t, plan)
-	says := func(wanted string) string {
+	plan.Spec = backupsv1alpha1.PlanSpec{
+		ApplicationRef: application(), BackupClassName: "etcd-s3", Schedule: backupsv1alpha1.PlanSchedule{Cron: "every night"},
+	}
+	create(t, plan)
+	awaitReason := func(wanted string) string {
 		var ready *metav1.Condition
 		require.Eventually(t, func() bool {
 			require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(plan), plan))
 			ready = meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 			return ready != nil && ready.ObservedGeneration == plan.Generation && ready.Reason == wanted
-		}, patience, 50*time.Millisecond, "%s: %+v", wanted, ready)
+		}, waitTimeout, 50*time.Millisecond, "%s: %+v", wanted, ready)
 		return ready.Message
 	}
-	says(backupsv1alpha1.ReasonScheduleInvalid)
-	age(t, plan, backupsv1alpha1.GroupVersion.WithKind("Plan"), "plans", time.Hour)
+	awaitReason(backupsv1alpha1.ReasonScheduleInvalid)
+	backdate(t, plan, backupsv1alpha1.GroupVersion.WithKind("Plan"), "plans", time.Hour)
 
 	passed := time.Now().UTC().Add(-2 * time.Minute).Truncate(time.Minute)
-	edit := client.RawPatch("application/merge-patch+json", fmt.Appendf(nil, `{"spec":{"schedule":{"cron":"%d %d * * *"}}}`, passed.Minute(), passed.Hour()))
+	edit := client.RawPatch("application/merge-patch+json",
+		fmt.Appendf(nil, `{"spec":{"schedule":{"cron":"%d %d * * *"}}}`, passed.Minute(), passed.Hour()))
 	require.NoError(t, platform.Client.Patch(t.Context(), plan, edit))
-	require.Contains(t, says(backupsv1alpha1.ReasonScheduled), passed.AddDate(0, 0, 1).Format(time.RFC3339))
-	made := &backupsv1alpha1.BackupJobList{}
-	require.NoError(t, platform.Client.List(t.Context(), made, client.InNamespace(namespace)))
-	require.Empty(t, made.Items, "it runs at once")
+	require.Contains(t, awaitReason(backupsv1alpha1.ReasonScheduled), passed.AddDate(0, 0, 1).Format(time.RFC3339))
+	created := &backupsv1alpha1.BackupJobList{}
+	require.NoError(t, platform.Client.List(t.Context(), created, client.InNamespace(namespace)))
+	require.Empty(t, created.Items, "the Plan started a run immediately")
 }
 
-// A byte each half second is no stall, and all restores unpack their snapshots in one place.
-func aSlowStoreKeepsNobodyWaiting(t *testing.T) {
+// One byte every half second does not count as a stall, and all restores share one scratch directory.
+func slowStoreDoesNotBlockOthers(t *testing.T) {
 	slow, _, _ := backedUp(t, "slow")
 	patient, _, _ := backedUp(t, "patient")
 	hasty, _, _ := backedUp(t, "hasty")
@@ -148,10 +151,10 @@ func aSlowStoreKeepsNobodyWaiting(t *testing.T) {
 
 	restore(t, patient, "r1", map[string]any{"dryRun": true})
 	restore(t, hasty, "r1", map[string]any{"dryRun": true, "restoreTimeoutSeconds": 20})
-	_, err := hasty.AwaitRestore(t.Context(), "r1", patience)
-	assert.NoError(t, err, "the wait for another's download counts against the deadline")
-	_, err = patient.AwaitRestore(t.Context(), "r1", patience)
-	assert.NoError(t, err, "nobody else has a turn")
+	_, err := hasty.AwaitRestore(t.Context(), "r1", waitTimeout)
+	assert.NoError(t, err, "waiting for another download counted against the deadline")
+	_, err = patient.AwaitRestore(t.Context(), "r1", waitTimeout)
+	assert.NoError(t, err, "the slow download blocked another restore")
 	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(first), first))
-	require.False(t, first.Status.Phase.Terminal(), "the slow one is still under way")
+	require.False(t, first.Status.Phase.Terminal(), "the slow restore must still be in progress")
 }

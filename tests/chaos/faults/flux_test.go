@@ -29,30 +29,30 @@ func releaseOf(tenant *harness.Tenant) *fluxv2.HelmRelease {
 	return &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
 }
 
-// What is written meanwhile outlives a restore that fails.
+// Keys written while the restore waits for Flux survive a rollback.
 func fluxIsBusy(t *testing.T) {
 	tenant, c, _ := backedUp(t, "busy")
 	entered, release := platform.Flux.Hold(tenant.Namespace, harness.ReleaseName)
 	defer release()
 	go func() { _ = platform.Flux.ForceReconcile(context.Background(), tenant.Namespace, harness.ReleaseName) }()
 	<-entered
-	mend := hold(t, restored, tenant.Namespace)
+	clearFault := hold(t, restored, tenant.Namespace)
 	job := restore(t, tenant, "r1", nil)
 	await(t, job, backupsv1alpha1.ReasonSuspending)
 	live := write(t, c, "newer")
-	forgetTheTimeOfTheCopy(t, job)
+	backdateSafetySnapshot(t, job)
 	release()
-	job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+	job, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 	require.Error(t, err)
 	require.Equal(t, backupsv1alpha1.ReasonRolledBack, reason(job), job.Status.Message)
-	mend()
-	_, err = tenant.AwaitWhole(t.Context(), 1, patience)
+	clearFault()
+	_, err = tenant.AwaitWhole(t.Context(), 1, waitTimeout)
 	require.NoError(t, err)
-	holds(t, c, live)
+	requireKeys(t, c, live)
 }
 
-// Flux writes the release more often than a pass takes: here, whenever the controller looks at something else.
-func TestAReleaseThatIsWrittenAllTheTime(t *testing.T) {
+// Flux may update the release faster than a reconcile runs. Here it is updated whenever the controller reads something else.
+func TestRestoreWhileReleaseIsConstantlyUpdated(t *testing.T) {
 	api, err := crash.NewAPI(platform.Config, platform.Token, &crash.Journal{})
 	require.NoError(t, err)
 	t.Cleanup(api.Close)
@@ -69,54 +69,57 @@ func TestAReleaseThatIsWrittenAllTheTime(t *testing.T) {
 		}
 	})
 	restore(t, tenant, "r1", nil)
-	_, err = tenant.AwaitRestore(t.Context(), "r1", patience)
-	require.NoError(t, err, "each patch meets a conflict")
+	_, err = tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
+	require.NoError(t, err, "the restore must not fail on conflicts")
 	require.NotZero(t, writes.Load())
-	holds(t, c, saved)
+	requireKeys(t, c, saved)
 }
 
-var copied = regexp.MustCompile(`"readyAt": "\d{4}`)
+var readyAtYear = regexp.MustCompile(`"readyAt": "\d{4}`)
 
-// forgetTheTimeOfTheCopy lets the safety copy have waited for long, where its time is known at all.
-func forgetTheTimeOfTheCopy(t *testing.T, job *backupsv1alpha1.RestoreJob) {
+// backdateSafetySnapshot makes the staged safety snapshot look old, if the checkpoint records its time.
+func backdateSafetySnapshot(t *testing.T, job *backupsv1alpha1.RestoreJob) {
 	t.Helper()
-	records := &corev1.ConfigMapList{}
-	require.NoError(t, platform.Client.List(t.Context(), records, client.InNamespace(harness.SystemNamespace), client.MatchingLabels{"cozy-etcd.io/namespace": job.Namespace}))
-	require.Len(t, records.Items, 1)
-	record := &records.Items[0]
-	record.Data["record.json"] = copied.ReplaceAllString(record.Data["record.json"], `"readyAt": "2020`)
-	require.NoError(t, platform.Client.Update(t.Context(), record))
+	checkpoints := &corev1.ConfigMapList{}
+	require.NoError(t, platform.Client.List(t.Context(), checkpoints, client.InNamespace(harness.SystemNamespace),
+		client.MatchingLabels{"cozy-etcd.io/namespace": job.Namespace}))
+	require.Len(t, checkpoints.Items, 1)
+	checkpoint := &checkpoints.Items[0]
+	checkpoint.Data["record.json"] = readyAtYear.ReplaceAllString(checkpoint.Data["record.json"], `"readyAt": "2020`)
+	require.NoError(t, platform.Client.Update(t.Context(), checkpoint))
 }
 
-func aPersonResumesTheRelease(t *testing.T) {
+func userResumesRelease(t *testing.T) {
 	tenant, c, saved := backedUp(t, "resumed")
-	mend := hold(t, restored, tenant.Namespace)
+	clearFault := hold(t, restored, tenant.Namespace)
 	restore(t, tenant, "r1", map[string]any{"safetySnapshot": false})
-	job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+	job, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 	require.Error(t, err)
-	mend()
+	clearFault()
 	release := releaseOf(tenant)
 	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(release), release))
 	require.True(t, release.Spec.Suspend, "an empty cluster would come up: %s", job.Status.Message)
 	patch(t, release, `{"spec":{"suspend":null}}`)
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(release), release) == nil && helmcontroller.Idle(release)
-	}, patience, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 
-	t.Run("the job that has failed does not say that it is suspended", func(t *testing.T) {
+	t.Run("the failed job does not report the release as suspended", func(t *testing.T) {
 		require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job))
 		assert.False(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionSuspended))
 		for _, c := range job.Status.Conditions {
 			assert.NotContains(t, c.Message, "stays suspended", c.Type)
 		}
 	})
-	// Whoever is suspended in the middle of correcting a drift leaves such a condition behind.
-	t.Run("the next restore waits for no action that is long over", func(t *testing.T) {
-		meta.SetStatusCondition(&release.Status.Conditions, metav1.Condition{Type: fluxv2.ConditionReconciling, Status: metav1.ConditionTrue, Reason: "Progressing", Message: "correcting"})
+	// A release that is suspended during a drift correction keeps this condition.
+	t.Run("the next restore ignores a stale Reconciling condition", func(t *testing.T) {
+		meta.SetStatusCondition(&release.Status.Conditions, metav1.Condition{
+			Type: fluxv2.ConditionReconciling, Status: metav1.ConditionTrue, Reason: "Progressing", Message: "correcting",
+		})
 		require.NoError(t, platform.Client.Status().Update(t.Context(), release))
 		restore(t, tenant, "r2", map[string]any{"safetySnapshot": false})
-		_, err := tenant.AwaitRestore(t.Context(), "r2", patience)
+		_, err := tenant.AwaitRestore(t.Context(), "r2", waitTimeout)
 		require.NoError(t, err)
-		holds(t, c, saved)
+		requireKeys(t, c, saved)
 	})
 }

@@ -21,8 +21,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// The members that run were let in before there were such limits, and without the container that restores. New ones would not be, or not for long.
-func theNamespaceWouldNotTakeMembersAgain(t *testing.T) {
+// The running members were admitted before these limits existed, and without the restore container. New members would be rejected or
+// OOM-killed.
+func namespaceWouldRejectMembers(t *testing.T) {
 	tenant := stage.Tenant(t, platform, "narrow", time.Hour, harness.Quick(1))
 	etcd := stage.Login(t, tenant)
 	for i := range 66 {
@@ -38,58 +39,62 @@ func theNamespaceWouldNotTakeMembersAgain(t *testing.T) {
 	within := func(t *testing.T, item corev1.LimitRangeItem) {
 		t.Helper()
 		item.Type = corev1.LimitTypeContainer
-		put(t, &corev1.LimitRange{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "range"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
+		create(t, &corev1.LimitRange{
+			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "range"},
+			Spec:       corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
 		})
 	}
 	for i, c := range []struct {
-		name   string
-		reason string
-		says   string
-		make   func(*testing.T)
+		name    string
+		reason  string
+		message string
+		setup   func(*testing.T)
 	}{
-		{"limits that are too far from requests", backupsv1alpha1.ReasonMembersNotAdmitted, "at most 4 times the request", func(t *testing.T) {
+		{"limit-to-request ratio too high", backupsv1alpha1.ReasonMembersNotAdmitted, "at most 4 times the request", func(t *testing.T) {
 			within(t, corev1.LimitRangeItem{MaxLimitRequestRatio: amount(corev1.ResourceCPU, "4")})
 		}},
 		{"ephemeral storage", backupsv1alpha1.ReasonMembersNotAdmitted, "requests.ephemeral-storage", func(t *testing.T) {
 			within(t, corev1.LimitRangeItem{DefaultRequest: amount(corev1.ResourceEphemeralStorage, "1Gi")})
-			limit(t, tenant.Namespace, corev1.ResourceRequestsEphemeralStorage, "500Mi")
+			createQuota(t, tenant.Namespace, corev1.ResourceRequestsEphemeralStorage, "500Mi")
 		}},
-		{"memory that is too little to unpack", backupsv1alpha1.ReasonMemoryTooSmall, "killed", func(t *testing.T) {
+		{"too little memory to unpack", backupsv1alpha1.ReasonMemoryTooSmall, "killed", func(t *testing.T) {
 			within(t, corev1.LimitRangeItem{Default: amount(corev1.ResourceMemory, "64Mi")})
 		}},
-		{"keys that were encoded twice", backupsv1alpha1.ReasonCredentialsRejected, "base64-encoded twice", func(t *testing.T) { encodeAgain(t, tenant) }},
+		{"credentials encoded twice", backupsv1alpha1.ReasonCredentialsRejected, "base64-encoded twice", func(t *testing.T) {
+			encodeTwice(t, tenant)
+		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			c.make(t)
+			c.setup(t)
 			name := fmt.Sprint("look-", i)
 			restore(t, tenant, name, map[string]any{"dryRun": true})
-			job, err := tenant.AwaitRestore(t.Context(), name, patience)
-			require.Error(t, err, "a dry run finds nothing wrong")
+			job, err := tenant.AwaitRestore(t.Context(), name, waitTimeout)
+			require.Error(t, err, "the dry run found nothing wrong")
 			assert.Equal(t, c.reason, reason(job))
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, c.message)
 		})
 	}
 	t.Run("a quota on memory", func(t *testing.T) {
 		cluster, err := tenant.Cluster(t.Context())
 		require.NoError(t, err)
-		limit(t, tenant.Namespace, corev1.ResourceLimitsMemory, "8Gi")
-		restore(t, tenant, "r1", map[string]any{"safetySnapshot": false}) // whose Pod would not be let in either
-		job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+		createQuota(t, tenant.Namespace, corev1.ResourceLimitsMemory, "8Gi")
+		restore(t, tenant, "r1", map[string]any{"safetySnapshot": false}) // its Pod would be rejected too
+		job, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 		require.Error(t, err)
 		now, err := tenant.Cluster(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, cluster.UID, now.UID, "the cluster was deleted")
 		require.Equal(t, backupsv1alpha1.ReasonMembersNotAdmitted, reason(job))
-		holds(t, etcd, saved)
+		requireKeys(t, etcd, saved)
 	})
 }
 
-// encodeAgain does to the Secret what "kubectl create -f" does with values that were encoded for data and stand in stringData.
-func encodeAgain(t *testing.T, tenant *harness.Tenant) {
+// encodeTwice has the same effect on the Secret as putting base64-encoded values under stringData.
+func encodeTwice(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	secret := &corev1.Secret{}
-	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}, secret))
+	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"},
+		secret))
 	before := secret.DeepCopy()
 	before.ResourceVersion = ""
 	t.Cleanup(func() { _ = platform.Client.Update(context.Background(), before) })
@@ -99,27 +104,32 @@ func encodeAgain(t *testing.T, tenant *harness.Tenant) {
 	require.NoError(t, platform.Client.Update(t.Context(), secret))
 }
 
-// The deletion frees room, and somebody else is quicker.
-func somebodyTakesTheRoom(t *testing.T) {
+// Deleting the cluster frees quota, and another workload takes it first.
+func otherWorkloadTakesQuota(t *testing.T) {
 	tenant, c, saved := backedUp(t, "crowded")
 	var quota *corev1.ResourceQuota
-	without(t, tenant, "r1", map[string]any{"safetySnapshot": false}, func(*backupsv1alpha1.RestoreJob) {
-		put(t, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "greedy"}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
+	duringDeletion(t, tenant, "r1", map[string]any{"safetySnapshot": false}, func(*backupsv1alpha1.RestoreJob) {
+		create(t, &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "greedy"},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
 		})
-		quota = limit(t, tenant.Namespace, corev1.ResourcePods, "0")
+		quota = createQuota(t, tenant.Namespace, corev1.ResourcePods, "0")
 	})
 	inTenant := client.InNamespace(tenant.Namespace)
-	made := &etcdv1alpha2.EtcdMemberList{}
-	require.Eventually(t, func() bool { return platform.Client.List(t.Context(), made, inTenant) == nil && len(made.Items) == 1 }, patience, 50*time.Millisecond)
-	age(t, &made.Items[0], etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "etcdmembers", 2*time.Minute) // sooner, nobody would worry
+	created := &etcdv1alpha2.EtcdMemberList{}
+	require.Eventually(t, func() bool {
+		return platform.Client.List(t.Context(), created, inTenant) == nil && len(created.Items) == 1
+	}, waitTimeout, 50*time.Millisecond)
+	// A younger member is not diagnosed.
+	backdate(t, &created.Items[0], etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "etcdmembers", 2*time.Minute)
 	job := &backupsv1alpha1.RestoreJob{}
 	assert.Eventually(t, func() bool {
-		return platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "r1"}, job) == nil && strings.Contains(job.Status.Message, "Pod greedy")
-	}, patience, 50*time.Millisecond, "nobody says who has the room")
+		return platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "r1"}, job) == nil &&
+			strings.Contains(job.Status.Message, "Pod greedy")
+	}, waitTimeout, 50*time.Millisecond, "the message does not name the Pod that uses the quota")
 	quota.Status.Hard = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("9")}
 	require.NoError(t, platform.Client.Status().Update(t.Context(), quota))
-	_, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+	_, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 	require.NoError(t, err)
-	holds(t, c, saved)
+	requireKeys(t, c, saved)
 }

@@ -1,5 +1,5 @@
-// Package faults holds what one tenant, or one careless edit, must not do to others or to the data. It drives the shipped binary from outside, so that an
-// earlier one can be tried, too: COZY_ETCD_CONTROLLER=path.
+// Package faults tests that one tenant or one careless edit cannot harm other tenants or the data. It drives the controller binary from
+// outside, so COZY_ETCD_CONTROLLER=path can select another version.
 package faults
 
 import (
@@ -28,21 +28,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-const patience = 4 * time.Minute
+const waitTimeout = 4 * time.Minute
 
 var (
 	platform *harness.Platform
-	store    *s3.Proxy // that everybody goes through to the bucket
+	store    *s3.Proxy // all S3 requests go through it
 )
 
 func TestMain(m *testing.M) {
-	// They wait for etcd, and for each other's turn, far more than they work.
+	// The tests spend most of their time waiting for etcd or for each other.
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
 	os.Exit(stage.Main(m, "faults", func(ctx context.Context, p *harness.Platform) (err error) {
 		platform = p
-		p.Operator.Faults.Update(misbehave)
+		p.Operator.Faults.Update(injectFaults)
 		if store, err = s3.StartProxy(p.S3.Endpoint); err != nil {
 			return err
 		}
@@ -50,11 +50,11 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// What the operator does not get on with, by namespace: tests run beside each other, and it has one plan for all.
+// Operator faults. They are set per namespace, because tests run in parallel and the operator has a single fault plan.
 const (
 	snapshots = "snapshots"
-	members   = "members"          // their etcd crashes at each start
-	restored  = "restored cluster" // its first member is given up at once, but where it starts from a safety copy
+	members   = "members"          // etcd crashes at every start
+	restored  = "restored cluster" // the first member fails immediately, unless it starts from a safety snapshot
 )
 
 var held sync.Map
@@ -72,12 +72,13 @@ func isHeld(what, namespace string) bool {
 	return is
 }
 
-func misbehave(p *etcdoperator.Plan) {
+func injectFaults(p *etcdoperator.Plan) {
 	p.HoldSnapshot = func(s *etcdv1alpha2.EtcdSnapshot) bool { return isHeld(snapshots, s.Namespace) }
 	p.HoldContainer = func(namespace, _, container string) bool { return container == "etcd" && isHeld(members, namespace) }
 	p.GiveUp = func(namespace, name string) bool {
 		cluster := &etcdv1alpha2.EtcdCluster{}
-		if !isHeld(restored, namespace) || platform.Client.Get(context.Background(), client.ObjectKey{Namespace: namespace, Name: name}, cluster) != nil {
+		if !isHeld(restored, namespace) ||
+			platform.Client.Get(context.Background(), client.ObjectKey{Namespace: namespace, Name: name}, cluster) != nil {
 			return false
 		}
 		b := cluster.Spec.Bootstrap
@@ -85,8 +86,8 @@ func misbehave(p *etcdoperator.Plan) {
 	}
 }
 
-// together runs tests beside each other, each with tenants of its own.
-func together(t *testing.T, tests map[string]func(*testing.T)) {
+// runParallel runs tests in parallel. Each must use its own tenants.
+func runParallel(t *testing.T, tests map[string]func(*testing.T)) {
 	t.Helper()
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -96,7 +97,7 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 	}
 }
 
-// backedUp is a tenant with one Backup, "b1", of the keys that it returns.
+// backedUp creates a tenant with one Backup, "b1", and returns the keys in it.
 func backedUp(t *testing.T, namespace string) (*harness.Tenant, *clientv3.Client, harness.Keys) {
 	t.Helper()
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
@@ -106,7 +107,7 @@ func backedUp(t *testing.T, namespace string) (*harness.Tenant, *clientv3.Client
 	return tenant, c, saved
 }
 
-// write returns all keys that are there then.
+// write writes some keys and returns the whole key space.
 func write(t *testing.T, c *clientv3.Client, round string) harness.Keys {
 	t.Helper()
 	require.NoError(t, harness.Write(t.Context(), c, "/registry", round, 20))
@@ -119,7 +120,7 @@ func backUp(t *testing.T, tenant *harness.Tenant, name string) {
 	t.Helper()
 	_, err := tenant.Backup(t.Context(), name)
 	require.NoError(t, err)
-	_, err = tenant.AwaitBackup(t.Context(), name, patience)
+	_, err = tenant.AwaitBackup(t.Context(), name, waitTimeout)
 	require.NoError(t, err)
 }
 
@@ -137,31 +138,31 @@ func reason(job *backupsv1alpha1.RestoreJob) string {
 	return ""
 }
 
-// await waits until the restore has come so far.
+// await waits until the restore's Ready condition has the given reason.
 func await(t *testing.T, job *backupsv1alpha1.RestoreJob, wanted string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job) == nil && reason(job) == wanted
-	}, patience, 50*time.Millisecond, "the restore does not come to %s", wanted)
+	}, waitTimeout, 50*time.Millisecond, "the restore did not reach %s", wanted)
 }
 
-// holds compares the etcd with what it should hold.
-func holds(t *testing.T, c *clientv3.Client, want harness.Keys) {
+// requireKeys checks that etcd has exactly the given keys.
+func requireKeys(t *testing.T, c *clientv3.Client, want harness.Keys) {
 	t.Helper()
 	got, err := harness.ReadKeys(t.Context(), c)
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
 }
 
-// age lets an object have been there for so long. The API server would give it another date, so this goes past it.
-func age(t *testing.T, o client.Object, kind schema.GroupVersionKind, resource string, by time.Duration) {
+// backdate makes an object older. The API server would reset the creation timestamp, so this writes directly to its storage.
+func backdate(t *testing.T, o client.Object, kind schema.GroupVersionKind, resource string, by time.Duration) {
 	t.Helper()
-	whole := &unstructured.Unstructured{}
-	whole.SetGroupVersionKind(kind)
-	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(o), whole))
-	whole.SetCreationTimestamp(metav1.NewTime(time.Now().Add(-by)))
-	whole.SetResourceVersion("")
-	raw, err := json.Marshal(whole)
+	object := &unstructured.Unstructured{}
+	object.SetGroupVersionKind(kind)
+	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(o), object))
+	object.SetCreationTimestamp(metav1.NewTime(time.Now().Add(-by)))
+	object.SetResourceVersion("")
+	raw, err := json.Marshal(object)
 	require.NoError(t, err)
 	key := strings.Join([]string{kind.Group, resource, o.GetNamespace(), o.GetName()}, "/")
 	require.NoError(t, platform.Kube.Plant(t.Context(), map[string]json.RawMessage{key: raw}))

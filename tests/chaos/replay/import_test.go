@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// An import that is killed at any write is ended by the next one.
+// If an import is killed at any write, the next one completes it.
 func TestImportKilledAtEachWrite(t *testing.T) {
 	ctx := t.Context()
 	journal.Arm(crash.Point{}, "", nil)
@@ -28,7 +28,7 @@ func TestImportKilledAtEachWrite(t *testing.T) {
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
 	_, err = tenant.AwaitWhole(ctx, 1, 2*time.Minute)
 	require.NoError(t, err)
-	s := &scenario{t: t, api: api, tenant: tenant, config: config}
+	s := &session{t: t, api: api, tenant: tenant, config: config}
 	s.start(ctx)
 	s.backUp(ctx)
 	_, err = tenant.Backup(ctx, "another")
@@ -36,23 +36,24 @@ func TestImportKilledAtEachWrite(t *testing.T) {
 	_, err = tenant.AwaitBackup(ctx, "another", time.Minute)
 	require.NoError(t, err)
 	require.NoError(t, tenant.AwaitProof(ctx, "another", backupsv1alpha1.ProofStored, time.Minute))
-	s.now.Kill() // it would prove what is imported
+	s.controller.Kill() // it would verify the imported Backups
 
-	want := s.bringBack(ctx, crash.Point{})
+	want := s.reimport(ctx, crash.Point{})
 	writes, nth := journal.Writes(), map[string]int{}
 	require.Greater(t, len(writes), 1)
 	for _, write := range writes {
 		nth[write]++
-		require.Empty(t, crash.Difference(want, s.bringBack(ctx, crash.Point{Write: write, Nth: nth[write]})), "killed after %s", write)
+		require.Empty(t, crash.Difference(want, s.reimport(ctx, crash.Point{Write: write, Nth: nth[write]})), "killed after %s", write)
 	}
 }
 
-// bringBack imports Backups that were deleted. Where that is killed at a write, it is done again.
-func (s *scenario) bringBack(ctx context.Context, killedAt crash.Point) []string {
+// reimport deletes the Backups and imports them. If the import is killed at a write, it is run again.
+func (s *session) reimport(ctx context.Context, killedAt crash.Point) []string {
 	s.t.Helper()
 	require.NoError(s.t, s.tenant.Client.DeleteAllOf(ctx, &backupsv1alpha1.Backup{}, client.InNamespace(s.tenant.Namespace)))
 	run := func(at crash.Point) (string, error) {
-		cmd := exec.CommandContext(ctx, platform.Binary, "import", "--class=etcd-s3", "--tenant="+s.tenant.Namespace, "--kubeconfig="+s.config)
+		cmd := exec.CommandContext(ctx, platform.Binary, "import", "--class=etcd-s3", "--tenant="+s.tenant.Namespace,
+			"--kubeconfig="+s.config)
 		cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + platform.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + platform.S3.SecretKey}
 		journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
 		out, err := cmd.CombinedOutput()

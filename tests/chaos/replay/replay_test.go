@@ -38,70 +38,69 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// A backup that is disturbed at any write ends like one that is not: one EtcdSnapshot, one Backup, one object.
+// A backup leaves exactly one EtcdSnapshot, one Backup and one object.
 func TestBackupDisturbedAtEachWrite(t *testing.T) { replay(t, backup, 2) }
 
-// So does one that has to mend the server certificate first.
-func TestMendingDisturbedAtEachWrite(t *testing.T) { replay(t, mended, 1) }
+// The backup has to repair the server certificate first.
+func TestCertificateRepairDisturbedAtEachWrite(t *testing.T) { replay(t, certificateRepair, 1) }
 
-// A restore that is disturbed at any write ends like one that is not.
 func TestRestoreDisturbedAtEachWrite(t *testing.T) { replay(t, restore, 4) }
 
-// So does one whose RestoreJob is deleted before the cluster is.
+// The RestoreJob is deleted before the cluster is.
 func TestAbortDisturbedAtEachWrite(t *testing.T) { replay(t, abort, 1) }
 
-// And one whose RestoreJob is deleted after the cluster is.
+// The RestoreJob is deleted after the cluster is.
 func TestDeletedRestoreDisturbedAtEachWrite(t *testing.T) { replay(t, deleted, 1) }
 
-// A restore that fails and goes back is disturbed at any write, and the state before comes back all the same.
+// A failed restore still rolls back to the previous state.
 func TestRollbackDisturbedAtEachWrite(t *testing.T) { replay(t, rollback, 1) }
 
-// Beside Cozystack's own driver, which is alive all the time, a job that is disturbed at any write ends like one that is not, and that driver has no hand in it.
+// Cozystack's built-in driver runs throughout and must not touch the job.
 func TestTakeoverDisturbedAtEachWrite(t *testing.T) {
 	rival, err := platform.StartRival(t.Context())
 	require.NoError(t, err)
 	defer rival.Stop()
-	for _, d := range []drama{backup, restore} {
-		d.rival = rival
+	for _, d := range []scenario{backup, restore} {
+		d.builtinDriver = rival
 		replay(t, d, 1)
 	}
 }
 
-// Caches that are behind change nothing, nor do conflicts at every other write of a status. CRASH_REPLAY has all dramas of a restore played that way.
+// Neither stale caches nor conflicts at every other status write change the result. CRASH_REPLAY adds the other restore scenarios.
 func TestRestoreWithStaleCachesAndConflicts(t *testing.T) {
-	dramas := []drama{restore}
+	scenarios := []scenario{restore}
 	if everyWrite() {
-		dramas = append(dramas, abort, deleted, rollback)
+		scenarios = append(scenarios, abort, deleted, rollback)
 	}
-	for _, d := range dramas {
+	for _, d := range scenarios {
 		want := undisturbed(t, d)
 		for _, how := range []disturbance{{lag: 1500 * time.Millisecond}, {conflicts: true}} {
-			t.Run(d.name+" "+how.name(), func(t *testing.T) { requireEqual(t, want, play(t, platform, d, how)) })
+			t.Run(d.name+" "+how.name(), func(t *testing.T) { requireEqual(t, want, runScenario(t, platform, d, how)) })
 		}
 	}
 }
 
 func everyWrite() bool { return os.Getenv("CRASH_REPLAY") != "" }
 
-var ends = map[string]outcome{}
+var outcomes = map[string]outcome{}
 
-// undisturbed is the end that all others must have, played once for all tests of a drama.
-func undisturbed(t *testing.T, d drama) outcome {
+// undisturbed returns the outcome that all disturbed runs must have. It runs each scenario only once.
+func undisturbed(t *testing.T, d scenario) outcome {
 	t.Helper()
-	if _, ok := ends[d.key()]; !ok {
-		ends[d.key()] = play(t, platform, d, disturbance{})
-		require.NotEmpty(t, ends[d.key()].writes)
+	if _, ok := outcomes[d.key()]; !ok {
+		outcomes[d.key()] = runScenario(t, platform, d, disturbance{})
+		require.NotEmpty(t, outcomes[d.key()].writes)
 	}
-	return ends[d.key()]
+	return outcomes[d.key()]
 }
 
-// replay compares disturbed runs with an undisturbed one. CRASH_REPLAY=all disturbs every write in every mode, CRASH_REPLAY=kill only kills after every
-// write; otherwise a sample is drawn with CRASH_SEED (default 1).
-func replay(t *testing.T, d drama, sample int) {
+// replay compares disturbed runs with an undisturbed one. CRASH_REPLAY=all disturbs every write in every mode, and CRASH_REPLAY=kill only
+// kills after every write. Otherwise a sample is drawn with CRASH_SEED (default 1).
+func replay(t *testing.T, d scenario, sample int) {
 	want := undisturbed(t, d)
-	gone, kills, runs := whileGone(want.writes), 0, 0
+	gone, kills, runs := whileDeleted(want.writes), 0, 0
 	all, last := disturbances(t, want.writes, sample), beforeCreations(want.writes)
-	plain := d.name == restore.name && d.rival == nil
+	plain := d.name == restore.name && d.builtinDriver == nil
 	if plain || everyWrite() {
 		all = append(all, last...)
 	}
@@ -109,7 +108,7 @@ func replay(t *testing.T, d drama, sample int) {
 		t.Run(fmt.Sprintf("%s %02d %s", how.mode, how.n, how.at.Write), func(t *testing.T) {
 			runs++
 			for attempt := range 3 {
-				got := play(t, platform, d, how)
+				got := runScenario(t, platform, d, how)
 				requireEqual(t, want, got)
 				if journal.Disturbed() {
 					if how.mode == crash.KillBefore || how.mode == crash.Kill && gone[how.n] {
@@ -119,21 +118,22 @@ func replay(t *testing.T, d drama, sample int) {
 				}
 				t.Logf("attempt %d had no such write: %v", attempt+1, got.writes)
 			}
-			// Two changes of a status become one write where they come close together, so a run may have fewer of these; every other write must come.
+			// Status changes in quick succession are merged, so a run may have fewer status writes. Every other write must occur.
 			if strings.HasSuffix(how.at.Write, "/status") {
-				t.Log("no run but the undisturbed one wrote this status that often: there is no such point")
+				t.Log("only the undisturbed run wrote this status that often")
 				return
 			}
-			t.Fatal("the write that is to be disturbed did not come")
+			t.Fatal("the write to disturb did not occur")
 		})
 	}
 	t.Log("\n" + table(d.name, want.writes))
 	if !plain {
 		return
 	}
-	require.GreaterOrEqual(t, len(gone)+len(last), 3, "kill points from the cluster's deletion to its creation, the deletion itself included")
-	if everyWrite() && runs == len(all) { // -run may choose one
-		require.GreaterOrEqual(t, kills, 3, "kills that did happen there")
+	require.GreaterOrEqual(t, len(gone)+len(last), 3,
+		"kill points from the cluster's deletion to its creation, the deletion itself included")
+	if everyWrite() && runs == len(all) { // -run may select a subset
+		require.GreaterOrEqual(t, kills, 3, "kills between deletion and creation")
 	}
 }
 
@@ -173,9 +173,9 @@ func disturbances(t *testing.T, writes []string, sample int) []disturbance {
 	return chosen
 }
 
-// whileGone are the numbers of the writes from a deletion of the cluster on, itself included, up to its creation: whoever is killed after one of these leaves
-// a tenant without an etcd.
-func whileGone(writes []string) map[int]bool {
+// whileDeleted returns the numbers of the writes from the cluster's deletion (inclusive) to its creation. A kill after one of these leaves
+// the tenant without etcd.
+func whileDeleted(writes []string) map[int]bool {
 	gone, between := map[int]bool{}, false
 	for i, w := range writes {
 		switch {
@@ -191,7 +191,7 @@ func whileGone(writes []string) map[int]bool {
 	return gone
 }
 
-// beforeCreations are kills right before the cluster is created again. Nothing is left of the former one then, and no write has said so.
+// beforeCreations returns kills just before the cluster is recreated. By then the previous one is gone, and no write has recorded that.
 func beforeCreations(writes []string) (kills []disturbance) {
 	for i, w := range writes {
 		if w == "POST etcdclusters" {
@@ -204,7 +204,7 @@ func beforeCreations(writes []string) (kills []disturbance) {
 // table lists the writes and marks those after which the cluster is deleted and not yet created again.
 func table(job string, writes []string) string {
 	var b strings.Builder
-	gone := whileGone(writes)
+	gone := whileDeleted(writes)
 	for i, w := range writes {
 		mark := ""
 		if gone[i+1] {

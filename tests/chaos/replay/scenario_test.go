@@ -23,14 +23,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// scenario is one tenant's life in its own namespace: filled, backed up, damaged, restored. The controller is disturbed during one of the two jobs.
-type scenario struct {
-	t      *testing.T
-	api    *crash.API
-	tenant *harness.Tenant
-	config string // kubeconfig through the proxy
-	now    *harness.Controller
-	word   string // that a request asks for before it deletes anything
+// session is one run of a scenario in its own namespace: etcd is filled, backed up and damaged, and the job under test is disturbed.
+type session struct {
+	t            *testing.T
+	api          *crash.API
+	tenant       *harness.Tenant
+	config       string // kubeconfig through the proxy
+	controller   *harness.Controller
+	confirmation string // spec.confirm of a request that deletes the cluster
 }
 
 // outcome is everything that must not depend on the disturbance.
@@ -46,7 +46,7 @@ type disturbance struct {
 	mode crash.Mode
 	at   crash.Point
 	n    int // of the write in the undisturbed run
-	// lag of the caches, and conflicts at every other write of a status, for the whole of the job.
+	// lag delays the caches, and conflicts rejects every other status write, for the whole job.
 	lag       time.Duration
 	conflicts bool
 }
@@ -61,37 +61,37 @@ func (d disturbance) name() string {
 	return fmt.Sprintf("%s-%d", d.mode, d.n)
 }
 
-// drama is a job under test: when it begins and how it ends.
-type drama struct {
+// scenario describes a job under test: how to start it and how to wait for its end.
+type scenario struct {
 	name string
-	// rival, where set, is Cozystack's own driver, which is alive all the time and must leave the jobs alone.
-	rival *harness.Rival
+	// builtinDriver, if set, is Cozystack's built-in driver, which runs throughout and must not touch the jobs.
+	builtinDriver *harness.Rival
 	// values of the tenant's release; nil means one member.
 	values map[string]any
-	// prepare comes before the job, if there is something to prepare.
-	prepare func(ctx context.Context, s *scenario)
-	create  func(ctx context.Context, s *scenario) error
-	await   func(ctx context.Context, s *scenario) error
+	// prepare, if set, runs before the job is created.
+	prepare func(ctx context.Context, s *session)
+	create  func(ctx context.Context, s *session) error
+	await   func(ctx context.Context, s *session) error
 }
 
-// key tells apart the ends of a drama with and without the other driver, which leaves its finalizers and credentials.
-func (d drama) key() string { return fmt.Sprint(d.name, d.rival != nil) }
+// key distinguishes the outcomes with and without the built-in driver, which leaves finalizers and credentials behind.
+func (d scenario) key() string { return fmt.Sprint(d.name, d.builtinDriver != nil) }
 
-func (s *scenario) start(ctx context.Context) {
+func (s *session) start(ctx context.Context) {
 	c, err := s.tenant.StartController(ctx, "--kubeconfig="+s.config)
 	require.NoError(s.t, err)
-	s.now = c
+	s.controller = c
 }
 
-// plays counts, so that each has a namespace of its own.
-var plays int
+// sessions counts the runs, to give each its own namespace.
+var sessions int
 
-// play runs a drama once.
-func play(t *testing.T, p *harness.Platform, d drama, how disturbance) outcome {
+// runScenario runs a scenario once.
+func runScenario(t *testing.T, p *harness.Platform, d scenario, how disturbance) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	plays++
+	sessions++
 	journal.Arm(crash.Point{}, "", nil)
 	api, err := crash.NewAPI(p.Config, p.Token, journal)
 	require.NoError(t, err)
@@ -101,16 +101,16 @@ func play(t *testing.T, p *harness.Platform, d drama, how disturbance) outcome {
 	if d.values == nil {
 		d.values = harness.Quick(1)
 	}
-	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%s-%03d", d.name, how.name(), plays), time.Hour, d.values)
+	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%s-%03d", d.name, how.name(), sessions), time.Hour, d.values)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
-	s := &scenario{t: t, api: api, tenant: tenant, config: config}
+	s := &session{t: t, api: api, tenant: tenant, config: config}
 	s.start(ctx)
-	defer func() { s.now.Kill() }()
+	defer func() { s.controller.Kill() }()
 	return s.run(ctx, d, how)
 }
 
-func (s *scenario) run(ctx context.Context, d drama, how disturbance) outcome {
+func (s *session) run(ctx context.Context, d scenario, how disturbance) outcome {
 	replicas, _ := d.values["replicas"].(int)
 	_, err := s.tenant.AwaitWhole(ctx, int32(replicas), 2*time.Minute)
 	require.NoError(s.t, err)
@@ -118,7 +118,7 @@ func (s *scenario) run(ctx context.Context, d drama, how disturbance) outcome {
 	require.NoError(s.t, err)
 	defer func() { _ = client.Close() }()
 	require.NoError(s.t, harness.Write(ctx, client, "/registry", "good", 10))
-	if d.name != backup.name && d.name != mended.name {
+	if d.name != backup.name && d.name != certificateRepair.name {
 		s.backUp(ctx)
 		require.NoError(s.t, harness.Write(ctx, client, "/registry", "bad", 5))
 		require.NoError(s.t, harness.Write(ctx, client, "/later", "bad", 5))
@@ -127,15 +127,16 @@ func (s *scenario) run(ctx context.Context, d drama, how disturbance) outcome {
 		d.prepare(ctx, s)
 	}
 	err = s.disturb(ctx, d, how)
-	require.NoError(s.t, err, "writes: %v\nthe controller's log ends with:\n%s", journal.Writes(), s.now.LogTail(8192))
+	require.NoError(s.t, err, "writes: %v\nthe controller's log ends with:\n%s", journal.Writes(), s.controller.LogTail(8192))
 	if how.conflicts {
 		require.Greater(s.t, s.api.Conflicts(), 3)
 	}
 	var o outcome
-	o.objects = s.settled(ctx, ends[d.key()].objects)
+	o.objects = s.settled(ctx, outcomes[d.key()].objects)
 	o.writes = journal.Writes()
-	if d.rival != nil {
-		require.Empty(s.t, d.rival.WorkedOn("BackupJob", s.tenant.Namespace, "b")+d.rival.WorkedOn("RestoreJob", s.tenant.Namespace, "r"), "the other driver")
+	if d.builtinDriver != nil {
+		require.Empty(s.t, d.builtinDriver.WorkedOn("BackupJob", s.tenant.Namespace, "b")+
+			d.builtinDriver.WorkedOn("RestoreJob", s.tenant.Namespace, "r"), "the built-in driver touched the job")
 	}
 	o.keys, err = harness.ReadKeys(ctx, client)
 	require.NoError(s.t, err)
@@ -147,30 +148,30 @@ func (s *scenario) run(ctx context.Context, d drama, how disturbance) outcome {
 	return o
 }
 
-func (s *scenario) backUp(ctx context.Context) {
+func (s *session) backUp(ctx context.Context) {
 	_, err := s.tenant.Backup(ctx, "b")
 	require.NoError(s.t, err)
 	require.NoError(s.t, awaitBackup(ctx, s))
 }
 
-// awaitBackup waits until the manifest of the Backup is written, too.
-func awaitBackup(ctx context.Context, s *scenario) error {
+// awaitBackup also waits until the Backup's manifest is written.
+func awaitBackup(ctx context.Context, s *session) error {
 	if _, err := s.tenant.AwaitBackup(ctx, "b", time.Minute); err != nil {
 		return err
 	}
 	return s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofStored, time.Minute)
 }
 
-// disturb creates the job under test and waits for its end. Where the controller dies, another one takes over.
-func (s *scenario) disturb(ctx context.Context, d drama, how disturbance) error {
-	victim := s.now
+// disturb creates the job under test and waits for its end. If the controller is killed, it starts another.
+func (s *session) disturb(ctx context.Context, d scenario, how disturbance) error {
+	victim := s.controller
 	killed, ended := make(chan struct{}), make(chan error, 1)
 	s.api.Lag(how.lag)
 	if how.conflicts {
 		s.api.Conflict()
 	}
-	if how.lag > 0 { // for watches that are opened from now on
-		s.now.Kill()
+	if how.lag > 0 { // the lag applies only to new watches
+		s.controller.Kill()
 		s.start(ctx)
 	}
 	journal.Arm(how.at, how.mode, func() { victim.Kill(); close(killed) })
@@ -188,9 +189,9 @@ func (s *scenario) disturb(ctx context.Context, d drama, how disturbance) error 
 	}
 }
 
-// replace starts another controller where one is killed after the job's end, while it cleans up.
-func (s *scenario) replace(ctx context.Context, killed <-chan struct{}) {
-	for !s.letGo(ctx) {
+// replace starts another controller if the current one is killed while it cleans up after the job.
+func (s *session) replace(ctx context.Context, killed <-chan struct{}) {
+	for !s.finalized(ctx) {
 		select {
 		case <-killed:
 			s.start(ctx)
@@ -202,8 +203,8 @@ func (s *scenario) replace(ctx context.Context, killed <-chan struct{}) {
 	}
 }
 
-// letGo tells that no controller has anything left to do for the restore or the change.
-func (s *scenario) letGo(ctx context.Context) bool {
+// finalized reports whether the controller has removed its finalizers from the RestoreJob and the requests.
+func (s *session) finalized(ctx context.Context) bool {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := s.tenant.Client.List(ctx, requests, client.InNamespace(s.tenant.Namespace)); err != nil {
 		return false
@@ -218,12 +219,13 @@ func (s *scenario) letGo(ctx context.Context) bool {
 	return client.IgnoreNotFound(err) == nil && !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
 }
 
-// settled waits until the controller lets the job go and nothing changes any more, and dumps it. On a busy machine what others still have to do may pause for
-// seconds, so the end that is expected is waited for longer; where it is not known yet, any end.
-func (s *scenario) settled(ctx context.Context, want []string) []string {
+// settled waits until the job is finalized and the objects stop changing, and returns their dump. On a busy machine other controllers may
+// pause for seconds, so it waits longer if the dump differs from want.
+func (s *session) settled(ctx context.Context, want []string) []string {
 	var now []string
-	steady := 0 // for so many looks, one a second
-	require.Eventually(s.t, func() bool { return s.letGo(ctx) }, time.Minute, 100*time.Millisecond, "the job is not let go")
+	steady := 0 // consecutive polls without a change, one per second
+	require.Eventually(s.t, func() bool { return s.finalized(ctx) }, time.Minute, 100*time.Millisecond,
+		"the job's finalizer was not removed")
 	require.Eventually(s.t, func() bool {
 		before := now
 		var err error
@@ -233,71 +235,73 @@ func (s *scenario) settled(ctx context.Context, want []string) []string {
 		}
 		steady++
 		return steady >= 10 || steady >= 3 && want == nil || want != nil && crash.Difference(want, now) == ""
-	}, 2*time.Minute, time.Second, "the objects do not settle")
+	}, 2*time.Minute, time.Second, "the objects did not settle")
 	return now
 }
 
-var backup = drama{
+var backup = scenario{
 	name:   "backup",
-	create: func(ctx context.Context, s *scenario) error { _, err := s.tenant.Backup(ctx, "b"); return err },
+	create: func(ctx context.Context, s *session) error { _, err := s.tenant.Backup(ctx, "b"); return err },
 	await:  awaitBackup,
 }
 
-// mended is a backup of a cluster whose server certificate lacks the name that the operator's Job dials.
-var mended = drama{
-	name: "mended", create: backup.create, await: backup.await,
-	prepare: func(ctx context.Context, s *scenario) { require.NoError(s.t, s.tenant.DropSnapshotHost(ctx)) },
+// certificateRepair is a backup of a cluster whose server certificate lacks the name that the operator's Job dials.
+var certificateRepair = scenario{
+	name: "repair", create: backup.create, await: backup.await,
+	prepare: func(ctx context.Context, s *session) { require.NoError(s.t, s.tenant.DropSnapshotHost(ctx)) },
 }
 
-func createRestore(ctx context.Context, s *scenario) error {
+func createRestore(ctx context.Context, s *session) error {
 	_, err := s.tenant.Restore(ctx, "r", "b", nil)
 	return err
 }
 
-var restore = drama{
+var restore = scenario{
 	name:   "restore",
 	create: createRestore,
-	await: func(ctx context.Context, s *scenario) error {
+	await: func(ctx context.Context, s *session) error {
 		_, err := s.tenant.AwaitRestore(ctx, "r", 2*time.Minute)
 		return err
 	},
 }
 
-// abort deletes the RestoreJob while nothing else is deleted yet: the restore stops and leaves the cluster as it was.
-var abort = drama{name: "abort", prepare: deleteAfter("PATCH helmreleases"), create: createRestore, await: awaitGone}
+// abort deletes the RestoreJob before anything else is deleted: the restore stops and leaves the cluster unchanged.
+var abort = scenario{name: "abort", prepare: deleteAfter("PATCH helmreleases"), create: createRestore, await: awaitGone}
 
-// deleted deletes the RestoreJob after the cluster's deletion: the restore runs to its end, and then lets the job go.
-var deleted = drama{name: "deleted", prepare: deleteAfter("DELETE etcdclusters"), create: createRestore, await: awaitGone}
+// deleted deletes the RestoreJob after the cluster's deletion: the restore completes and then removes its finalizer.
+var deleted = scenario{name: "deleted", prepare: deleteAfter("DELETE etcdclusters"), create: createRestore, await: awaitGone}
 
-// rollback is a restore whose cluster never comes up: the operator gives up on its seed, and the state before the restore comes back.
-var rollback = drama{
+// rollback is a restore whose cluster never starts: the operator gives up on its seed, and the previous state is restored.
+var rollback = scenario{
 	name: "rollback",
-	prepare: func(_ context.Context, s *scenario) {
+	prepare: func(_ context.Context, s *session) {
 		platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed, p.GiveUp = s.startsFromBackup, s.startsFromBackup })
 		s.t.Cleanup(platform.Operator.Faults.Clear)
 	},
 	create: createRestore,
-	await: func(ctx context.Context, s *scenario) error {
+	await: func(ctx context.Context, s *session) error {
 		job, err := s.tenant.AwaitRestore(ctx, "r", 3*time.Minute)
-		if c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); c == nil || c.Reason != backupsv1alpha1.ReasonRolledBack {
+		c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+		if c == nil || c.Reason != backupsv1alpha1.ReasonRolledBack {
 			return fmt.Errorf("not rolled back: %w", err)
 		}
 		return nil
 	},
 }
 
-// startsFromBackup tells that a cluster is made from what the job restores, and not from the safety copy, whose key begins with the job's name.
-func (s *scenario) startsFromBackup(namespace, name string) bool {
+// startsFromBackup reports whether a cluster starts from the Backup, not from the safety snapshot, whose key begins with the job's name.
+func (s *session) startsFromBackup(namespace, name string) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if s.tenant.Client.Get(context.Background(), client.ObjectKey{Namespace: namespace, Name: name}, cluster) != nil || namespace != s.tenant.Namespace {
+	if s.tenant.Client.Get(context.Background(), client.ObjectKey{Namespace: namespace, Name: name}, cluster) != nil ||
+		namespace != s.tenant.Namespace {
 		return false
 	}
 	b := cluster.Spec.Bootstrap
 	return b != nil && b.Restore != nil && !strings.Contains(b.Restore.Source.S3.Key, "/r-")
 }
 
-func deleteAfter(write string) func(context.Context, *scenario) {
-	return func(ctx context.Context, s *scenario) {
+func deleteAfter(write string) func(context.Context, *session) {
+	return func(ctx context.Context, s *session) {
 		journal.On(write, func() {
 			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "r"}}
 			if err := s.tenant.Client.Delete(ctx, job); err != nil {
@@ -307,7 +311,7 @@ func deleteAfter(write string) func(context.Context, *scenario) {
 	}
 }
 
-func awaitGone(ctx context.Context, s *scenario) error {
+func awaitGone(ctx context.Context, s *session) error {
 	job := &backupsv1alpha1.RestoreJob{}
 	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "r"}, job)

@@ -15,21 +15,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// ControlPlane makes one that has its keys below /schema/ in the tenant's etcd, until the test ends. No API server runs in its one Pod.
+// ControlPlane creates a control plane with the prefix /schema/ in the tenant's etcd, and deletes it when the test ends. Its one Pod runs
+// no API server.
 func ControlPlane(t testing.TB, tenant *harness.Tenant, name, schema string) *kamajiv1alpha1.TenantControlPlane {
 	t.Helper()
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: name}}
-	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema, tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = tenant.Namespace, schema, "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = tenant.Namespace, schema
+	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
 	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
 	require.NoError(t, tenant.Client.Create(t.Context(), tcp))
 	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), tcp)) })
 	require.Eventually(t, func() bool {
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp) == nil && tcp.Status.Storage.Setup.Schema != ""
-	}, time.Minute, 100*time.Millisecond, "the control plane has its place in etcd")
+	}, time.Minute, 100*time.Millisecond, "the control plane's storage was not set up")
 	return tcp
 }
 
-// Certificate has another authority sign a certificate that is otherwise like one of the chart's.
+// Certificate creates a copy of one of the chart's certificates, signed by another CA.
 func Certificate(t *testing.T, tenant *harness.Tenant, name, like, issuer string) {
 	t.Helper()
 	certificate := &unstructured.Unstructured{}

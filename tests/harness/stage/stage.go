@@ -1,4 +1,4 @@
-// Package stage has what tests of the shipped controller share: one platform for all tests of a package, and on it a controller and tenants for each of them.
+// Package stage has shared setup for tests of the controller binary: one platform per package, and a controller and tenants per test.
 package stage
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// Main runs the tests of a package on a platform of that name, once ready has made of it what they need. Its result is for os.Exit.
+// Main starts a platform, calls ready to set it up, and runs the package's tests. It returns the exit code.
 func Main(m *testing.M, name string, ready func(context.Context, *harness.Platform) error) int {
 	Silence()
 	ctx := context.Background()
@@ -39,20 +39,20 @@ func Main(m *testing.M, name string, ready func(context.Context, *harness.Platfo
 	return m.Run()
 }
 
-// Silence drops what the libraries log: a test that fails says itself why.
+// Silence discards library logs.
 func Silence() {
 	ctrl.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
 }
 
-// Controller runs the shipped binary for one test; what it logged is shown if the test fails.
+// Controller runs the controller binary for one test, and prints its log if the test fails.
 func Controller(t *testing.T, p *harness.Platform, extra ...string) *harness.Controller {
 	t.Helper()
 	c, err := p.StartController(t.Context(), extra...)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Stop(10 * time.Second)
-		assert.NotContains(t, c.LogTail(1<<20), "is forbidden: User", "the chart's rights must do")
+		assert.NotContains(t, c.LogTail(1<<20), "is forbidden: User", "the chart's RBAC permissions are insufficient")
 		if t.Failed() {
 			t.Logf("the controller's log ends with:\n%s", c.LogTail(16384))
 		}
@@ -60,7 +60,7 @@ func Controller(t *testing.T, p *harness.Platform, extra ...string) *harness.Con
 	return c
 }
 
-// Tenant brings up an etcd of as many members as its values say, which goes when the test ends.
+// Tenant installs an etcd, waits for its members, and uninstalls it when the test ends.
 func Tenant(t *testing.T, p *harness.Platform, namespace string, interval time.Duration, values map[string]any) *harness.Tenant {
 	t.Helper()
 	tenant, err := p.InstallTenant(t.Context(), namespace, interval, values)
@@ -72,7 +72,7 @@ func Tenant(t *testing.T, p *harness.Platform, namespace string, interval time.D
 	return tenant
 }
 
-// Login is a client with nothing but the tenant's DataStore, until the test ends.
+// Login returns a client built only from the tenant's DataStore. It is closed when the test ends.
 func Login(t testing.TB, tenant *harness.Tenant) *clientv3.Client {
 	t.Helper()
 	c, err := tenant.DataStoreClient(t.Context())
@@ -81,13 +81,14 @@ func Login(t testing.TB, tenant *harness.Tenant) *clientv3.Client {
 	return c
 }
 
-// Backup runs a BackupJob to its end.
+// Backup runs a BackupJob to completion.
 func Backup(t testing.TB, tenant *harness.Tenant, name string) *backupsv1alpha1.BackupJob {
 	t.Helper()
 	_, err := tenant.Backup(t.Context(), name)
 	require.NoError(t, err)
 	job, err := tenant.AwaitBackup(t.Context(), name, 2*time.Minute)
 	require.NoError(t, err)
-	require.NoError(t, tenant.AwaitProof(t.Context(), name, backupsv1alpha1.ProofStored, 2*time.Minute), "nothing is written beside the object any more")
+	require.NoError(t, tenant.AwaitProof(t.Context(), name, backupsv1alpha1.ProofStored, 2*time.Minute),
+		"the Backup's manifest was not written")
 	return job
 }

@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// installRights applies what charts/etcd-controller renders, but for the Deployment, which needs a node, and the CRDs, which the environment has.
-func (p *Platform) installRights(ctx context.Context) error {
+// installRBAC applies charts/etcd-controller, except for the Deployment, which needs a node, and the CRDs, which the environment has.
+func (p *Platform) installRBAC(ctx context.Context) error {
 	objects, err := p.chart()
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (p *Platform) chart() ([]*unstructured.Unstructured, error) {
 
 var withoutCRDs = map[string]any{"crds": map[string]any{"install": false, "ops": false}}
 
-// Apply makes an object as given, server-side, as kubectl apply would.
+// Apply applies an object server-side.
 func (p *Platform) Apply(ctx context.Context, o *unstructured.Unstructured) error {
 	err := p.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o.DeepCopy()), client.FieldOwner("harness"), client.ForceOwnership)
 	if err != nil {

@@ -27,46 +27,46 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// What one tenant makes, or has under way, is there when the controller starts, and keeps nobody else's backups.
-func TestNeighbours(t *testing.T) {
-	const most = 20.0 * 1024 * 1024
-	platform.Variables = []string{"GOGC=10"} // what is not needed does not stay for long
+// One tenant's objects, present when the controller starts, must not block the backups of other tenants.
+func TestTenantIsolation(t *testing.T) {
+	const maxHeap = 20.0 * 1024 * 1024
+	platform.Variables = []string{"GOGC=10"} // free garbage quickly
 	defer func() { platform.Variables = nil }()
 	tenant := stage.Tenant(t, platform, "beside", time.Hour, harness.Quick(1))
 	for i, c := range []struct {
 		name  string
-		make  func(*testing.T, string)
+		setup func(*testing.T, string)
 		flags []string
 	}{
-		{"a Backup that Go cannot read", makeOddBackup, nil},
-		{"a Lease called like that of Cozystack's driver", makeLease, nil},
-		{"as many slow snapshots as may run", makeSlowSnapshots, []string{"--max-running-snapshots=2"}},
-		{"the jobs of years", makeJobsOfYears, nil},
+		{"a Backup that Go cannot read", createUnreadableBackup, nil},
+		{"a Lease named like that of the built-in driver", createLease, nil},
+		{"slow snapshots in all slots", createSlowSnapshots, []string{"--max-running-snapshots=2"}},
+		{"years of finished jobs", createOldJobs, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			namespace := fmt.Sprint("neighbour-", i)
 			require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
-			c.make(t, namespace)
+			c.setup(t, namespace)
 			controller := stage.Controller(t, platform, c.flags...)
 			backUp(t, tenant, fmt.Sprint("beside-", i))
 			heap := func() float64 { return metric(t, controller, "go_memstats_heap_alloc_bytes") }
-			for end := time.Now().Add(patience); heap() > most && time.Now().Before(end); {
+			for end := time.Now().Add(waitTimeout); heap() > maxHeap && time.Now().Before(end); {
 				time.Sleep(100 * time.Millisecond)
 			}
-			require.Less(t, heap(), most, "what is over stays in memory")
+			require.Less(t, heap(), maxHeap, "finished jobs stay in memory")
 		})
 	}
 }
 
-// put makes an object until the test ends.
-func put(t *testing.T, o client.Object) {
+// create creates an object and deletes it when the test ends.
+func create(t *testing.T, o client.Object) {
 	t.Helper()
 	require.NoError(t, platform.Client.Create(t.Context(), o))
 	t.Cleanup(func() { _ = platform.Client.Delete(context.Background(), o) })
 }
 
-// The API server accepts a time with a small t, and Go does not.
-func makeOddBackup(t *testing.T, namespace string) {
+// The API server accepts a timestamp with a lowercase t, but Go does not.
+func createUnreadableBackup(t *testing.T, namespace string) {
 	t.Helper()
 	odd := &unstructured.Unstructured{Object: map[string]any{
 		"metadata": map[string]any{"namespace": namespace, "name": "odd"},
@@ -76,19 +76,19 @@ func makeOddBackup(t *testing.T, namespace string) {
 		},
 	}}
 	odd.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	put(t, odd)
+	create(t, odd)
 }
 
-func makeLease(t *testing.T, namespace string) {
+func createLease(t *testing.T, namespace string) {
 	t.Helper()
 	holder, seconds, now := "me", int32(3600), metav1.NowMicro()
-	put(t, &coordinationv1.Lease{
+	create(t, &coordinationv1.Lease{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "strategy.backups.cozystack.io"},
 		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
 	})
 }
 
-func makeSlowSnapshots(t *testing.T, namespace string) {
+func createSlowSnapshots(t *testing.T, namespace string) {
 	t.Helper()
 	hold(t, snapshots, namespace)
 	for _, name := range []string{"slow-1", "slow-2"} {
@@ -96,13 +96,15 @@ func makeSlowSnapshots(t *testing.T, namespace string) {
 			Namespace: namespace, Name: name, Labels: map[string]string{backupsv1alpha1.LabelBackupJobNamespace: namespace},
 		}}
 		s.Spec.ClusterRef.Name = harness.ReleaseName
-		s.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: store.Endpoint, Bucket: platform.S3.Bucket, CredentialsSecretRef: corev1.LocalObjectReference{Name: "creds"}}
-		put(t, s)
-		age(t, s, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"), "etcdsnapshots", 2*time.Minute)
+		s.Spec.Destination.S3 = &etcdv1alpha2.S3Location{
+			Endpoint: store.Endpoint, Bucket: platform.S3.Bucket, CredentialsSecretRef: corev1.LocalObjectReference{Name: "creds"},
+		}
+		create(t, s)
+		backdate(t, s, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"), "etcdsnapshots", 2*time.Minute)
 	}
 }
 
-// metric reads one number of the controller.
+// metric returns the value of one controller metric, or 0 if it is missing.
 func metric(t *testing.T, c *harness.Controller, name string) float64 {
 	t.Helper()
 	answer, err := http.Get(c.Metrics + "/metrics")
@@ -119,19 +121,23 @@ func metric(t *testing.T, c *harness.Controller, name string) float64 {
 	return n
 }
 
-// Nobody deletes BackupJobs. These few take as much room as those of some years.
-func makeJobsOfYears(t *testing.T, namespace string) {
+// BackupJobs are not deleted by default. These few use as much memory as several years of them.
+func createOldJobs(t *testing.T, namespace string) {
 	t.Helper()
 	job := &backupsv1alpha1.BackupJob{TypeMeta: metav1.TypeMeta{APIVersion: backupsv1alpha1.GroupVersion.String(), Kind: "BackupJob"}}
 	job.Namespace, job.Annotations = namespace, map[string]string{"example.com/notes": strings.Repeat("x", 1_200_000)}
 	job.Spec = backupsv1alpha1.BackupJobSpec{ApplicationRef: application(), BackupClassName: "etcd-s3"}
 	ended := metav1.NewTime(time.Now().Add(-24 * time.Hour))
-	job.CreationTimestamp, job.Status = ended, backupsv1alpha1.BackupJobStatus{Phase: backupsv1alpha1.BackupJobSucceeded, StartedAt: &ended, CompletedAt: &ended}
+	job.CreationTimestamp, job.Status = ended, backupsv1alpha1.BackupJobStatus{
+		Phase: backupsv1alpha1.BackupJobSucceeded, StartedAt: &ended, CompletedAt: &ended,
+	}
 	for i := range 15 {
 		job.Name, job.UID = fmt.Sprint("night-", i), uuid.NewUUID()
 		raw, err := json.Marshal(job)
 		require.NoError(t, err)
-		require.NoError(t, platform.Kube.Plant(t.Context(), map[string]json.RawMessage{backupsv1alpha1.GroupVersion.Group + "/backupjobs/" + namespace + "/" + job.Name: raw}))
+		require.NoError(t, platform.Kube.Plant(t.Context(), map[string]json.RawMessage{
+			backupsv1alpha1.GroupVersion.Group + "/backupjobs/" + namespace + "/" + job.Name: raw,
+		}))
 	}
 	t.Cleanup(func() {
 		_ = platform.Client.DeleteAllOf(context.Background(), &backupsv1alpha1.BackupJob{}, client.InNamespace(namespace))

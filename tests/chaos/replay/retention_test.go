@@ -24,21 +24,25 @@ import (
 
 // Retention counts only BackupJobs that are named like scheduled runs: after the Plan and a recent minute.
 var (
-	oldRun   = fmt.Sprint("nightly-", time.Now().Unix()/60-2)
-	youngRun = fmt.Sprint("nightly-", time.Now().Unix()/60-1)
+	oldRun = fmt.Sprint("nightly-", time.Now().Unix()/60-2)
+	newRun = fmt.Sprint("nightly-", time.Now().Unix()/60-1)
 )
 
-// upkeep has one Backup verified, while another goes by the rules of a Plan: marked, then removed with its object and its job.
-var upkeep = drama{
-	name: "upkeep",
-	prepare: func(ctx context.Context, s *scenario) {
-		plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "nightly", Annotations: map[string]string{"cozy-etcd.io/retention.maxCount": "1"}}}
+// retention verifies one Backup, while a Plan's policy marks another for deletion and then deletes it with its object and its job.
+var retention = scenario{
+	name: "retention",
+	prepare: func(ctx context.Context, s *session) {
+		plan := &backupsv1alpha1.Plan{
+			ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "nightly",
+				Annotations: map[string]string{"cozy-etcd.io/retention.maxCount": "1"}},
+		}
 		plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: harness.ReleaseName}
-		plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "etcd-s3", "0 0 29 2 *" // no run comes in between
+		plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "etcd-s3", "0 0 29 2 *" // no run is due during the test
 		require.NoError(s.t, s.tenant.Client.Create(ctx, plan))
-		for _, name := range []string{oldRun, youngRun} {
+		for _, name := range []string{oldRun, newRun} {
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
-			job.Spec.ApplicationRef, job.Spec.BackupClassName, job.Spec.PlanRef = plan.Spec.ApplicationRef, plan.Spec.BackupClassName, &corev1.LocalObjectReference{Name: plan.Name}
+			job.Spec.ApplicationRef, job.Spec.BackupClassName, job.Spec.PlanRef = plan.Spec.ApplicationRef, plan.Spec.BackupClassName,
+				&corev1.LocalObjectReference{Name: plan.Name}
 			require.NoError(s.t, s.tenant.Client.Create(ctx, job))
 			_, err := s.tenant.AwaitBackup(ctx, name, time.Minute)
 			require.NoError(s.t, err)
@@ -46,10 +50,11 @@ var upkeep = drama{
 		}
 		require.NoError(s.t, s.awaitRetention(ctx, "1 go: "+oldRun))
 	},
-	create: func(ctx context.Context, s *scenario) error {
-		return errors.Join(s.beginRetention(ctx), s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextProof, "now"))
+	create: func(ctx context.Context, s *session) error {
+		return errors.Join(s.beginRetention(ctx),
+			s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextProof, "now"))
 	},
-	await: func(ctx context.Context, s *scenario) error {
+	await: func(ctx context.Context, s *session) error {
 		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: oldRun}
 		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
 			wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -58,21 +63,21 @@ var upkeep = drama{
 	},
 }
 
-func (s *scenario) plan(ctx context.Context) (*backupsv1alpha1.Plan, *metav1.Condition, error) {
+func (s *session) plan(ctx context.Context) (*backupsv1alpha1.Plan, *metav1.Condition, error) {
 	plan := &backupsv1alpha1.Plan{}
 	err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "nightly"}, plan)
 	return plan, meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention), err
 }
 
-func (s *scenario) awaitRetention(ctx context.Context, says string) error {
+func (s *session) awaitRetention(ctx context.Context, suffix string) error {
 	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		_, c, err := s.plan(ctx)
-		return c != nil && strings.HasSuffix(c.Message, says), err
+		return c != nil && strings.HasSuffix(c.Message, suffix), err
 	})
 }
 
-// beginRetention spares the hour for which new rules are only shown: the condition is the controller's memory of when that began.
-func (s *scenario) beginRetention(ctx context.Context) error {
+// beginRetention skips the hour during which a new policy is only announced. The controller stores the end of that hour in the condition.
+func (s *session) beginRetention(ctx context.Context) error {
 	plan, c, err := s.plan(ctx)
 	if err != nil {
 		return err
@@ -85,14 +90,15 @@ func (s *scenario) beginRetention(ctx context.Context) error {
 	return s.annotate(ctx, plan, plan.Name, "example.org/look", "again")
 }
 
-func (s *scenario) annotate(ctx context.Context, o client.Object, name, key, value string) error {
+func (s *session) annotate(ctx context.Context, o client.Object, name, key, value string) error {
 	o.SetNamespace(s.tenant.Namespace)
 	o.SetName(name)
-	return s.tenant.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)))
+	return s.tenant.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType,
+		fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)))
 }
 
-// Proof, retention and removal that are disturbed at any write end like those that are not: one Backup is gone with all that belongs to it, and no other.
-func TestUpkeepDisturbedAtEachWrite(t *testing.T) {
-	replay(t, upkeep, 1)
-	require.Contains(t, ends[upkeep.key()].writes, "DELETE s3 object")
+// Verification, retention and deletion remove exactly one Backup, with everything that belongs to it.
+func TestRetentionDisturbedAtEachWrite(t *testing.T) {
+	replay(t, retention, 1)
+	require.Contains(t, outcomes[retention.key()].writes, "DELETE s3 object")
 }

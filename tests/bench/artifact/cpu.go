@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// processor is the time that this process and the children that have ended have used.
-func processor() time.Duration {
+// cpuTime returns the CPU time of this process and its terminated children.
+func cpuTime() time.Duration {
 	var total int64
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var u syscall.Rusage

@@ -19,33 +19,34 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// BenchmarkRoll restarts three real members by an EtcdOpsRequest, and measures the time beyond their own restarts, and the controller's API calls.
-func BenchmarkRoll(b *testing.B) {
+// BenchmarkRollingRestart restarts three real members with an EtcdOpsRequest. It measures the time added to the members' own restarts, and
+// the controller's API calls.
+func BenchmarkRollingRestart(b *testing.B) {
 	const members = 3
 	platform := start(b).Platform
 	t, err := platform.InstallTenant(b.Context(), "roll", time.Hour, harness.Quick(members))
 	require.NoError(b, err)
 	_, err = t.AwaitWhole(b.Context(), members, 5*time.Minute)
 	require.NoError(b, err)
-	rolls := number(b, "BENCH_ROLLS", 5)
-	var beyond, whole []time.Duration
+	rolls := envInt(b, "BENCH_ROLLS", 5)
+	var overheads, totals []time.Duration
 	_, offset, err := readCalls(t.AuditLog, 0)
 	require.NoError(b, err)
 	for range rolls {
-		away := watchRestarts(b, t)
+		stopWatch := watchRestarts(b, t)
 		began := time.Now()
 		awaitRoll(b, t)
 		took := time.Since(began)
-		count, own := away()
+		count, own := stopWatch()
 		require.Equal(b, members, count)
-		whole, beyond = append(whole, took), append(beyond, (took-own)/members)
+		totals, overheads = append(totals, took), append(overheads, (took-own)/members)
 	}
 	during, _, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
-	slices.Sort(beyond)
-	b.Logf("beyond the members' own restarts, for each member: %v", beyond)
-	b.ReportMetric(median(whole).Seconds(), "roll-s")
-	report(b, median(beyond).Seconds(), "beyond-s/member", "at most 1")
+	slices.Sort(overheads)
+	b.Logf("overhead per member, excluding its own restart: %v", overheads)
+	b.ReportMetric(median(totals).Seconds(), "roll-s")
+	report(b, median(overheads).Seconds(), "overhead-s/member", "at most 1")
 	report(b, float64(during.total())/float64(rolls), "calls/roll", "none")
 	b.Logf("%d rolls, calls: %s", rolls, during)
 }
@@ -63,8 +64,8 @@ func awaitRoll(b *testing.B, t *harness.Tenant) {
 	require.Equal(b, opsv1alpha1.Successful, r.Status.Phase, "%+v", r.Status)
 }
 
-// watchRestarts sees members go and come back. What it returns ends the watch, and tells how many did, and for how long they were away together: from the end of a Pod until the
-// operator calls the member ready again.
+// watchRestarts watches members restart. The returned function stops the watch and returns the number of restarts and their total downtime,
+// each from the Pod's deletion until the operator reports the member ready.
 func watchRestarts(b *testing.B, t *harness.Tenant) func() (int, time.Duration) {
 	b.Helper()
 	type leave struct {
@@ -88,9 +89,10 @@ func watchRestarts(b *testing.B, t *harness.Tenant) func() (int, time.Duration) 
 					}
 				case *etcdv1alpha2.EtcdMember:
 					l, known := left[o.Name]
-					if known && !l.at.IsZero() && o.Status.PodUID != string(l.pod) && meta.IsStatusConditionTrue(o.Status.Conditions, etcdv1alpha2.ConditionReady) {
+					if known && !l.at.IsZero() && o.Status.PodUID != string(l.pod) &&
+						meta.IsStatusConditionTrue(o.Status.Conditions, etcdv1alpha2.ConditionReady) {
 						count, own = count+1, own+time.Since(l.at)
-						left[o.Name] = leave{} // once is all that it restarts
+						left[o.Name] = leave{} // each member restarts only once
 					}
 				}
 				mu.Unlock()

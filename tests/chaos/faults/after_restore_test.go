@@ -17,19 +17,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// backUpAndRestore does both, to the end, and returns what the restore says then.
+// backUpAndRestore runs a backup and a restore, and returns the restore's final message.
 func backUpAndRestore(t *testing.T, tenant *harness.Tenant) string {
 	t.Helper()
 	backUp(t, tenant, "b1")
 	restore(t, tenant, "r1", nil)
-	job, err := tenant.AwaitRestore(t.Context(), "r1", patience)
+	job, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 	require.NoError(t, err)
 	return job.Status.Message
 }
 
-// What was overwritten before the backup is deleted after the restore, which lets the database file outgrow a quota that the data fit. The tenant's next write
-// must not be the one to find out.
-func theFirstWritesAfterARestore(t *testing.T) {
+// Old revisions in the backup are compacted after the restore, which can grow the database file beyond a quota that the data fits in. The
+// tenant's next writes must still succeed.
+func writesSucceedAfterRestore(t *testing.T) {
 	ctx := t.Context()
 	const quota = 8 << 20
 	values := harness.Quick(1)
@@ -48,7 +48,7 @@ func theFirstWritesAfterARestore(t *testing.T) {
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	backUpAndRestore(t, tenant)
-	holds(t, c, want)
+	requireKeys(t, c, want)
 	for i := range 20 {
 		_, err := c.Put(ctx, fmt.Sprintf("/registry/new-%02d", i), large)
 		require.NoError(t, err, "write %d", i)
@@ -59,24 +59,28 @@ func theFirstWritesAfterARestore(t *testing.T) {
 	require.Empty(t, s.Errors)
 }
 
-// The first member came out of a snapshot. Its next Pod needs neither that nor the Secret that opens it, and the Secret cannot go before.
-func aRestoredMemberStartsWithoutItsSnapshot(t *testing.T) {
+// The first member started from a snapshot. Its next Pod needs neither the snapshot nor the S3 credentials, and the Secret cannot be
+// deleted until then.
+func restoredMemberStartsWithoutSnapshot(t *testing.T) {
 	ctx := t.Context()
 	tenant := stage.Tenant(t, platform, "drained", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	want := write(t, c, "good")
-	said := backUpAndRestore(t, tenant)
+	message := backUpAndRestore(t, tenant)
 
 	inTenant := client.InNamespace(tenant.Namespace)
 	members := &etcdv1alpha2.EtcdMemberList{}
 	require.Eventually(t, func() bool {
 		return platform.Client.List(ctx, members, inTenant) == nil && len(members.Items) == 1 && members.Items[0].Spec.Restore == nil
-	}, time.Minute, 100*time.Millisecond, "the member does not let go of its snapshot")
-	require.Contains(t, said, `Keep Secret "etcd-backup-credentials" until the Pod of member`)
+	}, time.Minute, 100*time.Millisecond, "spec.restore was not removed from the member")
+	require.Contains(t, message, `Keep Secret "etcd-backup-credentials" until the Pod of member`)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}}
 	var err error
-	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, secret, client.DryRunAll); return err != nil }, time.Minute, 100*time.Millisecond,
-		"the API server learns of a Pod a moment after it is made")
+	require.Eventually(t, func() bool {
+		err = platform.Client.Delete(ctx, secret, client.DryRunAll)
+		return err != nil
+	}, time.Minute, 100*time.Millisecond,
+		"the admission policy did not start to protect the Secret")
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, "Delete that Pod first")
 
@@ -85,15 +89,17 @@ func aRestoredMemberStartsWithoutItsSnapshot(t *testing.T) {
 		pod := &corev1.Pod{}
 		key := client.ObjectKey{Namespace: tenant.Namespace, Name: members.Items[0].Name}
 		require.NoError(t, platform.Client.Get(ctx, key, pod))
-		former := pod.UID
+		previous := pod.UID
 		require.NoError(t, platform.Client.Delete(ctx, pod))
 		require.Eventually(t, func() bool {
-			return platform.Client.Get(ctx, key, pod) == nil && pod.UID != former && len(pod.Status.ContainerStatuses) > 0 && pod.Status.ContainerStatuses[0].Ready
-		}, patience, 100*time.Millisecond, "the member does not come back")
+			return platform.Client.Get(ctx, key, pod) == nil && pod.UID != previous && len(pod.Status.ContainerStatuses) > 0 &&
+				pod.Status.ContainerStatuses[0].Ready
+		}, waitTimeout, 100*time.Millisecond, "the member did not come back")
 		require.Empty(t, pod.Spec.InitContainers)
-		holds(t, c, want)
+		requireKeys(t, c, want)
 	}
 	replaced()
-	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, secret); return err == nil }, time.Minute, 100*time.Millisecond, "nobody needs the Secret any more")
+	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, secret); return err == nil }, time.Minute, 100*time.Millisecond,
+		"the unused Secret could not be deleted")
 	replaced()
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
 )
 
-// Rival is the double of Cozystack's own driver, alive beside the controller, and a note of what it has written.
+// Rival is a fake of Cozystack's built-in driver that runs beside the controller and records its writes.
 type Rival struct {
 	*stockdriver.Driver
 	admin  client.Client
@@ -29,13 +29,15 @@ type Rival struct {
 	worked map[string]string // the first write of a job, by "KIND NAMESPACE/NAME"
 }
 
-var rivalsWrite = regexp.MustCompile(`^\*v1alpha1\.(\w+) (\S+): (\w+): <nil>$`)
+var driverWrite = regexp.MustCompile(`^\*v1alpha1\.(\w+) (\S+): (\w+): <nil>$`)
 
-// StartRival starts that driver with the Lease that it holds on a platform.
+// StartRival starts the fake driver, with the Lease that the real one holds.
 func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	source := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
-		StringData: map[string]string{"accessKey": p.S3.AccessKey, "secretKey": p.S3.SecretKey, "endpoint": p.S3.Endpoint, "bucketName": p.S3.Bucket},
+		StringData: map[string]string{
+			"accessKey": p.S3.AccessKey, "secretKey": p.S3.SecretKey, "endpoint": p.S3.Endpoint, "bucketName": p.S3.Bucket,
+		},
 	}
 	for _, o := range []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: source.Namespace}}, source} {
 		if err := p.Client.Create(ctx, o); err != nil && !apierrors.IsAlreadyExists(err) {
@@ -44,19 +46,21 @@ func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	}
 	r := &Rival{admin: p.Client, worked: map[string]string{}}
 	var err error
-	r.Driver, err = stockdriver.Start(ctx, stockdriver.Options{Config: p.Config, Log: r.note})
+	r.Driver, err = stockdriver.Start(ctx, stockdriver.Options{Config: p.Config, Log: r.record})
 	return r, err
 }
 
-// Stop ends the driver for good: the Lease that one leaves behind counts for ten minutes.
+// Stop stops the driver and deletes its Lease, which would otherwise count for ten more minutes.
 func (r *Rival) Stop() {
 	r.Driver.Stop()
-	_ = r.admin.Delete(context.Background(), &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.Namespace, Name: backupsv1alpha1.CozystackStrategyLease}})
+	_ = r.admin.Delete(context.Background(), &coordinationv1.Lease{
+		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.Namespace, Name: backupsv1alpha1.CozystackStrategyLease},
+	})
 }
 
-// note keeps what went through. Finalizers and copied credentials are on all jobs, whoever has them.
-func (r *Rival) note(format string, args ...any) {
-	m := rivalsWrite.FindStringSubmatch(fmt.Sprintf(format, args...))
+// record keeps the first successful write per job. It ignores finalizers and copied credentials, which the driver adds for all jobs.
+func (r *Rival) record(format string, args ...any) {
+	m := driverWrite.FindStringSubmatch(fmt.Sprintf(format, args...))
 	if m == nil || m[3] == string(stockdriver.Finalizer) || m[3] == string(stockdriver.Credentials) {
 		return
 	}
@@ -67,14 +71,14 @@ func (r *Rival) note(format string, args ...any) {
 	}
 }
 
-// WorkedOn is the first write of the driver for a job; empty where it has left that alone.
+// WorkedOn returns the driver's first write for a job, or "" if it has not touched the job.
 func (r *Rival) WorkedOn(kind, namespace, name string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.worked[kind+" "+namespace+"/"+name]
 }
 
-// HandBack does what `helm uninstall` does first: it makes the chart's hook, and runs it to its end. The Job stays.
+// HandBack runs the chart's pre-delete hook to completion, as `helm uninstall` does first. The Job is not deleted.
 func (p *Platform) HandBack(ctx context.Context, out io.Writer) error {
 	rel, err := render(filepath.Join(p.Root, "charts", "etcd-controller"), "etcd-controller", SystemNamespace, withoutCRDs)
 	if err != nil {
@@ -102,7 +106,7 @@ func (p *Platform) HandBack(ctx context.Context, out io.Writer) error {
 	return cmd.Run()
 }
 
-// Fence is what the chart puts between the two drivers, in the order in which Helm makes it.
+// Fence returns the chart's objects that keep the two drivers apart, in Helm's install order.
 func (p *Platform) Fence() ([]*unstructured.Unstructured, error) {
 	objects, err := p.chart()
 	var fence []*unstructured.Unstructured

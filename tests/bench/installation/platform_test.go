@@ -27,21 +27,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// platform is a real API server with many etcds of three members, which are played: one real etcd answers for all, and a Pod that went is there again after a moment.
+// platform is a real API server with many clusters of three fake members. One real etcd answers for all, and deleted Pods are recreated.
 type platform struct {
 	*harness.Platform
 	testing.TB
-	resolve string // leads the controller to that etcd
+	resolve string // the flag that points the controller at that etcd
 }
 
-// downtime is how long a played member takes to be back.
+// downtime is how long a fake member takes to restart.
 const downtime = 200 * time.Millisecond
 
 func start(tb testing.TB) *platform {
 	tb.Helper()
 	stage.Silence()
 	ctx := tb.Context()
-	e, err := env.Start(ctx, env.Options{Name: "installation", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true, NoS3: true})
+	e, err := env.Start(ctx, env.Options{
+		Name: "installation", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true, NoS3: true,
+	})
 	require.NoError(tb, err)
 	tb.Cleanup(e.Stop)
 	p, err := harness.Prepare(ctx, e)
@@ -57,8 +59,8 @@ func start(tb testing.TB) *platform {
 
 func tenant(i int) string { return fmt.Sprintf("tenant-%03d", i) }
 
-// install makes etcds whose members run with 512 MiB. The first was given 1 GiB an hour ago, the next one two hours ago, and so on: the dates are why they go straight into the
-// API server's own etcd.
+// install creates clusters whose members run with 512 MiB. The first was changed to 1 GiB an hour ago, the next two hours ago, and so on.
+// They are written directly to the API server's storage to keep those timestamps.
 func (p *platform) install(etcds int) {
 	p.Helper()
 	now := time.Now()
@@ -109,10 +111,12 @@ func edited(namespace string, at time.Time) *etcdv1alpha2.EtcdCluster {
 	c := &etcdv1alpha2.EtcdCluster{
 		TypeMeta: metav1.TypeMeta{APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdCluster"},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: harness.ReleaseName, UID: uuid.NewUUID(), Generation: 2, CreationTimestamp: metav1.NewTime(at.Add(-24 * time.Hour).Truncate(time.Second)),
-			Annotations: map[string]string{opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic},
+			Namespace: namespace, Name: harness.ReleaseName, UID: uuid.NewUUID(), Generation: 2,
+			CreationTimestamp: metav1.NewTime(at.Add(-24 * time.Hour).Truncate(time.Second)),
+			Annotations:       map[string]string{opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic},
 			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "helm-controller", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: etcdv1alpha2.GroupVersion.String(), Time: ptr.To(metav1.NewTime(at.Truncate(time.Second))),
+				Manager: "helm-controller", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: etcdv1alpha2.GroupVersion.String(),
+				Time:       ptr.To(metav1.NewTime(at.Truncate(time.Second))),
 				FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:resources":{"f:limits":{"f:memory":{}}}}}`),
 			}},
 		},
@@ -120,7 +124,9 @@ func edited(namespace string, at time.Time) *etcdv1alpha2.EtcdCluster {
 	}
 	c.Spec.Storage.Size = resource.MustParse("4Gi")
 	c.Status.ClusterID = "1"
-	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy})
+	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy,
+	})
 	return c
 }
 
@@ -132,27 +138,34 @@ func memberOf(c *etcdv1alpha2.EtcdCluster, suffix string) *etcdv1alpha2.EtcdMemb
 			Labels:          map[string]string{etcdv1alpha2.LabelCluster: c.Name},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{ClusterName: c.Name, ClusterToken: "t", InitialCluster: "x", Version: c.Spec.Version, Storage: c.Spec.Storage, Resources: memory("512Mi")},
+		Spec: etcdv1alpha2.EtcdMemberSpec{
+			ClusterName: c.Name, ClusterToken: "t", InitialCluster: "x", Version: c.Spec.Version, Storage: c.Spec.Storage,
+			Resources: memory("512Mi"),
+		},
 	}
 	m.Status.IsVoter, m.Status.Version = true, c.Spec.Version
-	meta.SetStatusCondition(&m.Status.Conditions, metav1.Condition{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady"})
+	meta.SetStatusCondition(&m.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady",
+	})
 	return m
 }
 
 func podOf(m *etcdv1alpha2.EtcdMember) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: m.Namespace, Name: m.Name, Labels: m.Labels, OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
+			Namespace: m.Namespace, Name: m.Name, Labels: m.Labels, OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember")),
+			},
 		},
 		Spec: corev1.PodSpec{
 			AutomountServiceAccountToken: ptr.To(false),
-			Containers:                   []corev1.Container{{Name: "etcd", Image: "played", Resources: m.Spec.Resources}},
+			Containers:                   []corev1.Container{{Name: "etcd", Image: "fake", Resources: m.Spec.Resources}},
 		},
 	}
 }
 
-// comeBack makes the Pod of a member anew, from what its EtcdMember says by then.
-func (p *platform) comeBack(ctx context.Context, key types.NamespacedName) {
+// recreatePod recreates a member's Pod from its current EtcdMember.
+func (p *platform) recreatePod(ctx context.Context, key types.NamespacedName) {
 	select {
 	case <-ctx.Done():
 		return
@@ -164,6 +177,6 @@ func (p *platform) comeBack(ctx context.Context, key types.NamespacedName) {
 		err = p.Client.Create(ctx, podOf(m))
 	}
 	if err != nil && ctx.Err() == nil {
-		p.Errorf("member %s does not come back: %v", key, err)
+		p.Errorf("member %s did not come back: %v", key, err)
 	}
 }

@@ -14,28 +14,32 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// watched is what somebody sees who watches the API server and knows nothing of the controller.
-type watched struct {
+// observer records what a watch of the API server shows, independently of the controller.
+type observer struct {
 	mu      sync.Mutex
-	changes int // of anything
-	// going are the etcds to whose request somebody has said go, and which has not ended; away those of which a Pod is missing. Most is the largest number that ever was.
-	going, away         map[string]bool
-	mostGoing, mostAway int
-	atOnce              int      // Pods of one etcd that were missing at the same time
-	order               []string // in which they went
-	phases              map[string]opsv1alpha1.Phase
-	missing             map[string]int
+	changes int // watch events of any kind
+	// rolling has the clusters with an approved, unfinished request, and degraded those with a missing Pod.
+	rolling, degraded       map[string]bool
+	maxRolling, maxDegraded int
+	maxMissing              int      // the most Pods of one cluster that were missing at once
+	order                   []string // in which the rollouts started
+	phases                  map[string]opsv1alpha1.Phase
+	missing                 map[string]int
 }
 
-func (p *platform) watch() *watched {
+func (p *platform) watch() *observer {
 	p.Helper()
-	w := &watched{going: map[string]bool{}, away: map[string]bool{}, phases: map[string]opsv1alpha1.Phase{}, missing: map[string]int{}}
+	w := &observer{
+		rolling: map[string]bool{}, degraded: map[string]bool{}, phases: map[string]opsv1alpha1.Phase{}, missing: map[string]int{},
+	}
 	ctx := p.Context()
 	all, err := cache.New(p.Config, cache.Options{Scheme: p.Client.Scheme()})
 	require.NoError(p, err)
 	requests, err := all.GetInformer(ctx, &opsv1alpha1.EtcdOpsRequest{})
 	require.NoError(p, err)
-	_, err = requests.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: w.request, UpdateFunc: func(_, now any) { w.request(now) }})
+	_, err = requests.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: w.request, UpdateFunc: func(_, now any) {
+		w.request(now)
+	}})
 	require.NoError(p, err)
 	pods, err := all.GetInformer(ctx, &corev1.Pod{})
 	require.NoError(p, err)
@@ -51,11 +55,11 @@ func (p *platform) watch() *watched {
 
 func (p *platform) replace(ctx context.Context, o any) {
 	if pod, ok := o.(*corev1.Pod); ok {
-		go p.comeBack(ctx, client.ObjectKeyFromObject(pod))
+		go p.recreatePod(ctx, client.ObjectKeyFromObject(pod))
 	}
 }
 
-func (w *watched) request(o any) {
+func (w *observer) request(o any) {
 	r, ok := o.(*opsv1alpha1.EtcdOpsRequest)
 	if !ok {
 		return
@@ -65,18 +69,18 @@ func (w *watched) request(o any) {
 	w.changes++
 	w.phases[r.Namespace] = r.Status.Phase
 	if r.AwaitsWord() || r.Status.Phase.Terminal() {
-		delete(w.going, r.Namespace)
+		delete(w.rolling, r.Namespace)
 		return
 	}
-	w.going[r.Namespace] = true
-	w.mostGoing = max(w.mostGoing, len(w.going))
+	w.rolling[r.Namespace] = true
+	w.maxRolling = max(w.maxRolling, len(w.rolling))
 	if !slices.Contains(w.order, r.Namespace) {
 		w.order = append(w.order, r.Namespace)
 	}
 }
 
-// pod counts one that has come (-1) or gone.
-func (w *watched) pod(o any, missing int, first bool) {
+// pod records that a Pod was created (-1) or deleted (1).
+func (w *observer) pod(o any, missing int, first bool) {
 	pod, ok := o.(*corev1.Pod)
 	if !ok || first {
 		return
@@ -85,23 +89,23 @@ func (w *watched) pod(o any, missing int, first bool) {
 	defer w.mu.Unlock()
 	w.changes++
 	w.missing[pod.Namespace] += missing
-	w.atOnce = max(w.atOnce, w.missing[pod.Namespace])
+	w.maxMissing = max(w.maxMissing, w.missing[pod.Namespace])
 	if w.missing[pod.Namespace] > 0 {
-		w.away[pod.Namespace] = true
+		w.degraded[pod.Namespace] = true
 	} else {
-		delete(w.away, pod.Namespace)
+		delete(w.degraded, pod.Namespace)
 	}
-	w.mostAway = max(w.mostAway, len(w.away))
+	w.maxDegraded = max(w.maxDegraded, len(w.degraded))
 }
 
-func (w *watched) most() int {
+func (w *observer) maxAffected() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(w.mostGoing, w.mostAway)
+	return max(w.maxRolling, w.maxDegraded)
 }
 
-// in counts requests in a phase.
-func (w *watched) in(phase opsv1alpha1.Phase) int {
+// count returns the number of requests in a phase.
+func (w *observer) count(phase opsv1alpha1.Phase) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := 0

@@ -1,0 +1,43 @@
+package replay
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// migrationClass is the target StorageClass of a migration.
+const migrationClass = "crash-moves"
+
+// migrate recreates the cluster on other volumes while a control plane is scaled to zero.
+func migrate() scenario {
+	d := request("migrate", harness.Quick(1), nil, opsv1alpha1.EtcdOpsRequestSpec{
+		Type: opsv1alpha1.StorageMigration, BackupClassName: "etcd-s3", StorageMigration: &opsv1alpha1.StorageMigrationSpec{
+			StorageClassName: migrationClass,
+		},
+	})
+	d.prepare = addControlPlane
+	create := d.create
+	d.create = func(ctx context.Context, s *session) error {
+		s.confirmation = s.tenant.Namespace + "/" + harness.ReleaseName
+		return create(ctx, s)
+	}
+	return d
+}
+
+// After a migration, all keys are on the new volumes and the control plane is scaled back up.
+func TestMigrationDisturbedAtEachWrite(t *testing.T) {
+	if !everyWrite() {
+		t.Skip("each run is a full restore; use make crash-replay")
+	}
+	require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: migrationClass}, Provisioner: "cozy-etcd.test/loopback",
+	}))
+	replay(t, migrate(), 1)
+}
