@@ -242,10 +242,9 @@ func checkSecretOwner(secret *corev1.Secret) *handler.Refusal {
 			"stop it from managing the Secret, and remove the owner reference",
 			secret.Name, c.Kind, c.Name)
 	}
-	for key, value := range secret.Annotations {
-		if strings.HasPrefix(key, "kustomize.toolkit.fluxcd.io/") && (value == "disabled" || value == "IfNotPresent" || value == "Ignore") {
-			return nil // Flux no longer manages it
-		}
+	const flux = "kustomize.toolkit.fluxcd.io/"
+	if a := secret.Annotations; a[flux+"reconcile"] == "disabled" || a[flux+"ssa"] == "IfNotPresent" || a[flux+"ssa"] == "Ignore" {
+		return nil // Flux no longer applies it
 	}
 	for _, e := range secret.ManagedFields {
 		if e.Operation == metav1.ManagedFieldsOperationApply && e.FieldsV1 != nil &&

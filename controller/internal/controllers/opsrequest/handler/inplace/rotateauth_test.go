@@ -135,9 +135,17 @@ func TestASecretManagedByAnotherControllerIsRefused(t *testing.T) {
 	require.Nil(t, checkSecretOwner(&corev1.Secret{}))
 	managed := metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{applied}}
 	require.Contains(t, checkSecretOwner(&corev1.Secret{ObjectMeta: managed}).Message, "kustomize-controller applies")
-	require.Nil(t, checkSecretOwner(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{
-		ManagedFields: []metav1.ManagedFieldsEntry{applied}, Annotations: map[string]string{"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"},
-	}}))
+	for _, c := range []struct {
+		key, value string
+		refused    bool // Flux still applies the Secret
+	}{
+		{"ssa", "IfNotPresent", false}, {"ssa", "Ignore", false}, {"reconcile", "disabled", false},
+		{"ssa", "Merge", true}, {"ssa", "Override", true}, {"reconcile", "enabled", true},
+		{"prune", "disabled", true}, {"force", "disabled", true}, {"substitute", "disabled", true},
+	} {
+		managed.Annotations = map[string]string{"kustomize.toolkit.fluxcd.io/" + c.key: c.value}
+		require.Equal(t, c.refused, checkSecretOwner(&corev1.Secret{ObjectMeta: managed}) != nil, "%s: %s", c.key, c.value)
+	}
 	owner := metav1.NewControllerRef(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}},
 		corev1.SchemeGroupVersion.WithKind("ExternalSecret"))
 	owned := metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{*owner}}
