@@ -45,7 +45,7 @@ type notAppliedError struct{ error }
 
 func (e notAppliedError) Unwrap() error { return e.error }
 
-// NotApplied reports whether an error of Space.Write is certain to have changed no key.
+// NotApplied reports whether an error of KeySpace.Write is certain to have changed no key.
 func NotApplied(err error) bool { return errors.As(err, &notAppliedError{}) }
 
 // DialKeySpace implements Dialer.

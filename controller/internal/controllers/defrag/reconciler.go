@@ -114,8 +114,7 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 	return client.IgnoreAlreadyExists(r.Client.Create(ctx, request, client.FieldOwner(fieldManager)))
 }
 
-// needsDefrag compares each member's database size with the quota that it runs with. Members that do not respond are ignored, unless none
-// does.
+// needsDefrag compares each member's database size with the quota that it runs with. It fails only if no member responds.
 func (r *Reconciler) needsDefrag(
 	ctx context.Context, raw *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
 ) (bool, error) {

@@ -108,8 +108,8 @@ func editTime(raw *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsReques
 			last = entry.Time.Time
 		}
 	}
-	if existing := request.CreationTimestamp.Time; last.IsZero() || existing.Before(last) {
-		return existing
+	if created := request.CreationTimestamp.Time; last.IsZero() || created.Before(last) {
+		return created
 	}
 	return last
 }

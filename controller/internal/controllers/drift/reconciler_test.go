@@ -237,8 +237,8 @@ func TestOldEditsAreApprovedLast(t *testing.T) {
 		require.NoError(t, p.Update(t.Context(), m))
 		p.end(one, opsv1alpha1.Successful)
 		one.Status.Phase = opsv1alpha1.Successful
-		for _, clusters := range p.affectedClusters(t.Context(), &one) {
-			p.reconcileCluster(clusters.Name)
+		for _, affected := range p.affectedClusters(t.Context(), &one) {
+			p.reconcileCluster(affected.Name)
 		}
 	}
 	require.ElementsMatch(t, newestFirst[:p.MaxChanging], order[:p.MaxChanging])
@@ -255,9 +255,9 @@ func TestAnEditIsAsOldAsItsProposal(t *testing.T) {
 			Time: day(9), Subresource: "scale", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{}}`),
 		},
 	})
-	for existing, want := range map[int]int{2: 2, 8: 4} {
+	for created, want := range map[int]int{2: 2, 8: 4} {
 		require.Equal(t, want, editTime(u,
-			&opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: *day(existing)}}).UTC().Day())
+			&opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: *day(created)}}).UTC().Day())
 	}
 }
 

@@ -78,7 +78,7 @@ func (r *Reconciler) affectedClusters(_ context.Context, o client.Object) []reco
 	}
 	var clusters []reconcile.Request
 	if request.Status.Phase.Terminal() {
-		clusters = r.queue.first(2 * r.MaxChanging) // up to AtOnce of these are in namespaces that already hold a slot
+		clusters = r.queue.first(2 * r.MaxChanging) // up to MaxChanging of these are in namespaces that already hold a slot
 	}
 	if name := request.Spec.ClusterRef.Name; len(validation.IsDNS1123Subdomain(name)) == 0 {
 		clusters = append(clusters, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: request.Namespace, Name: name}})

@@ -91,11 +91,11 @@ func (p *reconcileContext) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if !metav1.IsControlledBy(r, p.etcd) || r.Status.StartedAt != nil || !r.DeletionTimestamp.IsZero() {
 		return false
 	}
-	asked := slices.ContainsFunc(p.fieldRequests, func(a fieldRequest) bool { return a.UID == r.UID })
+	needed := slices.ContainsFunc(p.fieldRequests, func(a fieldRequest) bool { return a.UID == r.UID })
 	if r.Status.Phase == opsv1alpha1.Denied {
-		return !asked || r.Status.CompletedAt != nil && p.Now().Sub(r.Status.CompletedAt.Time) >= denialTTL
+		return !needed || r.Status.CompletedAt != nil && p.Now().Sub(r.Status.CompletedAt.Time) >= denialTTL
 	}
-	return !asked && !r.Status.Phase.Terminal()
+	return !needed && !r.Status.Phase.Terminal()
 }
 
 // setNextStep makes the request for an immutable field the next step.
@@ -115,8 +115,8 @@ func (p *reconcileContext) setNextStep(a fieldRequest) {
 func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	p.state.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 	other := specdiff.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
-	secret, arrived, err := specdiff.ComparePassword(ctx, p.Reader, p.cluster, other)
-	if err != nil || arrived {
+	secret, applied, err := specdiff.ComparePassword(ctx, p.Reader, p.cluster, other)
+	if err != nil || applied {
 		return nil, err
 	}
 	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.policy(), p.etcd.Generation}}

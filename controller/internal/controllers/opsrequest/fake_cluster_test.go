@@ -128,11 +128,11 @@ func (f *fakeCluster) restart() {
 	f.dead = false
 	c := interceptor.NewClient(f.store, f.interceptors())
 	now := func() time.Time { return f.now }
-	ask := &members.Connector{Reader: c, Dialer: f, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
+	connector := &members.Connector{Reader: c, Dialer: f, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
 		return nil, nil
 	}}
 	f.controller = &Reconciler{
-		Dependencies: handler.Dependencies{Client: c, Reader: c, MemberClient: ask, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
+		Dependencies: handler.Dependencies{Client: c, Reader: c, MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
 		Locks:        &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
 	}
 }

@@ -128,10 +128,7 @@ func (rc *reconcileContext) observeCluster() error {
 	}
 	rc.RawCluster = raw
 	rc.state.DowntimeAllowed = rc.state.DowntimeAllowed || opsv1alpha1.DowntimeAllowed(rc.Cluster.Annotations)
-	rc.Replicas = etcdv1alpha2.DefaultReplicas
-	if n := rc.Cluster.Spec.Replicas; n != nil {
-		rc.Replicas = int(*n)
-	}
+	rc.Replicas = specdiff.Replicas(rc.Cluster.Spec)
 	rc.state.Replicas = rc.Replicas
 	if !rc.Cluster.DeletionTimestamp.IsZero() {
 		rc.state.ClusterGone = fmt.Sprintf("EtcdCluster %q is being deleted", key.Name)

@@ -58,7 +58,8 @@ func (rc *reconcileContext) observeRequests() error {
 }
 
 func claim(r *opsv1alpha1.EtcdOpsRequest) lock.Claim {
-	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Started: r.Status.StartedAt != nil}
+	started := r.Status.StartedAt != nil
+	return lock.Claim{Kind: "EtcdOpsRequest", Name: r.Name, UID: r.UID, CreatedAt: r.CreationTimestamp.Time, Started: started}
 }
 
 func (rc *reconcileContext) observeLock() error {

@@ -131,26 +131,26 @@ const unknownHolderTTL = 24 * time.Hour
 // Ended reports whether a holder has finished or was deleted.
 func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool, error) {
 	var object client.Object
-	var over func() bool
+	var ended func() bool
 	switch holder.Kind {
 	case "RestoreJob":
 		job := &backupsv1alpha1.RestoreJob{}
 		// Until its finalizer is removed it is still cleaning up, which includes the fence.
-		object, over = job, func() bool {
+		object, ended = job, func() bool {
 			return job.Status.Phase.Terminal() && !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
 		}
 	case "BackupJob":
 		job := &backupsv1alpha1.BackupJob{}
-		object, over = job, func() bool { return backupEnded(job) }
+		object, ended = job, func() bool { return backupEnded(job) }
 	case "EtcdOpsRequest":
 		request := &opsv1alpha1.EtcdOpsRequest{}
-		object, over = request, func() bool { return request.Status.Phase.Terminal() }
+		object, ended = request, func() bool { return request.Status.Phase.Terminal() }
 	default:
 		return !s.Now().Before(holder.Since.Add(unknownHolderTTL)), nil
 	}
 	key := types.NamespacedName{Namespace: namespace, Name: holder.Name}
 	if s.Cached != nil && s.Cached.Get(ctx, key, object) == nil && object.GetUID() == holder.UID {
-		return over(), nil
+		return ended(), nil
 	}
 	err := s.Live.Get(ctx, key, object)
 	if apierrors.IsNotFound(err) {
@@ -162,5 +162,5 @@ func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool
 	if err != nil {
 		return false, fmt.Errorf("check whether the lock holder %s has ended: %w", holder, err)
 	}
-	return object.GetUID() != holder.UID || over(), nil
+	return object.GetUID() != holder.UID || ended(), nil
 }

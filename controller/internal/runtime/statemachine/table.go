@@ -71,7 +71,7 @@ type Decision[P, X any] struct {
 	KeepMessage bool
 	// RequeueAfter schedules the next reconcile, to poll what has no watch and as a fallback for the rest. 0 means no timer.
 	RequeueAfter time.Duration
-	// Phase overrides the final phase that Succeed or Fail would set. It must be listed in Phases.Others.
+	// Phase overrides the phase that the verb would set. A final one must be listed in Phases.Others.
 	Phase string
 	// Detail is passed to the hooks. Use it for effects such as events, instead of comparing rule or action names.
 	Detail X

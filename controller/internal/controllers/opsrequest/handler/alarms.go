@@ -165,7 +165,7 @@ func (h *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
 	return target, nil
 }
 
-// Maintain runs maintenance calls against one member, within members.AskTimeout.
+// Maintain runs maintenance calls against one member, within members.RequestTimeout.
 func (h *Context) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
 	target, err := h.Target(ctx, m)
 	if err != nil {

@@ -22,15 +22,17 @@ func (h *Context) LoadControlPlanes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	planes, errs := make([]*kamaji.ControlPlane, len(all)), make([]error, len(all))
-	members.InParallel(len(all), func(i int) { planes[i], errs[i] = h.Scaler().Get(ctx, all[i].Namespace+"/"+all[i].Name) })
-	h.ControlPlanes = slices.DeleteFunc(planes, func(p *kamaji.ControlPlane) bool { return p == nil })
+	loaded, errs := make([]*kamaji.ControlPlane, len(all)), make([]error, len(all))
+	members.InParallel(len(all), func(i int) { loaded[i], errs[i] = h.Scaler().Get(ctx, all[i].Namespace+"/"+all[i].Name) })
+	h.ControlPlanes = slices.DeleteFunc(loaded, func(p *kamaji.ControlPlane) bool { return p == nil })
 	return errors.Join(errs...)
 }
 
 // ScaledDown reports whether any control plane is still scaled to zero for the request.
 func (h *Context) ScaledDown() bool {
-	return slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.ScaledDownByJob || p.Observed.OwnerSuspendedByJob })
+	return slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool {
+		return p.Observed.ScaledDownByJob || p.Observed.OwnerSuspendedByJob
+	})
 }
 
 // HasData reports whether the EtcdCluster has the control planes' data: it predates the request, or a restore created it.

@@ -98,12 +98,12 @@ func (h *Context) QueryMembers(ctx context.Context) {
 
 // query skips the members that are known not to respond.
 func (h *Context) query(ctx context.Context) {
-	asked := slices.DeleteFunc(slices.Clone(h.Members), func(m *Member) bool { return m.Answer.Error != "" })
+	queried := slices.DeleteFunc(slices.Clone(h.Members), func(m *Member) bool { return m.Answer.Error != "" })
 	var hosts []string
-	for _, m := range asked {
+	for _, m := range queried {
 		hosts = append(hosts, m.Host())
 	}
 	for i, answer := range h.MemberClient.Statuses(ctx, h.RawCluster, hosts) {
-		asked[i].Answer = answer
+		queried[i].Answer = answer
 	}
 }

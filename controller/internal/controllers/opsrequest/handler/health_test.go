@@ -44,7 +44,8 @@ func (e *fakeElection) Status(context.Context) (etcd.Status, error) {
 
 func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
 	e, h := &fakeElection{}, &Context{RawCluster: etcdv1alpha2.WholeCluster()}
-	h.MemberClient = &members.Connector{Dialer: e, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }}
+	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
+	h.MemberClient = &members.Connector{Dialer: e, TLS: plaintext}
 	for _, name := range []string{"answers", "silent", "crashed"} {
 		h.Members = append(h.Members, &Member{
 			Member: specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{}},

@@ -17,8 +17,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get
 
-// CheckReschedulable explains why a member would stay down if it were restarted with these values. It returns nil if nothing indicates
-// that.
+// CheckReschedulable explains why a member would stay down if it were restarted with these values. It returns nil if no cause is known.
 func (h *Context) CheckReschedulable(ctx context.Context, m *Member, values Values) (*Refusal, error) {
 	const remedy = "Make the node available (if it is cordoned, uncordon it), or move the member with a ReplaceMember request"
 	if m.StuckReason != "" {

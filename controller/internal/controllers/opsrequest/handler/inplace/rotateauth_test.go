@@ -55,9 +55,10 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 		ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd-a"}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
 	}
 	m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	h := &handler.Context{
 		Dependencies: handler.Dependencies{
-			Dialer: dialer, MemberClient: &members.Connector{TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }},
+			Dialer: dialer, MemberClient: &members.Connector{TLS: plaintext},
 		},
 		Cluster: &etcdv1alpha2.EtcdCluster{
 			Spec: etcdv1alpha2.EtcdClusterSpec{

@@ -124,14 +124,14 @@ func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, n
 		Version: from.Answer.Version, Revision: strconv.FormatInt(verified.Revision, 10), ClusterUID: string(h.Cluster.UID),
 		ClusterID: h.Cluster.Status.ClusterID,
 	}
-	maker := snapshots.Manager{Client: h.Client, Reader: h.Reader}
+	manager := snapshots.Manager{Client: h.Client, Reader: h.Reader}
 	request.Facts.Lineage = lineage.OfCluster(h.RawCluster)
-	request.Facts.ControlPlanes = maker.ControlPlanes(ctx, h.Cluster.Namespace, h.Cluster.Name)
+	request.Facts.ControlPlanes = manager.ControlPlanes(ctx, h.Cluster.Namespace, h.Cluster.Name)
 	if request.Facts.ClusterSpec, err = backupstrategy.ClusterSpec(spec); err != nil {
 		return err
 	}
 	request.Name, request.Snapshot, request.TakenAt = name, name, metav1.NewTime(h.Now)
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
 	request.Artifact = backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: verified.SizeBytes, Checksum: verified.Checksum}
-	return maker.CreateBackup(ctx, request)
+	return manager.CreateBackup(ctx, request)
 }

@@ -40,7 +40,8 @@ func precheck(ctx context.Context, h *handler.Context, d backupstrategy.Destinat
 
 // checkReady checks what the snapshot needs before the first control plane is scaled down.
 func checkReady(ctx context.Context, h *handler.Context) error {
-	if h.Restores == nil || h.ScaledDown() || !slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.WantsServers }) {
+	running := slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.WantsServers })
+	if h.Restores == nil || h.ScaledDown() || !running {
 		return nil
 	}
 	if err := checkUnblocked(ctx, h); err != nil {
@@ -54,8 +55,7 @@ func checkReady(ctx context.Context, h *handler.Context) error {
 		objectIn(place.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase()))
 }
 
-// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob and delete the cluster a second
-// time.
+// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob and delete the cluster again.
 func checkUnblocked(ctx context.Context, h *handler.Context) error {
 	if h.Restores == nil {
 		return nil
