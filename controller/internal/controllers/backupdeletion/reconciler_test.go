@@ -269,7 +269,7 @@ func TestBackupsThatAreNotDeleted(t *testing.T) {
 		"a prefix that tenants share": {func(s *fixture, b *backupsv1alpha1.Backup) {
 			s.strategy(s.namespace + "/etcd/") // the same for every tenant
 			s.mark(b, manualMark)
-		}, "may store the snapshots of several tenants"},
+		}, "that several tenants may share"},
 		"a Secret that is gone": {func(s *fixture, b *backupsv1alpha1.Backup) {
 			require.NoError(s, s.Delete(s.Context(), &corev1.Secret{ObjectMeta: s.meta("creds")}))
 			s.mark(b, manualMark)

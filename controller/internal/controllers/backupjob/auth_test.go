@@ -73,7 +73,7 @@ func TestASnapshotThatWaitsForAuthentication(t *testing.T) {
 	s.now = s.now.Add(time.Minute)
 	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotPending,
-		`is still Pending after 30s: the etcd operator waits until it has turned on the authentication of EtcdCluster "auth"`)
+		`is still Pending after 30s: the etcd operator is waiting to enable authentication on EtcdCluster "auth"`)
 	require.Contains(t, j.Status.Message, `Secret "etcd-root"`)
 
 	c.Status.AuthEnabled = true

@@ -90,11 +90,11 @@ func TestSidecarDoesNotBlockOtherJobs(t *testing.T) {
 	require.NotContains(t, j.Status.Message, "istio-proxy", "a sidecar may take a moment to end")
 	s.now = stored.Add(2 * time.Minute)
 	s.converge(j)
-	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "container istio-proxy runs on")
+	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "container istio-proxy is still running")
 
 	s.now = stored.Add(6 * time.Minute)
 	s.converge(j)
-	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "container istio-proxy runs on")
+	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "container istio-proxy is still running")
 	require.Contains(t, j.Status.Message, "s3://backups/prod/"+s.namespace+"/etcd/"+snapshot.Name+".db")
 	require.Empty(t, s.snapshots(), "deleting the snapshot removes the Pod and frees the slot")
 	s.converge(s.job("next"))

@@ -58,7 +58,7 @@ func TestRefusedForms(t *testing.T) {
 		"* * * *":                     "* * * *",
 		"0 0 31 2 *":                  "never",
 		"0 0 * * 9":                   "9",
-		"0 0 * * 7":                   "write 0 or SUN",
+		"0 0 * * 7":                   "use 0 or SUN",
 	}
 	for expression, want := range refused {
 		_, err := parse(cronOf(expression))
