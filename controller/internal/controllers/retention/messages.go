@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The message of the Retention condition is a stored format. The controller parses its prefix, also after an upgrade,
-// and compares all of it to find out whether the Backups to delete have been reported.
+// and compares all of it to find out whether the Backups to delete have been reported. Rewording the rest only repeats the report.
 
 // formatPolicy returns the prefix of the message: the retention policy and the time at which it takes effect.
 func formatPolicy(policy string, from time.Time) string {
@@ -33,12 +35,12 @@ const (
 
 // message returns the policy, followed by the expired Backups.
 func (s Observed) message() string {
-	prefix, verb := formatPolicy(s.Policy, s.From), "go"
+	prefix, verb := formatPolicy(s.Policy, s.From), "to delete"
 	if len(s.Expired) == 0 {
-		return prefix + "no Backup is to go now"
+		return prefix + "no Backups to delete"
 	}
 	if s.DryRun {
-		verb = "would go"
+		verb = "would be deleted"
 	}
 	count, size := 0, 0
 	for ; count < min(maxListed, len(s.Expired)) && size < maxListedBytes; count++ {
@@ -48,5 +50,5 @@ func (s Observed) message() string {
 	if len(s.Expired) > count {
 		more = fmt.Sprintf(" and %d more", len(s.Expired)-count)
 	}
-	return fmt.Sprintf("%s%d %s: %s%s", prefix, len(s.Expired), verb, strings.Join(s.Expired[:count], ", "), more)
+	return fmt.Sprintf("%s%s %s: %s%s", prefix, text.Count(len(s.Expired), "Backup"), verb, strings.Join(s.Expired[:count], ", "), more)
 }

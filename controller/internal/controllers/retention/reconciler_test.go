@@ -201,7 +201,7 @@ func TestPolicyIsAnnouncedAnHourBeforeItTakesEffect(t *testing.T) {
 	require.Empty(t, s.converge())
 	reason, message := s.condition()
 	require.Equal(t, backupsv1alpha1.ReasonAnnounced, reason)
-	require.Equal(t, "maxCount=3 from 2026-11-20T04:00:00Z: 2 go: b4, b3", message)
+	require.Equal(t, "maxCount=3 from 2026-11-20T04:00:00Z: 2 Backups to delete: b4, b3", message)
 
 	s.now = s.now.Add(noticePeriod)
 	require.Equal(t, []string{"b3", "b4"}, s.converge())
@@ -233,7 +233,7 @@ func TestDryRunOnlyReports(t *testing.T) {
 	require.Empty(t, s.converge())
 	reason, message := s.condition()
 	require.Equal(t, backupsv1alpha1.ReasonWouldRemove, reason)
-	require.Contains(t, message, "2 would go: b3, b2")
+	require.Contains(t, message, "2 Backups would be deleted: b3, b2")
 }
 
 func TestExemptBackupsAreNotMarked(t *testing.T) {

@@ -70,7 +70,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 			return decide.Do(action{Name: "Unmark", Do: (*reconcileContext).unmark}, backupsv1alpha1.ReasonMarkTakenBack, "")
 		}),
 		statemachine.On("Invalid", func(s Observed) bool { return s.Invalid != "" }, func(s Observed) Decision {
-			return decide.Fail(backupsv1alpha1.ReasonRetentionInvalid, "nothing is removed: %s", s.Invalid).With(Pending)
+			return decide.Fail(backupsv1alpha1.ReasonRetentionInvalid, "nothing is deleted: %s", s.Invalid).With(Pending)
 		}),
 		statemachine.On("Off", func(s Observed) bool { return s.Policy == "" && s.Reported != "" }, func(Observed) Decision {
 			return decide.Succeed("", "").With(Drop)
@@ -80,7 +80,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 	{Name: "policy", Rules: []rule{
 		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonApplicationNotFound,
-				"%snothing is removed while there is no such etcd: its Backups may be all that is left", formatPolicy(s.Policy, s.From)).With(Pending)
+				"%snothing is deleted while the etcd does not exist: its Backups may be the only copy", formatPolicy(s.Policy, s.From)).With(Pending)
 		}),
 		statemachine.On("DryRun", func(s Observed) bool { return s.DryRun }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonWouldRemove, "%s", s.message()).With(Pending)

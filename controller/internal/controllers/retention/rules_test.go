@@ -58,14 +58,14 @@ func TestMessageStoresThePolicy(t *testing.T) {
 	rules, from := parsePolicy(s.Reported)
 	require.Equal(t, s.Policy, rules)
 	require.True(t, from.Equal(s.From))
-	for _, unknown := range []string{"", "x", "nothing is removed: it is from x: y"} {
+	for _, unknown := range []string{"", "x", "nothing is deleted: it is from x: y"} {
 		_, from := parsePolicy(unknown)
 		require.True(t, from.IsZero(), unknown)
 	}
 	for i := range 100 {
 		s.Expired = append(s.Expired, fmt.Sprint("backup-", i))
 	}
-	require.Contains(t, s.message(), "102 go: a, b, backup-0, ")
+	require.Contains(t, s.message(), "102 Backups to delete: a, b, backup-0, ")
 	require.Contains(t, s.message(), " and 82 more")
 	for i := range s.Expired {
 		s.Expired[i] = strings.Repeat("x", 253)
