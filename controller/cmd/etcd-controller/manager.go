@@ -33,7 +33,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.QPS = -1
 	stop := 30 * time.Second
 	w := &watchHealth{gracePeriod: watchGracePeriod}
-	clearing, kinds := jobcache.NewBackfill(time.Now()), &jobcache.StartupMapper{}
+	backfill, kinds := jobcache.NewBackfill(time.Now()), &jobcache.StartupMapper{}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                        api.NewScheme(),
 		Metrics:                       metricsserver.Options{BindAddress: o.metricsAddress},
@@ -49,7 +49,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 		Cache: cache.Options{
 			ByObject:         cacheSelectors(o.namespace),
 			DefaultTransform: trim,
-			NewInformer:      clearing.NewInformer,
+			NewInformer:      backfill.NewInformer,
 			// Otherwise a cache that never syncs would show only in the log.
 			DefaultWatchErrorHandler: w.failed,
 		},
@@ -64,7 +64,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	if err := mgr.AddReadyzCheck("watches", w.check); err != nil {
 		return nil, err
 	}
-	if err := clearing.SetupWithManager(mgr); err != nil {
+	if err := backfill.SetupWithManager(mgr); err != nil {
 		return nil, err
 	}
 	if err := setupResourceChecks(mgr); err != nil {
@@ -90,7 +90,8 @@ func add(mgr ctrl.Manager, name string, c interface{ SetupWithManager(ctrl.Manag
 // setup adds the guard against Cozystack's built-in driver, and all controllers.
 func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 	g := &cozystack.Guard{
-		Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, DriverNamespace: o.builtInDriver, ControllerNamespace: o.namespace,
+		Client: mgr.GetClient(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
+		DriverNamespace: o.builtInDriver, ControllerNamespace: o.namespace,
 	}
 	if err := add(mgr, "the guard", g); err != nil {
 		return err

@@ -32,12 +32,12 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 		return nil
 	}
 	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
-	ask := &members.Connector{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
+	connector := &members.Connector{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
 	r := &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
 			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
 			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v,
-			MemberClient: ask, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
+			MemberClient: connector, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
 		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Uninstalling: g.HandBackMessage,
@@ -46,7 +46,7 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 		Client: mgr.GetClient(), Reader: live, Now: time.Now, MaxChanging: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, v),
 	}
 	defragger := &defrag.Reconciler{
-		Client: mgr.GetClient(), Reader: live, MemberClient: ask, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
+		Client: mgr.GetClient(), Reader: live, MemberClient: connector, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 	}
 	return errors.Join(add(mgr, "EtcdOpsRequests", r), add(mgr, "the drift controller", edits),
 		add(mgr, "scheduled defragmentation", defragger))
@@ -54,9 +54,9 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
 func restorableMinors(mgr ctrl.Manager, o options, v *verifier.Verifier) func(context.Context) ([]string, error) {
-	abilities := etcdoperator.Capabilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors()}
+	operator := operatorCapabilities(mgr, o)
 	return func(ctx context.Context) ([]string, error) {
-		minors, err := abilities.RestorableMinors(ctx)
+		minors, err := operator.RestorableMinors(ctx)
 		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
 			_, missing := v.Tools.Etcdutl(minor)
 			return missing != nil
@@ -86,4 +86,10 @@ func setupGitOps(mgr ctrl.Manager) error {
 		Locks: &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
 	}
 	return add(mgr, "Etcds", r)
+}
+
+func operatorCapabilities(mgr ctrl.Manager, o options) etcdoperator.Capabilities {
+	return etcdoperator.Capabilities{
+		Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors(),
+	}
 }

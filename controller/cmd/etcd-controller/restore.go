@@ -13,7 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
@@ -23,7 +22,7 @@ import (
 // restoreTools returns the dependencies of restores and their prechecks.
 func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.Tools {
 	checkpoints := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
-	abilities := etcdoperator.Capabilities{Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors()}
+	operator := operatorCapabilities(mgr, o)
 	return restorejob.Tools{
 		Client:             mgr.GetClient(),
 		Reader:             members.StrictReader{Reader: mgr.GetAPIReader()},
@@ -36,8 +35,8 @@ func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.
 		TLS:                members.FromSecrets(mgr.GetAPIReader()),
 		Events:             mgr.GetEventRecorder("etcd-controller"),
 		Now:                time.Now,
-		RestoreMinors:      abilities.RestorableMinors,
-		OperatorRuns:       abilities.CheckAvailable,
+		RestoreMinors:      operator.RestorableMinors,
+		OperatorRuns:       operator.CheckAvailable,
 		Locks:              &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
 		QueueLimit:         o.queueLimit,
 		MissingFence:       o.missingFence,
@@ -55,17 +54,18 @@ func setupRestores(
 		Wrap:        wrap,
 		Concurrency: o.concurrency,
 	}
-	if err := r.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up RestoreJobs: %w", err)
+	if err := add(mgr, "RestoreJobs", r); err != nil {
+		return err
 	}
-	departures := &restorejob.ReleaseUninstaller{
+	uninstaller := &restorejob.ReleaseUninstaller{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Wrap: wrap,
 	}
-	if err := departures.SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the uninstall of suspended HelmReleases: %w", err)
+	if err := add(mgr, "the uninstall of suspended HelmReleases", uninstaller); err != nil {
+		return err
 	}
-	if err := (&restorejob.SeedCleaner{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}).SetupWithManager(mgr); err != nil {
-		return fmt.Errorf("set up the detachment of restored members from their snapshots: %w", err)
+	cleaner := &restorejob.SeedCleaner{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}
+	if err := add(mgr, "the detachment of restored members from their snapshots", cleaner); err != nil {
+		return err
 	}
 	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Checkpoints, Jobs: mgr.GetAPIReader()}); err != nil {
 		return fmt.Errorf("set up the cleanup of orphaned checkpoints: %w", err)

@@ -121,7 +121,7 @@ func (m Manager) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.
 	var group sync.WaitGroup
 	for i := range ready {
 		group.Go(func() {
-			statuses[i], refused[i], failed[i] = m.statusAndHostCheck(ctx, ready[i].Host(), config, snapshotHost(cluster))
+			statuses[i], refused[i], failed[i] = m.checkMember(ctx, ready[i].Host(), config, snapshotHost(cluster))
 		})
 	}
 	group.Wait()
@@ -137,8 +137,8 @@ func (m Manager) statusOfReadyMember(ctx context.Context, cluster *etcdv1alpha2.
 	return etcd.Status{}, errors.Join(append(failed, errors.New("no ready member responds"))...)
 }
 
-// statusAndHostCheck returns the status of a member, and an error if its certificate is not valid for the other host name.
-func (m Manager) statusAndHostCheck(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
+// checkMember returns the status of a member, and an error if its certificate is not valid for the other host name.
+func (m Manager) checkMember(ctx context.Context, host string, config *tls.Config, other string) (s etcd.Status, refused, err error) {
 	var served error
 	if config != nil {
 		config = config.Clone()

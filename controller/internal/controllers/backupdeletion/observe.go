@@ -99,7 +99,8 @@ func (p *reconcileContext) checkSuccessor(ctx context.Context) (string, error) {
 		return fmt.Sprintf("the newer Backup %q no longer exists", name), nil
 	case err != nil:
 		return "", fmt.Errorf("read Backup %q: %w", name, err)
-	case !deletionmark.CanReplaceOlder(newer) || newer.Name == p.backup.Name || newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
+	case !deletionmark.CanReplaceOlder(newer) || newer.Name == p.backup.Name ||
+		newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
 		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
 	return p.exempt(ctx, newer)

@@ -112,8 +112,9 @@ func (r *Reconciler) init() {
 
 func (r *Reconciler) limits() Limits {
 	return Limits{
-		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace, SlowAfter: snapshots.DiagnoseAfter,
-		MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning), Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
+		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace,
+		SlowAfter: snapshots.DiagnoseAfter, MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning),
+		Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
 	}
 }
 

@@ -108,7 +108,7 @@ var examples = []example{
 		"QueueLimit", statemachine.Fail, "", backupsv1alpha1.ReasonQueueLimitExceeded, `24h0m0s: RestoreJob "r"`},
 	{"however old, it starts when the lock is free", with(ready, noStart, func(s *Observed) { s.Job.CreatedAt = noon.Add(-25 * time.Hour) }),
 		"Start", statemachine.Persist, "", backupsv1alpha1.ReasonProgressing, ""},
-	{"the runs of Plans are spread", with(ready, noStart, waitsForLock, func(s *Observed) { s.Job.NotBefore = noon.Add(time.Minute) }),
+	{"scheduled runs are spread", with(ready, noStart, waitsForLock, func(s *Observed) { s.Job.NotBefore = noon.Add(time.Minute) }),
 		"Window", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForWindow, "12:01"},
 	{"the slot in the window has come", with(ready, noStart, func(s *Observed) { s.Job.NotBefore = noon }),
 		"Start", statemachine.Persist, "", backupsv1alpha1.ReasonProgressing, ""},

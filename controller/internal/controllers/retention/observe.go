@@ -186,7 +186,8 @@ func newBackupInfo(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (backu
 		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	}
 	f.Candidate = Candidate{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time, Good: deletionmark.CanReplaceOlder(b), Verified: deletionmark.IsVerified(b), Protected: pinned(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt.Time,
+		Good: deletionmark.CanReplaceOlder(b), Verified: deletionmark.IsVerified(b), Protected: pinned(b),
 	}
 	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
 		f.FailedAt = c.LastTransitionTime.Time
