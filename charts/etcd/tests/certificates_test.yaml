@@ -1,7 +1,7 @@
 suite: Certificates
 release: {name: etcd, namespace: tenant-a}
 tests:
-  - it: "C09: the authorities, field by field; running clusters have the same"
+  - it: renders the CAs with the same fields as in existing clusters
     template: certificates-ca.yaml
     asserts:
       - hasDocuments: {count: 2}
@@ -30,7 +30,7 @@ tests:
             issuerRef: {name: etcd-selfsigning-issuer, kind: Issuer, group: cert-manager.io}
         documentSelector: {path: metadata.name, value: etcd-peer-ca}
 
-  - it: "C09: leaves state their rotation too, and their key"
+  - it: sets the rotation policy and key of leaf certificates
     template: certificates-leaf.yaml
     asserts:
       - hasDocuments: {count: 3}
@@ -39,7 +39,7 @@ tests:
       - equal: {path: spec.duration, value: 2160h}
       - equal: {path: spec.renewBefore, value: 720h}
 
-  - it: "C13: server and peer may also be clients, and all of the client plane hangs on one authority"
+  - it: lets server and peer certificates act as clients, and signs server and client certificates with one CA
     template: certificates-leaf.yaml
     asserts:
       - equal: {path: spec.usages, value: [signing, key encipherment, server auth, client auth]}
@@ -55,7 +55,7 @@ tests:
       - equal: {path: spec.issuerRef, value: {name: etcd-peer-issuer, kind: Issuer, group: cert-manager.io}}
         documentSelector: {path: metadata.name, value: etcd-peer}
 
-  - it: the client is root and has no names
+  - it: issues the client certificate to root, without SANs
     template: certificates-leaf.yaml
     documentSelector: {path: metadata.name, value: etcd-client}
     asserts:
@@ -64,7 +64,7 @@ tests:
       - notExists: {path: spec.dnsNames}
       - notExists: {path: spec.ipAddresses}
       - equal: {path: 'metadata.annotations["cozy-etcd.io/datastore"]', value: tenant-a}
-  - it: only the client's certificate names the DataStore, and says so where there is none
+  - it: annotates only the client certificate with the DataStore name, which is empty without a DataStore
     template: certificates-leaf.yaml
     set: {dataStore: {enabled: false}}
     asserts:
@@ -73,7 +73,7 @@ tests:
       - equal: {path: 'metadata.annotations["cozy-etcd.io/datastore"]', value: ""}
         documentSelector: {path: metadata.name, value: etcd-client}
 
-  - it: "C12: names, with the platform's domain"
+  - it: uses the platform's cluster domain in DNS names
     template: certificates-leaf.yaml
     documentSelector: {path: metadata.name, value: etcd-server}
     set: {_cluster: {cluster-domain: cozy.local}}
@@ -97,7 +97,7 @@ tests:
             - "*.etcd-headless.tenant-a.svc.cozy.local"
             - localhost
       - equal: {path: spec.ipAddresses, value: [127.0.0.1, "::1"]}
-  - it: "C12: the tenant's word goes before the platform's"
+  - it: prefers clusterDomain to the platform's domain
     template: certificates-leaf.yaml
     documentSelector: {path: metadata.name, value: etcd-peer}
     set: {clusterDomain: k8s.example.org, _cluster: {cluster-domain: cozy.local}}
@@ -105,30 +105,30 @@ tests:
       - contains: {path: spec.dnsNames, content: "*.etcd.tenant-a.svc.k8s.example.org"}
       - notContains: {path: spec.dnsNames, content: "*.etcd.tenant-a.svc.cozy.local"}
 
-  - it: "C15: algorithm and size are pinned, the signature algorithm is not"
+  - it: pins the key algorithm and size, but not the signature algorithm
     template: certificates-leaf.yaml
     set: {certificates: {privateKey: {algorithm: ECDSA, size: 384}}}
     asserts:
       - equal: {path: spec.privateKey, value: {rotationPolicy: Always, algorithm: ECDSA, size: 384}}
       - notExists: {path: spec.signatureAlgorithm}
-  - it: "C15: authorities and leaves have keys of one kind"
+  - it: uses the same key type for CAs and leaf certificates
     template: certificates-ca.yaml
     set: {certificates: {privateKey: {algorithm: ECDSA, size: 384}}}
     asserts:
       - equal: {path: spec.privateKey, value: {rotationPolicy: Never, algorithm: ECDSA, size: 384}}
       - notExists: {path: spec.signatureAlgorithm}
-  - it: "C15: renewBefore is less than the duration"
+  - it: rejects a renewBefore that is not less than the duration
     template: checks.yaml
     set: {certificates: {leaf: {duration: 720h, renewBefore: 720h}}}
     asserts:
       - failedTemplate: {errorPattern: 'certificates.leaf.renewBefore: 720h must be at least 5m and less than the duration, 720h'}
-  - it: "C15: a leaf does not outlive its authority"
+  - it: rejects a leaf certificate that outlives its CA
     template: checks.yaml
     set: {certificates: {leaf: {duration: 87600h}}}
     asserts:
-      - failedTemplate: {errorPattern: 'certificates.leaf.duration: 87600h is longer than what is left of the authorities'}
+      - failedTemplate: {errorPattern: 'certificates.leaf.duration: 87600h is longer than the remaining lifetime of the CAs'}
 
-  - it: the issuers
+  - it: renders the issuers
     template: issuers.yaml
     asserts:
       - hasDocuments: {count: 3}

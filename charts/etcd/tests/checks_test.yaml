@@ -2,98 +2,98 @@ suite: Checks
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a}
 tests:
-  - it: renders nothing by itself
+  - it: renders no objects
     asserts:
       - hasDocuments: {count: 0}
-  - it: "C07: the release is called etcd"
+  - it: requires the release name etcd
     release: {name: etcd-b, namespace: tenant-a}
     asserts:
       - failedTemplate: {errorMessage: 'the release is called "etcd-b", but this chart must be installed as "etcd", once per namespace: helm install etcd ... --namespace tenant-a'}
-  - it: "C51: even numbers"
+  - it: rejects an even number of replicas
     set: {replicas: 4}
     asserts:
       - failedTemplate: {errorPattern: "replicas: 4 members tolerate no more failures than 3; write 3 or 5"}
-  - it: "C52: a version with a leading v"
+  - it: accepts a version with a leading v
     set: {version: v3.6.11}
     asserts:
       - notFailedTemplate: {}
-  - it: a typo
+  - it: suggests the right key for a typo
     set: {storageclass: fast}
     asserts:
       - failedTemplate: {errorPattern: "storageclass: this chart has no such value[.] Did you mean storageClass[?]"}
-  - it: "C80: a singular"
+  - it: suggests the plural of a key
     set: {replica: 3}
     asserts:
       - failedTemplate: {errorPattern: "replica: this chart has no such value[.] Did you mean replicas[?]"}
-  - it: "C80: a value that stands one level too high"
+  - it: suggests the full path of a key at the wrong level
     set: {memory: 1Gi}
     asserts:
       - failedTemplate: {errorPattern: "memory: this chart has no such value[.] Did you mean resources.memory[?]"}
-  - it: "C80: a word of another chart"
+  - it: rejects a key of another chart
     set: {ingress: {a: b}}
     asserts:
       - failedTemplate: {errorPattern: "ingress: this chart has no such value[.] Its README lists all[.] .A key that only holds a YAML anchor begins with x-"}
-  - it: "C80: a key that holds an anchor"
+  - it: accepts an x- key that holds a YAML anchor
     set: {x-small: &small {cpu: 500m, memory: 1Gi}, resources: *small}
     asserts:
       - notFailedTemplate: {}
-  - it: what the former chart and the platform leave behind
+  - it: accepts values of the previous chart and the platform
     set: {backup: {enabled: true, schedule: "0 2 * * *"}, _cluster: {scheduling: {}}, _namespace: {etcd: tenant-root}}
     asserts:
       - notFailedTemplate: {}
-  - it: a weight that no Pod may have
+  - it: rejects an affinity weight out of range
     set: {affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: a}}, {weight: 1000, podAffinityTerm: {topologyKey: b}}]}}}
     asserts:
       - failedTemplate: {errorPattern: "affinity: weight 1000 is not a whole number from 1 to 100"}
-  - it: an operator in small letters
+  - it: rejects a lowercase operator
     set: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}, {key: b, operator: in, values: [c]}]}]}}}}
     asserts:
-      - failedTemplate: {errorPattern: 'affinity: operator "in" is none of In, NotIn, Exists, DoesNotExist, Gt, Lt'}
-  - it: weights and operators as they should be, and labels of those names
+      - failedTemplate: {errorPattern: 'affinity: operator "in" is not one of In, NotIn, Exists, DoesNotExist, Gt, Lt'}
+  - it: accepts valid weights and operators, and labels with those names
     set: {affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {matchExpressions: [{key: a, operator: Gt, values: ["1"]}]}}]}, podAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: a, labelSelector: {matchLabels: {weight: "1000", operator: none}}}}]}}}
     asserts:
       - notFailedTemplate: {}
-  - it: what a selector of Pods does not know, though one of nodes does
+  - it: rejects a node selector operator in a Pod selector
     set: {affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, labelSelector: {matchExpressions: [{key: b, operator: Gt, values: ["1"]}]}}]}}}
     asserts:
-      - failedTemplate: {errorPattern: 'affinity: operator "Gt" is none of In, NotIn, Exists, DoesNotExist; the API server'}
-  - it: values where none belong
+      - failedTemplate: {errorPattern: 'affinity: operator "Gt" is not one of In, NotIn, Exists, DoesNotExist; the API server'}
+  - it: rejects values for Exists
     set: {affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, namespaceSelector: {matchExpressions: [{key: b, operator: Exists, values: [c]}]}}]}}}
     asserts:
       - failedTemplate: {errorPattern: 'affinity: b Exists ."c". takes no values'}
-  - it: no values where some are needed
+  - it: rejects NotIn without values
     set: {affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {matchExpressions: [{key: b, operator: NotIn}]}}]}}}
     asserts:
       - failedTemplate: {errorPattern: 'affinity: b NotIn .. needs values'}
-  - it: a comparison with a word
+  - it: rejects Lt with a non-numeric value
     set: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: b, operator: Lt, values: [c]}]}]}}}}
     asserts:
       - failedTemplate: {errorPattern: 'affinity: b Lt ."c". needs one whole number in quotes'}
-  - it: no topology
+  - it: rejects an empty topologyKey
     set: {affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: "", labelSelector: {}}]}}}
     asserts:
       - failedTemplate: {errorPattern: "affinity: topologyKey is empty; write for example kubernetes.io/hostname"}
-  - it: no terms
+  - it: rejects empty nodeSelectorTerms
     set: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: []}}}}
     asserts:
       - failedTemplate: {errorPattern: "affinity: nodeSelectorTerms is empty; write a term or leave the rule out"}
-  - it: schedules that never were
+  - it: rejects a schedule with an hour out of range
     set: {defragment: {schedule: "0 24 * * *"}}
     asserts:
-      - failedTemplate: {errorPattern: 'defragment.schedule: "0 24 [*] [*] [*]" is not five fields of cron .*write for example 0 [*] [*] [*] [*]'}
-  - it: a schedule with seconds
+      - failedTemplate: {errorPattern: 'defragment.schedule: "0 24 [*] [*] [*]" is not a cron expression with five fields .*write for example 0 [*] [*] [*] [*]'}
+  - it: rejects a schedule with seconds
     set: {defragment: {schedule: "0 0 * * * *"}}
     asserts:
       - failedTemplate: {errorPattern: 'defragment.schedule'}
-  - it: a schedule with a zone, lists, ranges and steps
+  - it: accepts a schedule with a time zone, lists, ranges and steps
     set: {defragment: {schedule: "CRON_TZ=Europe/Berlin 5,35 1-5/2 ? JAN-MAR MON,WED"}}
     asserts:
       - notFailedTemplate: {}
-  - it: a schedule by its name
+  - it: accepts a predefined schedule
     set: {defragment: {schedule: "@daily"}}
     asserts:
       - notFailedTemplate: {}
-  - it: a size that is none
+  - it: rejects a defragment.free of zero
     set: {defragment: {schedule: "@daily", free: 0Mi}}
     asserts:
       - failedTemplate: {errorPattern: 'defragment.free: "0Mi" is zero; write for example 200Mi'}

@@ -15,7 +15,7 @@ tests:
           value: {quotaBackendBytes: 3758096384, autoCompactionMode: periodic, autoCompactionRetention: 5m, snapshotCount: 10000}
       - equal: {path: spec.additionalMetadata.labels, value: {cozystack.io/service: etcd}}
 
-  - it: refers to its Secrets by name, and to nothing that the operator would issue
+  - it: references its Secrets by name, so the operator issues no certificates
     asserts:
       - equal:
           path: spec.tls
@@ -23,85 +23,85 @@ tests:
             client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}
             peer: {secretRef: {name: etcd-peer-tls}}
 
-  - it: says nothing about what is immutable or the restore's own
+  - it: leaves auth, bootstrap and the storage medium unset
     asserts:
       - notExists: {path: spec.auth}
       - notExists: {path: spec.bootstrap}
       - notExists: {path: spec.storage.medium}
 
-  - it: "C68: the first start has time for a node that is added on demand"
+  - it: sets a progress deadline that allows for a node to be added on demand
     asserts:
       - equal: {path: spec.progressDeadlineSeconds, value: 1800}
-  - it: "C68: the tenant may give it more"
+  - it: accepts a longer progress deadline
     set: {progressDeadlineSeconds: 3600}
     asserts:
       - equal: {path: spec.progressDeadlineSeconds, value: 3600}
-  - it: "C68: values of an older release do not know it"
+  - it: omits the progress deadline for values of an older release
     set: {progressDeadlineSeconds: null}
     asserts:
       - notExists: {path: spec.progressDeadlineSeconds}
 
-  - it: "C78: a mirror that asks for a password"
+  - it: passes imagePullSecrets through
     set: {imagePullSecrets: [{name: mirror}]}
     asserts:
       - equal: {path: spec.imagePullSecrets, value: [{name: mirror}]}
-  - it: "C78: most ask for none"
+  - it: omits imagePullSecrets by default
     asserts:
       - notExists: {path: spec.imagePullSecrets}
-  - it: "C78: a bare name"
+  - it: rejects imagePullSecrets given as strings
     set: {imagePullSecrets: [mirror]}
     asserts:
       - failedTemplate: {errorPattern: "at '/imagePullSecrets/0': got string, want object"}
 
-  - it: "C01: the size goes through as it is spelled"
+  - it: keeps the spelling of the size
     set: {size: 1.5Gi}
     asserts:
       - equal: {path: spec.storage.size, value: 1.5Gi}
       - equal: {path: spec.options.quotaBackendBytes, value: 1073741824}
-  - it: "C01: a bare integer is no power of ten"
+  - it: does not render an integer size in scientific notation
     set: {size: 10737418240}
     asserts:
       - equal: {path: spec.storage.size, value: "10737418240"}
       - equal: {path: spec.options.quotaBackendBytes, value: 8589934592}
-  - it: "C01: decimal units are not binary ones"
+  - it: distinguishes decimal from binary units
     set: {size: 500M}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 250000000}
-  - it: "C01: the milli form that the API server writes back"
+  - it: accepts the milli form that the API server returns
     set: {size: 219902325555200m}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 8589934592}
-  - it: "C01: zero is no size"
+  - it: rejects a size of zero
     set: {size: 0Gi}
     asserts:
       - failedTemplate: {errorMessage: 'size: "0Gi" is zero; write for example 4Gi'}
 
-  - it: "C03: a big volume gets the 8 GiB that etcd is tested with"
+  - it: caps the quota at the 8 GiB that etcd is tested with
     set: {size: 20Gi}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 8589934592}
-  - it: "C03: an explicit quota larger than the volume"
+  - it: rejects an explicit quota larger than the volume
     set: {size: 1Gi, quotaBackendBytes: 2Gi}
     asserts:
       - failedTemplate: {errorPattern: 'quotaBackendBytes: 2Gi \(2147483648 bytes\) is larger than the volume, size 1Gi'}
 
-  - it: "C04: the empty class omits the key"
+  - it: omits storageClassName for an empty storageClass
     asserts:
       - notExists: {path: spec.storage.storageClassName}
-  - it: "C04: null omits the key"
+  - it: omits storageClassName for a null storageClass
     set: {storageClass: null}
     asserts:
       - notExists: {path: spec.storage.storageClassName}
-  - it: "C04: a name is a name"
+  - it: passes a storageClass name through
     set: {storageClass: fast}
     asserts:
       - equal: {path: spec.storage.storageClassName, value: fast}
-  - it: "C04: a dash is explicitly no class"
+  - it: renders an empty storageClassName for a dash
     set: {storageClass: "-"}
     asserts:
       - equal: {path: spec.storage.storageClassName, value: ""}
 
-  - it: spreads members over nodes and zones where that is possible, and only members
+  - it: prefers to spread members over nodes and zones, and selects only members
     asserts:
       - notExists: {path: spec.topologySpreadConstraints}
       - notExists: {path: spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution}
@@ -119,7 +119,7 @@ tests:
                     etcd-operator.cozystack.io/cluster: etcd
             - weight: 100
               podAffinityTerm: {topologyKey: topology.kubernetes.io/zone, labelSelector: *members}
-  - it: "C67: the platform's spread over zones, counted over members only"
+  - it: applies the platform's topology spread constraints to members only
     set:
       _cluster:
         scheduling:
@@ -147,55 +147,55 @@ tests:
     asserts:
       - equal: {path: spec.resources.limits.cpu, value: "2"}
       - equal: {path: spec.resources.requests.cpu, value: 500m}
-  - it: leaves out a resource that is taken away
+  - it: omits a resource that is set to null
     set: {resources: {cpu: null}}
     asserts:
       - equal: {path: spec.resources, value: {limits: {memory: 512Mi}, requests: {memory: 512Mi}}}
-  - it: half a byte of memory is a slip
+  - it: rejects 512m of memory as a typo
     set: {resources: {memory: 512m}}
     asserts:
       - failedTemplate: {errorPattern: 'resources.memory: "512m" is 1 bytes'}
 
-  - it: "C51: 0 parks the cluster"
+  - it: scales the cluster to zero
     set: {replicas: 0}
     asserts:
       - equal: {path: spec.replicas, value: 0}
-  - it: "C57: is deleted with its release, since its certificates are too"
+  - it: is deleted with its release, like its certificates
     asserts:
       - notExists: {path: 'metadata.annotations["helm.sh/resource-policy"]'}
-  - it: null in an affinity is nothing given; the CRD would refuse it
+  - it: drops nulls in the affinity, which the CRD would reject
     set:
       affinity: {nodeAffinity: null, podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: null, preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: zone, namespaceSelector: null, labelSelector: {matchLabels: {app: a}}}}]}}
     asserts:
       - equal:
           path: spec.affinity
           value: {podAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {topologyKey: zone, labelSelector: {matchLabels: {app: a}}}}]}}
-  - it: an affinity of nothing but null leaves the default
+  - it: uses the default affinity if all given rules are null
     set: {affinity: {nodeAffinity: null, podAntiAffinity: null}}
     asserts:
       - exists: {path: "spec.affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0]"}
-  - it: an empty rule asks for no spreading
+  - it: disables spreading with an empty rule
     set: {affinity: {podAntiAffinity: {}}}
     asserts:
       - equal: {path: spec.affinity, value: {podAntiAffinity: {}}}
 
-  - it: leaves it to a person to say go
+  - it: sets no changes annotation for Manual
     set: {changes: Manual}
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
-  - it: has edits of a new etcd reach its members by themselves
+  - it: defaults to Automatic changes for a new cluster
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: Automatic}}
-  - it: "takes Off for a word, also without quotes"
+  - it: accepts an unquoted Off
     set: {changes: false}
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: "Off"}}
 
-  - it: asks for defragmentation by a schedule
+  - it: sets the annotations for scheduled defragmentation
     set: {changes: Manual, defragment: {schedule: "0 */6 * * *"}}
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
-  - it: asks for none where an older release's values do not know it
+  - it: omits defragmentation for values of an older release
     set: {changes: Manual, defragment: null}
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}

@@ -1,9 +1,9 @@
-suite: An EtcdCluster leaves the release only when it is marked as one to keep
+suite: An EtcdCluster leaves the release only after it has the keep policy
 templates: [etcdcluster.yaml, gitops.yaml, checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 set: {gitops: {enabled: true}}
 tests:
-  - it: the first upgrade marks it
+  - it: adds the keep policy in the first upgrade
     kubernetesProvider:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
@@ -22,7 +22,7 @@ tests:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
       - {equal: {path: 'metadata.annotations["helm.sh/resource-policy"]', value: keep}, template: etcdcluster.yaml}
       - {equal: {path: 'metadata.annotations["argocd.argoproj.io/sync-options"]', value: Prune=false}, template: etcdcluster.yaml}
-  - it: the next one leaves it out
+  - it: omits the EtcdCluster in the next upgrade
     kubernetesProvider:
       scheme: *scheme
       objects:
@@ -33,7 +33,7 @@ tests:
     asserts:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
       - {hasDocuments: {count: 0}, template: etcdcluster.yaml}
-  - it: another StorageClass is left to the controller then
+  - it: leaves a StorageClass change to the controller after the handover
     set: {storageClass: fast, gitops: {backupClassName: "2026"}}
     kubernetesProvider: &marked
       scheme: *scheme
@@ -45,13 +45,13 @@ tests:
     asserts:
       - {equal: {path: spec.storage.storageClassName, value: fast}, template: gitops.yaml}
       - {equal: {path: 'metadata.annotations["cozy-etcd.io/backup-class"]', value: "2026"}, template: gitops.yaml}
-  - it: but not while the EtcdCluster is in the release
+  - it: rejects a StorageClass change while the EtcdCluster is in the release
     set: {storageClass: fast, gitops: {handOver: true}}
     kubernetesProvider: *marked
     asserts:
       - {failedTemplate: {errorPattern: 'storageClass: the running EtcdCluster has'}, template: checks.yaml}
 ---
-suite: A release takes its EtcdCluster back
+suite: Disabling GitOps mode
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 capabilities: {apiVersions: [gitops.cozy-etcd.io/v1alpha1/Etcd]}
@@ -77,11 +77,11 @@ kubernetesProvider:
         affinity: {podAntiAffinity: {}}
         tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}
 tests:
-  - it: with the same values
+  - it: accepts unchanged values
     set: {affinity: {podAntiAffinity: {}}}
     asserts:
       - notFailedTemplate: {}
-  - it: not with others, as Helm would not write them
+  - it: rejects changed values, which Helm would not write
     set: {affinity: {podAntiAffinity: {}}, replicas: 5}
     asserts:
       - failedTemplate: {errorPattern: 'gitops.enabled: it is switched off, and spec.replicas changes from 3 to 5 in the same upgrade'}

@@ -1,7 +1,7 @@
-suite: What Kamaji reads, and the headless Service
+suite: DataStore and headless Service
 release: {name: etcd, namespace: tenant-a}
 tests:
-  - it: "C07: the DataStore is named after the namespace and names the Service"
+  - it: names the DataStore after the namespace and points it to the Service
     template: datastore.yaml
     asserts:
       - equal: {path: metadata.name, value: tenant-a}
@@ -17,29 +17,29 @@ tests:
             clientCertificate:
               certificate: {secretReference: {name: etcd-client-tls, namespace: tenant-a, keyPath: tls.crt}}
               privateKey: {secretReference: {name: etcd-client-tls, namespace: tenant-a, keyPath: tls.key}}
-  - it: "C07: two tenants render two names"
+  - it: gives each tenant its own DataStore name
     template: datastore.yaml
     release: {name: etcd, namespace: tenant-b}
     asserts:
       - equal: {path: metadata.name, value: tenant-b}
       - equal: {path: spec.endpoints, value: ["etcd.tenant-b.svc:2379"]}
-  - it: a namespace that looks like a number stays a name
+  - it: keeps a numeric namespace a string
     template: datastore.yaml
     release: {name: etcd, namespace: "123"}
     asserts:
       - equal: {path: metadata.name, value: "123"}
-  - it: a name of the tenant's own
+  - it: uses a custom DataStore name
     template: datastore.yaml
     set: {dataStore: {name: shared}}
     asserts:
       - equal: {path: metadata.name, value: shared}
-  - it: no DataStore
+  - it: omits a disabled DataStore
     template: datastore.yaml
     set: {dataStore: {enabled: false}}
     asserts:
       - hasDocuments: {count: 0}
 
-  - it: "C07: the headless Service of the former operator's members stays"
+  - it: keeps the headless Service that members of the previous operator use
     template: service-headless.yaml
     asserts:
       - equal: {path: metadata.name, value: etcd-headless}
@@ -47,7 +47,7 @@ tests:
       - equal: {path: spec.publishNotReadyAddresses, value: true}
       - equal: {path: "spec.ports[0].port", value: 2379}
       - equal: {path: "spec.ports[1].port", value: 2380}
-  - it: "C74: it leads to members, and not to the Pod of a snapshot, which has the cluster's label only"
+  - it: selects members but not snapshot Pods, which have only the cluster label
     template: service-headless.yaml
     asserts:
       - equal:

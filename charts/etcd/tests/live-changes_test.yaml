@@ -1,8 +1,8 @@
-suite: who says go to edits of a running cluster
+suite: Change policy of a running cluster
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 templates: [etcdcluster.yaml]
 tests:
-  - it: a person, where an earlier chart or another one has made it
+  - it: stays Manual for a cluster that an older or different chart created
     kubernetesProvider:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
@@ -13,7 +13,7 @@ tests:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {}}
     asserts:
       - notExists: {path: 'metadata.annotations["cozy-etcd.io/changes"]'}
-  - it: the controller, where the values say so
+  - it: becomes Automatic if the values say so
     set: {changes: Automatic}
     kubernetesProvider:
       scheme: *scheme
@@ -21,7 +21,7 @@ tests:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {}}
     asserts:
       - equal: {path: 'metadata.annotations["cozy-etcd.io/changes"]', value: Automatic}
-  - it: the controller, where it did before
+  - it: stays Automatic if it was before
     kubernetesProvider:
       scheme: *scheme
       objects:

@@ -1,22 +1,22 @@
-suite: "C65: the quota of a running cluster"
+suite: Quota of a running cluster
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 templates: [etcdcluster.yaml, NOTES.txt]
 tests:
-  - it: one that is larger stays, as Cozystack's chart and earlier releases gave 95 % of the volume, and is told
+  - it: keeps and reports a larger quota, such as the 95% that Cozystack's chart and older releases set
     kubernetesProvider:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
         etcd-operator.cozystack.io/v1alpha2/EtcdCluster: {gvr: {group: etcd-operator.cozystack.io, version: v1alpha2, resource: etcdclusters}, namespaced: true}
         cert-manager.io/v1/Certificate: {gvr: {group: cert-manager.io, version: v1, resource: certificates}, namespaced: true}
         kamaji.clastix.io/v1alpha1/DataStore: {gvr: {group: kamaji.clastix.io, version: v1alpha1, resource: datastores}, namespaced: false}
-      objects: &former
+      objects: &existing
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {options: {quotaBackendBytes: 4080218931.0}}}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 4080218931}
         template: etcdcluster.yaml
       - matchRegexRaw: {pattern: 'NOTE The quota stays at the 4080218931 bytes .* size 4Gi is 3758096384'}
         template: NOTES.txt
-  - it: above 8 GiB too
+  - it: keeps a quota above 8 GiB
     set: {size: 20Gi}
     kubernetesProvider:
       scheme: *scheme
@@ -25,23 +25,23 @@ tests:
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 20401094656}
         template: etcdcluster.yaml
-  - it: a volume that has grown gives more
+  - it: raises the quota when the volume grows
     set: {size: 8Gi}
-    kubernetesProvider: {scheme: *scheme, objects: *former}
+    kubernetesProvider: {scheme: *scheme, objects: *existing}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 8053063680}
         template: etcdcluster.yaml
       - notMatchRegexRaw: {pattern: The quota stays}
         template: NOTES.txt
-  - it: the tenant's word goes before it
+  - it: prefers an explicit quota
     set: {quotaBackendBytes: 3758096384}
-    kubernetesProvider: {scheme: *scheme, objects: *former}
+    kubernetesProvider: {scheme: *scheme, objects: *existing}
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 3758096384}
         template: etcdcluster.yaml
       - notMatchRegexRaw: {pattern: The quota stays}
         template: NOTES.txt
-  - it: one that the former chart got wrong, and one that says nothing of it
+  - it: derives the quota if the running cluster's is zero or unset
     kubernetesProvider:
       scheme: *scheme
       objects:

@@ -1,8 +1,8 @@
-suite: A cluster that the operator has given up
+suite: A cluster whose bootstrap failed
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 tests:
-  - it: no upgrade helps it, so none seems to succeed
+  - it: rejects the upgrade, which would have no effect
     kubernetesProvider:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
@@ -15,7 +15,7 @@ tests:
           kind: EtcdCluster
           metadata: {name: etcd, namespace: tenant-a}
           spec: {storage: {size: 4Gi, storageClassName: no-such}}
-          status: &givenUp {conditions: [{type: Available, status: "False", reason: BootstrapFailed}, {type: Progressing, status: "False", reason: BootstrapFailed}]}
+          status: &failed {conditions: [{type: Available, status: "False", reason: BootstrapFailed}, {type: Progressing, status: "False", reason: BootstrapFailed}]}
         - apiVersion: etcd-operator.cozystack.io/v1alpha2
           kind: EtcdMember
           metadata: {name: etcd-x7k2p, namespace: tenant-a}
@@ -23,7 +23,7 @@ tests:
           status: {conditions: [{type: Ready, status: "False", reason: PodNotReady}]}
     asserts:
       - failedTemplate: {errorPattern: 'EtcdCluster "etcd" did not start in time, .* then kubectl -n tenant-a delete etcdcluster etcd, and try again'}
-  - it: one whose first member came up later serves clients, who may have data in it
+  - it: accepts a cluster whose first member started late, because it may hold data
     kubernetesProvider:
       scheme: *scheme
       objects:
@@ -33,7 +33,7 @@ tests:
           spec:
             storage: {size: 4Gi}
             tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}
-          status: *givenUp
+          status: *failed
         - apiVersion: etcd-operator.cozystack.io/v1alpha2
           kind: EtcdMember
           metadata: {name: etcd-x7k2p, namespace: tenant-a}
@@ -41,7 +41,7 @@ tests:
           status: {conditions: [{type: Ready, status: "True", reason: PodReady}]}
     asserts:
       - notFailedTemplate: {}
-  - it: one out of a restore is the RestoreJob's
+  - it: leaves a restored cluster to its RestoreJob
     kubernetesProvider:
       scheme: *scheme
       objects:
@@ -52,10 +52,10 @@ tests:
             storage: {size: 4Gi}
             bootstrap: {restore: {source: {s3: {key: a.db}}}}
             tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}
-          status: *givenUp
+          status: *failed
     asserts:
       - notFailedTemplate: {}
-  - it: one that is still at it is left alone
+  - it: accepts a cluster that is still bootstrapping
     kubernetesProvider:
       scheme: *scheme
       objects:

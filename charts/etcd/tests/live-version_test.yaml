@@ -1,4 +1,4 @@
-suite: Version moves from what members run
+suite: Version changes are checked against the running members
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 kubernetesProvider:
@@ -14,24 +14,24 @@ kubernetesProvider:
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-b, namespace: tenant-a}, spec: {clusterName: etcd, version: 3.6.11}, status: {version: 3.6.10}}
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: foreign, namespace: tenant-a}, spec: {clusterName: other, version: 3.4.0}}
 tests:
-  - it: "C52: an older minor"
+  - it: rejects an older minor version
     set: {version: 3.5.26}
     asserts:
-      - failedTemplate: {errorPattern: 'version: members run 3.6.10, these values give 3.5.26, and etcd does not start on data of a newer minor; put 3.6 back'}
-  - it: "C52: an older patch"
+      - failedTemplate: {errorPattern: 'version: members run 3.6.10, these values give 3.5.26, and etcd does not start on data of a newer minor; revert to 3.6'}
+  - it: accepts an older patch version
     set: {version: 3.6.9}
     asserts:
       - notFailedTemplate: {}
-  - it: 3.7 while a member runs a patch before 3.6.11
+  - it: rejects 3.7 while a member runs a version before 3.6.11
     set: {version: 3.7.0}
     asserts:
       - failedTemplate: {errorPattern: 'members run 3.6.10, these values give 3.7.0, and etcd 3.7 requires 3.6.11 or later on every member'}
-  - it: "C52: the minor after the next"
+  - it: rejects skipping a minor version
     set: {version: 3.8.0}
     asserts:
-      - failedTemplate: {errorPattern: 'these values give 3.8.0, and etcd moves by one minor at a time; take 3.7 first'}
+      - failedTemplate: {errorPattern: 'these values give 3.8.0, and etcd upgrades one minor version at a time; upgrade to 3.7 first'}
 ---
-suite: Version moves back while a member has not moved
+suite: Version changes during an incomplete upgrade
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 kubernetesProvider:
@@ -46,20 +46,20 @@ kubernetesProvider:
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd, version: 3.6.11}, status: {version: 3.6.11}}
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-b, namespace: tenant-a}, spec: {clusterName: etcd, version: 3.6.11}, status: {version: 3.5.26}}
 tests:
-  - it: "C52: half-rolled and back"
+  - it: accepts a rollback
     set: {version: 3.5.26}
     asserts:
       - notFailedTemplate: {}
-  - it: "C52: half-rolled and on"
+  - it: rejects a further upgrade
     set: {version: 3.7.0}
     asserts:
       - failedTemplate: {errorPattern: 'members run 3.5.26, these values give 3.7.0'}
-  - it: "C52: unchanged"
+  - it: accepts the unchanged version
     set: {version: 3.6.11}
     asserts:
       - notFailedTemplate: {}
 ---
-suite: Version moves that need a stepping stone
+suite: Upgrades that need an intermediate version
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a, upgrade: true}
 kubernetesProvider:
@@ -74,11 +74,11 @@ kubernetesProvider:
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd, version: 3.5.26}}
     - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-b, namespace: tenant-a}, spec: {clusterName: etcd, version: 3.5.9}}
 tests:
-  - it: "C52: before every member runs 3.5.26"
+  - it: rejects 3.6 until every member runs 3.5.26
     set: {version: 3.6.11}
     asserts:
       - failedTemplate: {errorPattern: 'members run 3.5.9, these values give 3.6.11, and from 3.5 before 3.5.26.*upgrade to 3.5.26 or a later 3.5 first'}
-  - it: "C52: to the stepping stone"
+  - it: accepts the intermediate version
     set: {version: 3.5.26}
     asserts:
       - notFailedTemplate: {}

@@ -1,21 +1,21 @@
-suite: What Cozystack shows and watches
+suite: Cozystack dashboard and monitoring
 release: {name: etcd, namespace: tenant-a-b}
 capabilities:
   apiVersions: [cozystack.io/v1alpha1/WorkloadMonitor, operator.victoriametrics.com/v1beta1/VMPodScrape, monitoring.coreos.com/v1/PrometheusRule, autoscaling.k8s.io/v1/VerticalPodAutoscaler]
 tests:
-  - it: a monitor that counts members, under the name that the dashboard knows
+  - it: renders a WorkloadMonitor that counts members, with the name that the dashboard expects
     template: workloadmonitor.yaml
     asserts:
       - containsDocument: {apiVersion: cozystack.io/v1alpha1, kind: WorkloadMonitor, name: etcd, namespace: tenant-a-b}
       - equal: {path: spec.replicas, value: 3}
       - equal: {path: spec.minReplicas, value: 2}
       - equal: {path: 'spec.selector["app.kubernetes.io/managed-by"]', value: etcd-operator}
-  - it: a parked cluster misses nobody
+  - it: requires no members of a cluster that is scaled to zero
     template: workloadmonitor.yaml
     set: {replicas: 0}
     asserts:
       - equal: {path: spec.minReplicas, value: 0}
-  - it: people of the tenant and of those above it see both
+  - it: grants dashboard access to the tenant and its parent tenants
     template: dashboard.yaml
     documentIndex: 1
     asserts:
@@ -28,44 +28,44 @@ tests:
             - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: tenant-a-b-super-admin}
             - {kind: ServiceAccount, name: tenant-root, namespace: tenant-root}
             - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: tenant-root-super-admin}
-  - it: tenant-root is above itself only once
+  - it: lists tenant-root only once
     template: dashboard.yaml
     release: {name: etcd, namespace: tenant-root}
     documentIndex: 1
     asserts:
       - lengthEqual: {path: subjects, count: 2}
-  - it: a namespace that is no tenant's has no such people
+  - it: grants no access in a namespace that is not a tenant
     template: dashboard.yaml
     release: {name: etcd, namespace: etcd}
     asserts:
       - hasDocuments: {count: 0}
-  - it: the scrape, whose name is in the rules
+  - it: renders the scrape with the name that the alert rules use
     template: podscrape.yaml
     asserts:
       - equal: {path: metadata.name, value: etcd-pod-scrape}
       - equal: {path: "spec.podMetricsEndpoints[0].port", value: metrics}
-  - it: rules that count against the size of the cluster
+  - it: derives alert thresholds from the number of replicas
     template: alerts.yaml
     set: {replicas: 5}
     asserts:
       - equal: {path: "spec.groups[0].rules[0].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 3'}
       - equal: {path: "spec.groups[0].rules[1].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 5'}
       - equal: {path: "spec.groups[0].rules[2].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} has no leader"}
-  - it: no rules for a parked cluster
+  - it: omits alert rules for a cluster that is scaled to zero
     template: alerts.yaml
     set: {replicas: 0}
     asserts:
       - hasDocuments: {count: 0}
-  - it: no rules without the scrape
+  - it: omits alert rules without the scrape
     template: alerts.yaml
     set: {platform: {scrape: false}}
     asserts:
       - hasDocuments: {count: 0}
-  - it: nothing resizes members unless it is asked for
+  - it: omits the VerticalPodAutoscaler by default
     template: verticalpodautoscaler.yaml
     asserts:
       - hasDocuments: {count: 0}
-  - it: where it is, it evicts nobody
+  - it: renders a VerticalPodAutoscaler that never evicts
     template: verticalpodautoscaler.yaml
     set: {platform: {verticalPodAutoscaler: true}}
     asserts:

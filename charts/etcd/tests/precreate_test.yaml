@@ -1,15 +1,15 @@
-suite: Secrets made before cert-manager fills them
+suite: Secrets created before cert-manager fills them
 templates: [secrets-precreated.yaml]
 release: {name: etcd, namespace: tenant-a}
 tests:
-  - it: by default none is rendered without a cluster, where they could replace filled ones
+  - it: renders none by default without cluster access, where they could replace filled ones
     asserts:
       - hasDocuments: {count: 0}
-  - it: none without a DataStore
+  - it: renders none without a DataStore
     set: {dataStore: {enabled: false, precreateSecrets: true}}
     asserts:
       - hasDocuments: {count: 0}
-  - it: the two that the DataStore names, empty, and never those that members mount
+  - it: renders the two empty Secrets that the DataStore references, but none that members mount
     set: {dataStore: {precreateSecrets: true}}
     asserts:
       - hasDocuments: {count: 2}
@@ -19,16 +19,16 @@ tests:
         documentIndex: 1
       - equal: {path: data, value: {tls.crt: "", tls.key: ""}}
       - equal: {path: type, value: kubernetes.io/tls}
-  - it: as hooks that Helm never deletes, neither before it makes them nor afterwards
+  - it: renders them as hooks that Helm deletes neither before creation nor after success
     set: {dataStore: {precreateSecrets: true}}
     asserts:
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
       - equal: {path: 'metadata.annotations["helm.sh/hook-delete-policy"]', value: hook-failed}
-  - it: and that Argo CD, which looks nothing up, leaves out instead of emptying the filled ones
+  - it: makes Argo CD skip them, because it does no lookups and would empty filled ones
     set: {dataStore: {precreateSecrets: true}}
     asserts:
       - equal: {path: 'metadata.annotations["argocd.argoproj.io/hook"]', value: Skip}
-  - it: not one that exists
+  - it: omits a Secret that exists
     set: {dataStore: {precreateSecrets: true}}
     kubernetesProvider:
       scheme:
