@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// C80: one values file with anchors of its own serves every chart, and changes nothing by them.
-func TestC80KeysThatOnlyHoldAnchors(t *testing.T) {
+// Every chart accepts x- keys that only hold YAML anchors, and does not render them.
+func TestAnchorKeysAreIgnored(t *testing.T) {
 	for dir, values := range map[string]string{
 		"charts/etcd":            "{x-small: &small {cpu: 500m, memory: 1Gi}, resources: *small}",
 		"charts/etcd-controller": "{x-small: &small {cpu: 500m, memory: 1Gi}, resources: {limits: *small}}",

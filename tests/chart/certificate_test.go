@@ -11,7 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// dialled is every URL by which a member, the operator, the snapshot Job, Kamaji or a person reaches etcd, and every name that a reverse look-up of a member gives.
+// dialled returns every URL that members, the operator, the snapshot Job, Kamaji and users connect to, and every name that a reverse lookup
+// of a member returns.
 func dialled(namespace, domain string) []string {
 	member := "etcd-x7k2p"
 	urls := []string{"https://localhost:2379", "https://127.0.0.1:2379", "https://[::1]:2379", "https://etcd:2379", "https://etcd-client:2379"}
@@ -28,7 +29,7 @@ func dialled(namespace, domain string) []string {
 	return urls
 }
 
-// asX509 is a rendered Certificate with the names that the real one would carry, so that Go's own matching decides.
+// asX509 returns a certificate with the SANs of a rendered Certificate, so that tests can use Go's hostname matching.
 func asX509(t *testing.T, object *unstructured.Unstructured) *x509.Certificate {
 	t.Helper()
 	names, _, err := unstructured.NestedStringSlice(object.Object, "spec", "dnsNames")
@@ -44,8 +45,8 @@ func asX509(t *testing.T, object *unstructured.Unstructured) *x509.Certificate {
 	return certificate
 }
 
-// C12, C07: the names in the server and peer certificates against all that is dialled; the wildcard covers one label, so no form may lean on another.
-func TestC12NamesCoverWhatIsDialled(t *testing.T) {
+// A wildcard covers only one label, so the server and peer certificates must list each form of a name.
+func TestCertificatesCoverAllDialledNames(t *testing.T) {
 	for _, c := range []struct{ values, domain string }{
 		{"", "cluster.local"},
 		{"_cluster: {cluster-domain: cozy.local}", "cozy.local"},
@@ -63,7 +64,10 @@ func TestC12NamesCoverWhatIsDialled(t *testing.T) {
 					require.NoError(t, err)
 					require.NoError(t, certificate.VerifyHostname(parsed.Hostname()), "%s: %s", name, address)
 				}
-				for _, foreign := range []string{"a.b.etcd.tenant-acme-prod.svc", "etcd.tenant-b.svc", "m.etcd.tenant-b.svc." + c.domain, "etcd.tenant-acme-prod.svc.other.domain", "127.0.0.2"} {
+				for _, foreign := range []string{
+					"a.b.etcd.tenant-acme-prod.svc", "etcd.tenant-b.svc", "m.etcd.tenant-b.svc." + c.domain, "etcd.tenant-acme-prod.svc.other.domain",
+					"127.0.0.2",
+				} {
 					require.Error(t, certificate.VerifyHostname(foreign), "%s: %s", name, foreign)
 				}
 			}
@@ -71,9 +75,11 @@ func TestC12NamesCoverWhatIsDialled(t *testing.T) {
 	}
 }
 
-// C07: each host of the DataStore is a Service (the operator makes etcd and etcd-client) and stands in the server certificate, whatever the size and the namespace.
-func TestC07EndpointsAreServicesAndInTheCertificate(t *testing.T) {
-	for _, namespace := range []string{"tenant-a", "tenant-root", "t", "123", "a-namespace-of-the-greatest-length-that-kubernetes-allows-63-ch"} {
+// Each DataStore endpoint is a Service that the operator creates and a SAN of the server certificate, for any size and namespace.
+func TestDataStoreEndpointsAreServicesInTheCertificate(t *testing.T) {
+	for _, namespace := range []string{
+		"tenant-a", "tenant-root", "t", "123", "a-namespace-of-the-greatest-length-that-kubernetes-allows-63-ch",
+	} {
 		for _, replicas := range []int{1, 3, 5} {
 			objects, err := Objects(Request{Namespace: namespace, Values: fmt.Sprintf("replicas: %d", replicas)})
 			require.NoError(t, err)
@@ -93,7 +99,7 @@ func TestC07EndpointsAreServicesAndInTheCertificate(t *testing.T) {
 	}
 }
 
-// Common names are limited to 64 bytes, whatever the namespace is called.
+// Common names are limited to 64 bytes, so they must not depend on the namespace.
 func TestCommonNamesAreShort(t *testing.T) {
 	objects, err := Objects(Request{Namespace: "a-namespace-of-the-greatest-length-that-kubernetes-allows-63-ch"})
 	require.NoError(t, err)
@@ -107,8 +113,8 @@ func TestCommonNamesAreShort(t *testing.T) {
 	}
 }
 
-// C15: combinations that would renew in a loop, let a leaf outlive its authority, or that cert-manager cannot make.
-func TestC15LifetimesAndKeys(t *testing.T) {
+// Values are rejected if they cause a renewal loop, let a certificate outlive its CA, or are not supported by cert-manager.
+func TestCertificateLifetimesAndKeys(t *testing.T) {
 	for values, want := range map[string]string{
 		"certificates: {leaf: {duration: 720h, renewBefore: 720h}}": "certificates.leaf.renewBefore: 720h",
 		"certificates: {leaf: {duration: 720h, renewBefore: 721h}}": "certificates.leaf.renewBefore: 721h",
@@ -121,16 +127,20 @@ func TestC15LifetimesAndKeys(t *testing.T) {
 		"certificates: {leaf: {duration: 29201h}}":                  "certificates.leaf.duration: 29201h",
 		"certificates: {ca: {renewBefore: 2159h}}":                  "certificates.leaf.duration: 2160h",
 		"certificates: {ca: {renewBefore: 87600h}}":                 "certificates.ca.renewBefore: 87600h",
-		"certificates: {privateKey: {algorithm: ECDSA}}":            "certificates.privateKey.size: 4096 does not go with ECDSA; use 256, 384, 521",
-		"certificates: {privateKey: {size: 1024}}":                  "certificates.privateKey.size: 1024 does not go with RSA; use 2048, 3072, 4096",
-		"certificates: {privateKey: {algorithm: DSA}}":              `certificates.privateKey.algorithm: "DSA" is no algorithm that cert-manager makes keys with (RSA, ECDSA); write for example algorithm: RSA`,
-		"certificates: {leaf: {duration: 3M}}":                      `certificates.leaf.duration: "3M" is no duration in hours, minutes and seconds; write for example duration: 2160h`,
-		"certificates: {ca: {duration: 10y}}":                       "write for example duration: 87600h",
-		"certificates: {ca: {duration: 3 months}}":                  "write for example duration: 2160h",
-		"certificates: {ca: {duration: 100}}":                       "certificates.ca.duration: 100 is no duration",
-		"certificates: {leaf: {duration: \"\"}}":                    "certificates.leaf.duration: ",
-		"certificates: {leaf: {duration: null}}":                    "/certificates/leaf': missing property 'duration'",
-		"certificates: {ca: {duration: 2562048h}}":                  "certificates.ca.duration: 2562048h is more than",
+		"certificates: {privateKey: {algorithm: ECDSA}}": "certificates.privateKey.size: 4096 is not valid for ECDSA; " +
+			"use 256, 384, 521",
+		"certificates: {privateKey: {size: 1024}}": "certificates.privateKey.size: 1024 is not valid for RSA; " +
+			"use 2048, 3072, 4096",
+		"certificates: {privateKey: {algorithm: DSA}}": `certificates.privateKey.algorithm: "DSA" is not a supported key algorithm (RSA, ` +
+			`ECDSA); write for example algorithm: RSA`,
+		"certificates: {leaf: {duration: 3M}}": `certificates.leaf.duration: "3M" is not a duration in hours, minutes and seconds; ` +
+			`write for example duration: 2160h`,
+		"certificates: {ca: {duration: 10y}}":      "write for example duration: 87600h",
+		"certificates: {ca: {duration: 3 months}}": "write for example duration: 2160h",
+		"certificates: {ca: {duration: 100}}":      "certificates.ca.duration: 100 is not a duration",
+		"certificates: {leaf: {duration: \"\"}}":   "certificates.leaf.duration: ",
+		"certificates: {leaf: {duration: null}}":   "/certificates/leaf': missing property 'duration'",
+		"certificates: {ca: {duration: 2562048h}}": "certificates.ca.duration: 2562048h is more than",
 	} {
 		_, err := Render(Request{Values: values})
 		require.ErrorContains(t, err, want, values)

@@ -23,19 +23,22 @@ func controller(r Request) ([]*unstructured.Unstructured, error) {
 	return Objects(r)
 }
 
-// deployment decodes as strictly as the API server reads types.
+// deployment renders the controller's Deployment and decodes it as strictly as the API server does.
 func deployment(t *testing.T, values string) *appsv1.Deployment {
 	t.Helper()
 	objects, err := controller(Request{Release: "etcd-controller", Values: values})
 	require.NoError(t, err, values)
 	d := &appsv1.Deployment{}
-	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(find(t, objects, "Deployment", "etcd-controller").Object, d, true), values)
+	object := find(t, objects, "Deployment", "etcd-controller")
+	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(object.Object, d, true), values)
 	return d
 }
 
-// Names and namespaces that YAML takes for numbers or truth, and the longest that Helm allows.
+// Covers names that YAML would parse as numbers or booleans, and the longest name that Helm allows.
 func TestControllerNames(t *testing.T) {
-	for _, name := range []string{"etcd-controller", "123", "1e3", "true", "null", "off", strings.Repeat("a", 53), strings.Repeat("a", 39) + "-bbbbbbb"} {
+	for _, name := range []string{
+		"etcd-controller", "123", "1e3", "true", "null", "off", strings.Repeat("a", 53), strings.Repeat("a", 39) + "-bbbbbbb",
+	} {
 		objects, err := controller(Request{Release: name, Namespace: "456"})
 		require.NoError(t, err, name)
 		require.NotEmpty(t, objects)
@@ -54,7 +57,8 @@ func TestControllerNames(t *testing.T) {
 	}
 }
 
-// Flux adds the digest of its source to a chart's version, builds of a branch have long ones: labels hold 63 characters, and none of it may restart Pods.
+// Flux appends a digest to the chart version, and branch builds have long versions. The label must stay within 63 characters, and a new
+// chart version must not restart Pods.
 func TestChartVersions(t *testing.T) {
 	pod := deployment(t, "").Spec.Template
 	for _, version := range []string{
@@ -76,7 +80,7 @@ func TestChartVersions(t *testing.T) {
 	}
 }
 
-// The Pod security standard "restricted", and nothing beyond it.
+// The Pod meets the "restricted" Pod Security Standard.
 func TestControllerIsRestricted(t *testing.T) {
 	d := deployment(t, "")
 	pod, container := d.Spec.Template.Spec, d.Spec.Template.Spec.Containers[0]
@@ -92,7 +96,7 @@ func TestControllerIsRestricted(t *testing.T) {
 	require.EqualValues(t, 2, *d.Spec.Replicas)
 }
 
-// Values as people write them: without quotes, as numbers, with a digest, on a volume of their own.
+// Covers common ways to write values: unquoted, as numbers, with an image digest, and with a custom scratch volume.
 func TestControllerValues(t *testing.T) {
 	d := deployment(t, `
 image: {repository: "registry.example.org:5000/a/b", digest: "sha256:`+strings.Repeat("a", 64)+`"}
@@ -101,7 +105,10 @@ nodeSelector: {dedicated: true, rack: 5}
 scratch: {sizeLimit: 8589934592}
 priorityClassName: system-cluster-critical
 resources: null
-controller: {operatorRestoreMinors: ["3.5", "3.10"], operatorDeployment: cozy-etcd-operator/etcd-operator, extraArgs: [--queue-limit=2h, --zap-log-level=debug]}
+controller:
+  operatorRestoreMinors: ["3.5", "3.10"]
+  operatorDeployment: cozy-etcd-operator/etcd-operator
+  extraArgs: [--queue-limit=2h, --zap-log-level=debug]
 `)
 	pod := d.Spec.Template.Spec
 	require.Equal(t, "registry.example.org:5000/a/b@sha256:"+strings.Repeat("a", 64), pod.Containers[0].Image)
@@ -109,9 +116,10 @@ controller: {operatorRestoreMinors: ["3.5", "3.10"], operatorDeployment: cozy-et
 	require.Equal(t, map[string]string{"dedicated": "true", "rack": "5"}, pod.NodeSelector)
 	require.EqualValues(t, 8<<30, pod.Volumes[0].EmptyDir.SizeLimit.Value())
 	require.Equal(t, []string{
-		"--plans=true", "--backup-deadline=45m", "--operator-restore-minors=3.5,3.10", "--operator-deployment=cozy-etcd-operator/etcd-operator", "--mend-certificates=true",
-		"--max-changing-clusters=5", "--delete-ended-pods=true",
-		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--queue-limit=2h", "--zap-log-level=debug",
+		"--plans=true", "--backup-deadline=45m", "--operator-restore-minors=3.5,3.10", "--operator-deployment=cozy-etcd-operator/etcd-operator",
+		"--mend-certificates=true", "--max-changing-clusters=5", "--delete-ended-pods=true",
+		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--queue-limit=2h",
+		"--zap-log-level=debug",
 	}, pod.Containers[0].Args)
 
 	d = deployment(t, `
@@ -125,39 +133,47 @@ podAnnotations: {prometheus.io/scrape: true, prometheus.io/port: 8080, half: 0.5
 tolerations: [{key: a, operator: Equal, value: "true", effect: NoExecute, tolerationSeconds: 60}]
 `)
 	require.Equal(t, "localhost:5000/my_org/a--b.c:0.1.0", d.Spec.Template.Spec.Containers[0].Image)
-	require.Equal(t, []corev1.LocalObjectReference{{Name: "registry"}}, d.Spec.Template.Spec.ImagePullSecrets, "in the Pod, so that those which could not pull are replaced")
+	require.Equal(t, []corev1.LocalObjectReference{{Name: "registry"}}, d.Spec.Template.Spec.ImagePullSecrets,
+		"set on the Pod, so that Pods that could not pull are replaced")
 	require.Contains(t, d.Spec.Template.Spec.Containers[0].Args, "--backup-deadline=1h30m0s")
-	require.Equal(t, "128849018880m", d.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(), "how the API server writes 0.12Gi")
+	require.Equal(t, "128849018880m", d.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(),
+		"how the API server writes 0.12Gi")
 	require.Empty(t, d.Spec.Template.Spec.NodeSelector)
 	require.Equal(t, "10737418240", d.Spec.Template.Labels["number"])
 	require.Contains(t, d.Spec.Template.Labels, "empty")
 	require.NotContains(t, d.Spec.Template.Labels, "none")
-	require.Equal(t, map[string]string{"prometheus.io/scrape": "true", "prometheus.io/port": "8080", "half": "0.5"}, d.Spec.Template.Annotations)
+	require.Equal(t, map[string]string{"prometheus.io/scrape": "true", "prometheus.io/port": "8080", "half": "0.5"},
+		d.Spec.Template.Annotations)
 	require.EqualValues(t, 60, *d.Spec.Template.Spec.Tolerations[0].TolerationSeconds)
 
-	d = deployment(t, `scratch: {volume: {ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}}}}`)
+	d = deployment(t, `scratch: {volume: {ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: `+
+		`{requests: {storage: 20Gi}}}}}}}`)
 	require.Nil(t, d.Spec.Template.Spec.Volumes[0].EmptyDir)
 	require.NotNil(t, d.Spec.Template.Spec.Volumes[0].Ephemeral)
 }
 
-// What is off by default: the monitor chooses the Service, the budget the Pods. Both are left out where an older release's values do not know them.
-func TestControllerExtras(t *testing.T) {
-	objects, err := controller(Request{Values: "serviceMonitor: {enabled: true, labels: {release: prometheus, app.kubernetes.io/instance: monitoring}}\npodDisruptionBudget: {enabled: true}"})
+// The ServiceMonitor selects the Service, and the PodDisruptionBudget the Pods. Both are disabled by default and for values of an older
+// release.
+func TestControllerServiceMonitorAndDisruptionBudget(t *testing.T) {
+	objects, err := controller(Request{Values: "serviceMonitor: {enabled: true, labels: {release: prometheus, " +
+		"app.kubernetes.io/instance: monitoring}}\npodDisruptionBudget: {enabled: true}"})
 	require.NoError(t, err)
 	monitor, service := find(t, objects, "ServiceMonitor", "etcd-etcd-controller"), find(t, objects, "Service", "etcd-etcd-controller-metrics")
 	require.Equal(t, "prometheus", monitor.GetLabels()["release"])
 	require.Equal(t, "monitoring", monitor.GetLabels()["app.kubernetes.io/instance"])
 	require.Subset(t, service.GetLabels(), selectorOf(t, monitor))
-	require.NotContains(t, selectorOf(t, monitor), "app.kubernetes.io/instance", "Argo CD writes its own into the Service")
+	require.NotContains(t, selectorOf(t, monitor), "app.kubernetes.io/instance", "Argo CD overwrites this label on the Service")
 	endpoints, _, err := unstructured.NestedSlice(monitor.Object, "spec", "endpoints")
 	require.NoError(t, err)
-	require.Equal(t, []any{map[string]any{"port": "metrics", "honorLabels": true}}, endpoints, "the label namespace is the tenant's, not the Pod's")
+	require.Equal(t, []any{map[string]any{"port": "metrics", "honorLabels": true}}, endpoints, "the namespace label must name the tenant")
 	budget := find(t, objects, "PodDisruptionBudget", "etcd-etcd-controller")
 	policy, _, err := unstructured.NestedString(budget.Object, "spec", "unhealthyPodEvictionPolicy")
 	require.NoError(t, err)
-	require.Equal(t, "AlwaysAllow", policy, "Pods that are not ready, as beside Cozystack's driver, hold no drain")
+	require.Equal(t, "AlwaysAllow", policy, "unready Pods must not block a drain")
 	require.Equal(t, selectorOf(t, find(t, objects, "Deployment", "etcd-etcd-controller")), selectorOf(t, budget))
-	for _, values := range []string{"", "serviceMonitor: null\npodDisruptionBudget: null", "serviceMonitor: {enabled: null}", "podDisruptionBudget: {enabled: false}"} {
+	for _, values := range []string{
+		"", "serviceMonitor: null\npodDisruptionBudget: null", "serviceMonitor: {enabled: null}", "podDisruptionBudget: {enabled: false}",
+	} {
 		objects, err = controller(Request{Values: values})
 		require.NoError(t, err, values)
 		for _, o := range objects {
@@ -166,7 +182,7 @@ func TestControllerExtras(t *testing.T) {
 	}
 }
 
-func TestAlertsOfTheController(t *testing.T) {
+func TestControllerAlerts(t *testing.T) {
 	objects, err := controller(Request{Values: "prometheusRule: {enabled: true, labels: {release: prometheus}}"})
 	require.NoError(t, err)
 	rule := find(t, objects, "PrometheusRule", "etcd-etcd-controller")
@@ -191,8 +207,8 @@ func selectorOf(t *testing.T, object *unstructured.Unstructured) map[string]stri
 	return selector
 }
 
-// Typos and slips, with the field and what stands there.
-func TestControllerRefuses(t *testing.T) {
+// Errors name the field and its value.
+func TestControllerRejectsInvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica: 3": "replica",
 		"extraEnv: [{name: GOMEMLIMIT, value: 1GiB}]":     "set resources.limits.memory",
@@ -214,8 +230,8 @@ func TestControllerRefuses(t *testing.T) {
 		"image: {repository: \"\"}":                       "/image/repository",
 		"resources: {limits: {memory: 512MB}}":            "'512MB'",
 		"resources: {limits: {cpu: null}}":                "/resources/limits/cpu",
-		"resources: {limits: {memory: 512m}}":             "resources.limits.memory: 512m is so many bytes",
-		"resources: {requests: {memory: 128}}":            "resources.requests.memory: 128 is so many bytes",
+		"resources: {limits: {memory: 512m}}":             "resources.limits.memory: 512m is a number of bytes",
+		"resources: {requests: {memory: 128}}":            "resources.requests.memory: 128 is a number of bytes",
 		"resources: {requests: {cpu: -1}}":                "got -1",
 		"scratch: {volume: {name: x, emptyDir: {}}}":      "scratch.volume: ",
 		"nodeSelector: {a: {b: c}}":                       "/nodeSelector/a",
@@ -229,8 +245,9 @@ func TestControllerRefuses(t *testing.T) {
 		"affinity: {nodeAffinity: {required: {}}}":        "'required'",
 		"scratch: {sizeLimit: 8gb}":                       "'8gb'",
 		"scratch: {sizeLimit: null}":                      "sizeLimit",
-		"scratch: {sizeLimit: 8000m}":                     "scratch.sizeLimit: 8000m is so many bytes",
-		"scratch: {sizeLimit: 8}":                         "scratch.sizeLimit: 8 is a number of bytes, which is too small for a snapshot; write for example 8Gi",
+		"scratch: {sizeLimit: 8000m}":                     "scratch.sizeLimit: 8000m is a number of bytes",
+		"scratch: {sizeLimit: 8}": "scratch.sizeLimit: 8 is a number of bytes, which is too small for a snapshot; " +
+			"write for example 8Gi",
 		"affinity: {podAntiAfinity: {}}":                  "podAntiAfinity",
 		"resources: {limit: {}}":                          "'limit'",
 		"controller: null":                                "controller",
@@ -243,10 +260,10 @@ func TestControllerRefuses(t *testing.T) {
 		"controller: {operatorDeployment: etcd-operator}": "'etcd-operator'",
 		"controller: {maxChangingClusters: -1}":           "/controller/maxChangingClusters",
 		"controller: {extraArgs: --leader-elect=false}":   "/controller/extraArgs",
-		"controller: {extraArgs: [--leader-elect=false]}": "controller.extraArgs: --leader-elect is the chart's own",
+		"controller: {extraArgs: [--leader-elect=false]}": "controller.extraArgs: --leader-elect is set by the chart",
 		"controller: {extraArgs: [-scratch-limit=1Gi]}":   "set scratch.sizeLimit",
 		"controller: {extraArgs: [debug]}":                "'debug'",
-		"podLabels: {app.kubernetes.io/name: other}":      "podLabels: app.kubernetes.io/name is the chart's own",
+		"podLabels: {app.kubernetes.io/name: other}":      "podLabels: app.kubernetes.io/name is set by the chart",
 		"imagePullSecrets: [pull]":                        "/imagePullSecrets/0",
 		"crds: {install: maybe}":                          "/crds/install",
 	} {
@@ -260,7 +277,7 @@ func TestControllerRefuses(t *testing.T) {
 	require.ErrorContains(t, err, "does not serve admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
 }
 
-// Each flag of the binary can be given: by a value of its own, or among the further ones.
+// Each flag of the binary can be set, through either a dedicated value or extraArgs.
 func TestControllerFlags(t *testing.T) {
 	source, err := os.ReadFile(filepath.Join(Root(), "controller/cmd/etcd-controller/options.go"))
 	require.NoError(t, err)
@@ -269,7 +286,7 @@ func TestControllerFlags(t *testing.T) {
 		known["--"+match[1]] = true
 		_, err := controller(Request{Values: "controller: {extraArgs: [--" + match[1] + "=1]}"})
 		if err != nil {
-			require.ErrorContains(t, err, "--"+match[1]+" is the chart's own")
+			require.ErrorContains(t, err, "--"+match[1]+" is set by the chart")
 		}
 	}
 	require.Greater(t, len(known), 10)
@@ -277,12 +294,12 @@ func TestControllerFlags(t *testing.T) {
 		name, _, _ := strings.Cut(arg, "=")
 		require.True(t, known[name], arg)
 		_, err := controller(Request{Values: "controller: {extraArgs: [" + arg + "]}"})
-		require.ErrorContains(t, err, "is the chart's own", arg)
+		require.ErrorContains(t, err, "is set by the chart", arg)
 	}
 }
 
-// Who does not have the S3 credentials copied grants no write on Secrets outside of the controller's namespace, and who does grants it by name. So it is with certificates.
-func TestRightsThatNotEverybodyGrants(t *testing.T) {
+// Write permissions on Secrets and Certificates are granted only if the feature that needs them is enabled, and only by resource name.
+func TestOptionalRBACPermissions(t *testing.T) {
 	for _, c := range []struct {
 		values, resource string
 		want             []any
@@ -309,9 +326,9 @@ func TestRightsThatNotEverybodyGrants(t *testing.T) {
 	}
 }
 
-// The controller keeps below the limit of its container, and says in time that it does not suffice.
-func TestTheControllerKnowsItsMemoryLimit(t *testing.T) {
-	knows := func(values string) bool {
+// The controller needs its container's memory limit to stay below it and to refuse work that does not fit.
+func TestControllerGetsItsMemoryLimit(t *testing.T) {
+	hasLimit := func(values string) bool {
 		for _, v := range deployment(t, values).Spec.Template.Spec.Containers[0].Env {
 			if v.Name == "GOMEMLIMIT" {
 				return v.ValueFrom.ResourceFieldRef.Resource == "limits.memory"
@@ -319,8 +336,8 @@ func TestTheControllerKnowsItsMemoryLimit(t *testing.T) {
 		}
 		return false
 	}
-	require.True(t, knows(""))
+	require.True(t, hasLimit(""))
 	for _, none := range []string{"resources: null", "resources: {limits: null}", "resources: {limits: {memory: null}}"} {
-		require.False(t, knows(none), "of a container without a limit, Kubernetes gives what the node has: "+none)
+		require.False(t, hasLimit(none), "without a limit, Kubernetes would pass the node's memory: "+none)
 	}
 }

@@ -20,20 +20,21 @@ func kinds(t *testing.T, values string) map[string]*unstructured.Unstructured {
 	return byKind
 }
 
-// The Etcd stands for the EtcdCluster: the same spec, to the letter.
-func TestGitOpsRendersTheWishInPlaceOfTheCluster(t *testing.T) {
+// The Etcd has exactly the spec that the EtcdCluster would have.
+func TestGitOpsRendersEtcdInsteadOfEtcdCluster(t *testing.T) {
 	const values = "{version: 3.6.16, size: 8Gi, storageClass: fast, replicas: 5, imagePullSecrets: [{name: a}]"
-	plain, wish := kinds(t, values+"}"), kinds(t, values+", gitops: {enabled: true, deletionPolicy: Delete}}")
+	plain, gitops := kinds(t, values+"}"), kinds(t, values+", gitops: {enabled: true, deletionPolicy: Delete}}")
 	require.NotContains(t, plain, "Etcd")
-	require.NotContains(t, wish, "EtcdCluster")
-	require.Equal(t, plain["EtcdCluster"].Object["spec"], wish["Etcd"].Object["spec"])
-	require.Equal(t, "Delete", wish["Etcd"].GetAnnotations()["cozy-etcd.io/deletion-policy"])
+	require.NotContains(t, gitops, "EtcdCluster")
+	require.Equal(t, plain["EtcdCluster"].Object["spec"], gitops["Etcd"].Object["spec"])
+	require.Equal(t, "Delete", gitops["Etcd"].GetAnnotations()["cozy-etcd.io/deletion-policy"])
 	require.NotContains(t, plain["EtcdCluster"].GetAnnotations(), "helm.sh/resource-policy", "an uninstall deletes it")
-	require.Equal(t, "Prune=false", plain["EtcdCluster"].GetAnnotations()["argocd.argoproj.io/sync-options"], "the switch does not, even while no controller runs")
+	require.Equal(t, "Prune=false", plain["EtcdCluster"].GetAnnotations()["argocd.argoproj.io/sync-options"],
+		"enabling GitOps mode must not delete it, even while no controller runs")
 }
 
-// Argo CD cannot look at the running one. The first sync marks it, so that the second does not prune it.
-func TestGitOpsHandsOverWhereNobodyCanLook(t *testing.T) {
+// Argo CD cannot look up the running EtcdCluster. The first sync annotates it, so that the second does not prune it.
+func TestGitOpsHandOverWithoutLookup(t *testing.T) {
 	both := kinds(t, "{changes: Automatic, gitops: {enabled: true, handOver: true}}")
 	require.Equal(t, both["EtcdCluster"].Object["spec"], both["Etcd"].Object["spec"])
 	require.Equal(t, map[string]string{

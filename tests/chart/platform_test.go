@@ -10,14 +10,15 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// cozystack are the kinds that a running platform serves.
+// cozystack lists the kinds that a Cozystack cluster serves.
 var cozystack = []string{
 	"v1/Secret", "cert-manager.io/v1/Certificate", "etcd-operator.cozystack.io/v1alpha2/EtcdCluster", "kamaji.clastix.io/v1alpha1/DataStore",
-	"cozystack.io/v1alpha1/WorkloadMonitor", "operator.victoriametrics.com/v1beta1/VMPodScrape", "monitoring.coreos.com/v1/PrometheusRule", "autoscaling.k8s.io/v1/VerticalPodAutoscaler",
+	"cozystack.io/v1alpha1/WorkloadMonitor", "operator.victoriametrics.com/v1beta1/VMPodScrape", "monitoring.coreos.com/v1/PrometheusRule",
+	"autoscaling.k8s.io/v1/VerticalPodAutoscaler",
 }
 
-// Each object has its switch, and values of a release before them bring none.
-func TestPlatformObjectsHaveSwitches(t *testing.T) {
+// Each object can be disabled separately. Values of an older release render none.
+func TestPlatformObjectsCanBeDisabled(t *testing.T) {
 	plain, err := Objects(Request{})
 	require.NoError(t, err)
 	for values, more := range map[string]int{
@@ -36,7 +37,7 @@ func TestPlatformObjectsHaveSwitches(t *testing.T) {
 	}
 }
 
-// Whoever is called at night finds the alert under its link.
+// Each runbook_url points to a section of the runbook.
 func TestEachAlertIsInTheRunbook(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(Root(), "docs/alerts.md"))
 	require.NoError(t, err)
@@ -54,8 +55,8 @@ func TestEachAlertIsInTheRunbook(t *testing.T) {
 	}
 }
 
-// helm-controller uninstalls a release whose chart changes its name, and the data go with it.
-func TestTheChartIsCalledAsCozystacks(t *testing.T) {
+// helm-controller uninstalls a release whose chart name changes, which deletes the data.
+func TestChartNameMatchesCozystack(t *testing.T) {
 	rendered, err := Render(Request{})
 	require.NoError(t, err)
 	require.Equal(t, "etcd", rendered.Chart.Metadata.Name)

@@ -13,8 +13,8 @@ import (
 
 const quotaCap = 8 << 30
 
-// wantQuota is what the chart promises, computed by Kubernetes' own quantities: the bytes less 512 MiB, at least half of them, at most 8 GiB. ok is false where the render must fail: at
-// what Kubernetes refuses, and at sizes without room for a database.
+// wantQuota computes the expected quota with Kubernetes' quantity type: the size minus 512 MiB, at least half of the size, and at most 8
+// GiB. ok is false if rendering must fail, because the size is invalid or too small for a database.
 func wantQuota(size string) (quota int64, ok bool) {
 	q, err := resource.ParseQuantity(size)
 	if err != nil || q.Cmp(resource.MustParse("1Mi")) < 0 {
@@ -54,20 +54,23 @@ func quotaOf(t *testing.T, object *unstructured.Unstructured) int64 {
 	return quota
 }
 
-// C01, C03: spellings as people write them and as the API server writes them back, unquoted where YAML makes numbers of them.
-func TestC01QuotaOfEverySpelling(t *testing.T) {
+// Covers sizes as users write them and as the API server returns them, including unquoted ones that YAML parses as numbers.
+func TestQuotaForEverySizeFormat(t *testing.T) {
 	for _, size := range []string{
-		"1.5Gi", "500M", "0.2Ti", "219902325555200m", "5e9", "5E9", `"10"`, "10737418240", `"10737418240"`, "1e3", "1e+3", "4G", "4Gi", "1Ti", "20Gi",
-		".5Gi", `"5.Gi"`, "+1Gi", "1000000n", "9000000000000000u", "1Ki", "1Mi", "1k", "1Pi", "1Ei", "16Ei", "1T", "1P", "1E", "0.000000001Ei", "1e30",
-		"1610612736.5", "0.1", "2", "1.10", "1e-3", "100e-1", `"1e0000009"`, "9042036412", "9042036413", "8589934592", "0x10", "1_000", "012Gi", `"0012Gi"`,
+		"1.5Gi", "500M", "0.2Ti", "219902325555200m", "5e9", "5E9", `"10"`, "10737418240", `"10737418240"`, "1e3", "1e+3", "4G", "4Gi", "1Ti",
+		"20Gi",
+		".5Gi", `"5.Gi"`, "+1Gi", "1000000n", "9000000000000000u", "1Ki", "1Mi", "1k", "1Pi", "1Ei", "16Ei", "1T", "1P", "1E", "0.000000001Ei",
+		"1e30",
+		"1610612736.5", "0.1", "2", "1.10", "1e-3", "100e-1", `"1e0000009"`, "9042036412", "9042036413", "8589934592", "0x10", "1_000", "012Gi",
+		`"0012Gi"`,
 		`"` + strings.Repeat("0", 40) + `3Gi"`, `"1.` + strings.Repeat("0", 40) + `Gi"`, `"1.` + strings.Repeat("3", 40) + `Gi"`,
 	} {
 		t.Run(size, func(t *testing.T) { checkSize(t, size) })
 	}
 }
 
-// C01: what Kubernetes refuses, and what is nothing or less, stops the render with the field and the value named.
-func TestC01NonsenseSizes(t *testing.T) {
+// An invalid, zero or negative size fails with an error that names the field.
+func TestInvalidSizesAreRejected(t *testing.T) {
 	for _, size := range []string{
 		`""`, "10gb", "-1Gi", "-1", "0", "0Gi", "0.0", "4 GB", "Gi", `"."`, `"+"`, "4Gi3", "1e", "1e1.5", "1,5Gi", "true", "[4]", "{a: 4}",
 		"4KI", "null", `"1\n"`, "1", "0.4", "1n", "1e-9", "1e-999999",
@@ -81,8 +84,8 @@ func TestC01NonsenseSizes(t *testing.T) {
 	}
 }
 
-// Thousands of quantities in one render: the chart's helpers alone, asked for the quota of each.
-func TestC01RandomQuantities(t *testing.T) {
+// Calls the chart's helpers directly, to check thousands of quantities in one render.
+func TestQuotaForRandomSizes(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
@@ -167,10 +170,11 @@ func TestResources(t *testing.T) {
 		})
 	}
 	for values, field := range map[string]string{
-		"resources: {memory: 512m}":                 "resources.memory",
-		"resources: {cpu: 0}":                       "cpu",
-		"resources: {cpu: 100000000}":               "resources.cpu",
-		"resources: {cpu: 500}":                     "resources.cpu: 500 asks for 100 whole CPUs or more, which no node may have free; write for example 1000m for one",
+		"resources: {memory: 512m}":   "resources.memory",
+		"resources: {cpu: 0}":         "cpu",
+		"resources: {cpu: 100000000}": "resources.cpu",
+		"resources: {cpu: 500}": "resources.cpu: 500 asks for 100 whole CPUs or more, which no node may have free; " +
+			"write for example 1000m for one",
 		"resources: {memory: lots}":                 "memory",
 		"_cluster: {cpu-allocation-ratio: 0.5}":     "_cluster.cpu-allocation-ratio",
 		"_cluster: {cpu-allocation-ratio: \"-10\"}": "_cluster.cpu-allocation-ratio",
@@ -183,8 +187,8 @@ func TestResources(t *testing.T) {
 	}
 }
 
-// C03: an explicit quota is taken as it is, up to the size of the volume.
-func TestC03ExplicitQuota(t *testing.T) {
+// An explicit quota is used unchanged, up to the size of the volume.
+func TestExplicitQuota(t *testing.T) {
 	for values, want := range map[string]int64{
 		"quotaBackendBytes: 2147483648":            2147483648,
 		"quotaBackendBytes: \"2147483648\"":        2147483648,
@@ -204,7 +208,10 @@ func TestC03ExplicitQuota(t *testing.T) {
 		require.ErrorContains(t, err, "quotaBackendBytes", values)
 		require.ErrorContains(t, err, "larger than the volume", values)
 	}
-	for _, values := range []string{"quotaBackendBytes: 0", "quotaBackendBytes: -1", "quotaBackendBytes: much", "quotaBackendBytes: \"0\"", "quotaBackendBytes: 2", "quotaBackendBytes: 2147m", "quotaBackendBytes: true"} {
+	for _, values := range []string{
+		"quotaBackendBytes: 0", "quotaBackendBytes: -1", "quotaBackendBytes: much", "quotaBackendBytes: \"0\"", "quotaBackendBytes: 2",
+		"quotaBackendBytes: 2147m", "quotaBackendBytes: true",
+	} {
 		_, err := cluster(t, values)
 		require.ErrorContains(t, err, "quotaBackendBytes", values)
 	}

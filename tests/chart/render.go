@@ -3,6 +3,7 @@ package chart
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,24 +23,24 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// Root is the repository's root directory, found from this source file.
+// Root returns the repository's root directory.
 func Root() string {
 	_, file, _, _ := runtime.Caller(0)
 	return filepath.Join(filepath.Dir(file), "..", "..")
 }
 
-// Request is one `helm template`: Release and Namespace default to etcd and tenant-a, Values is YAML as a user would write it.
+// Request describes one `helm template` call. Release defaults to etcd and Namespace to tenant-a. Values is YAML.
 type Request struct {
 	Chart      string // directory relative to Root; default charts/etcd
 	Release    string
 	Namespace  string
 	Values     string
 	SkipSchema bool
-	Kinds      []string // group/version/Kind that a server would serve; none where there is no server
-	Version    string   // of the chart, where it is packaged under another than Chart.yaml has
+	Kinds      []string // group/version/Kind that the API server serves; empty without a server
+	Version    string   // overrides the version in Chart.yaml
 }
 
-// Render gives the release as Helm would store it.
+// Render returns the release as Helm would store it.
 func Render(r Request) (*release.Release, error) {
 	dir := r.Chart
 	if dir == "" {
@@ -49,20 +50,20 @@ func Render(r Request) (*release.Release, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded.Metadata.Version = or(r.Version, loaded.Metadata.Version)
+	loaded.Metadata.Version = cmp.Or(r.Version, loaded.Metadata.Version)
 	values, err := chartutil.ReadValues([]byte(r.Values))
 	if err != nil {
 		return nil, fmt.Errorf("values: %w", err)
 	}
 	install := action.NewInstall(&action.Configuration{Log: func(string, ...any) {}})
 	install.ClientOnly, install.DryRun, install.SkipSchemaValidation = true, true, r.SkipSchema
-	install.ReleaseName, install.Namespace = or(r.Release, "etcd"), or(r.Namespace, "tenant-a")
+	install.ReleaseName, install.Namespace = cmp.Or(r.Release, "etcd"), cmp.Or(r.Namespace, "tenant-a")
 	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.33.0", Major: "1", Minor: "33"}
 	install.APIVersions = r.Kinds
 	return install.Run(loaded, values)
 }
 
-// Objects is Render's result as objects, hooks included.
+// Objects returns the rendered objects, including hooks.
 func Objects(r Request) ([]*unstructured.Unstructured, error) {
 	rendered, err := Render(r)
 	if err != nil {
@@ -76,7 +77,7 @@ func Objects(r Request) ([]*unstructured.Unstructured, error) {
 	return decode(manifests.String())
 }
 
-// decode is as strict as kustomize, through which Flux sends each release: a key that stands twice is an error, which Helm alone overlooks.
+// decode rejects duplicate keys. Helm ignores them, but kustomize, which Flux runs on each release, does not.
 func decode(manifests string) ([]*unstructured.Unstructured, error) {
 	var objects []*unstructured.Unstructured
 	reader := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(manifests)))
@@ -103,14 +104,7 @@ func decode(manifests string) ([]*unstructured.Unstructured, error) {
 	}
 }
 
-func or(value, otherwise string) string {
-	if value == "" {
-		return otherwise
-	}
-	return value
-}
-
-// probe renders one template of the caller's with the helpers of charts/etcd.
+// probe renders the given template with the helpers of charts/etcd.
 func probe(template string, values map[string]any) (string, error) {
 	loaded, err := loader.Load(filepath.Join(Root(), "charts/etcd"))
 	if err != nil {
@@ -127,7 +121,7 @@ func probe(template string, values map[string]any) (string, error) {
 	return rendered["etcd/templates/probe"], err
 }
 
-// parseYAMLScalar is a scalar as Kubernetes' JSON number or string would spell it.
+// parseYAMLScalar returns the text of the JSON number or string that Kubernetes would receive for a YAML scalar.
 func parseYAMLScalar(text string) (string, error) {
 	var value json.RawMessage
 	if err := sigsyaml.Unmarshal([]byte(text), &value); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The names are a contract with running clusters. C51: no disruption budget beside the operator's; C55: nothing that resizes members.
+// Existing clusters depend on these names. The chart adds no PodDisruptionBudget besides the operator's, and no autoscaler.
 func TestRenderedSet(t *testing.T) {
 	objects, err := Objects(Request{})
 	require.NoError(t, err)
@@ -30,14 +30,15 @@ func TestRenderedSet(t *testing.T) {
 	}, got)
 }
 
-// C01: the Go types in which a size reaches a template: from a values file, --set, a HelmRelease, another program.
-func TestC01GoTypesOfASize(t *testing.T) {
+// A size reaches a template in different Go types, depending on its source: a values file, --set, a HelmRelease or another program.
+func TestSizeInAnyGoType(t *testing.T) {
 	const ten = "10737418240 8589934592"
 	for _, c := range []struct {
 		size any
 		want string
 	}{
-		{float64(10737418240), ten}, {int64(10737418240), ten}, {10737418240, ten}, {uint64(10737418240), ten}, {json.Number("10737418240"), ten}, {"10737418240", ten},
+		{float64(10737418240), ten}, {int64(10737418240), ten}, {10737418240, ten}, {uint64(10737418240), ten},
+		{json.Number("10737418240"), ten}, {"10737418240", ten},
 		{5e9, "5000000000 4463129088"}, {int32(2000000000), "2000000000 1463129088"}, {1610612736.5, "1.6106127365e+09 1073741825"},
 	} {
 		got, err := probe(`{{ include "etcd.quantity.text" .Values.size }} {{ include "etcd.quota.derived" . }}`, map[string]any{"size": c.size})

@@ -11,47 +11,55 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Typos and nonsense are refused with the field and what stands there.
-func TestSchemaRefuses(t *testing.T) {
+// Errors name the field and its value.
+func TestInvalidValuesAreRejected(t *testing.T) {
 	for values, want := range map[string][]string{
-		"replica: 3":                              {"replica"},
-		"resources: {cpus: 1}":                    {"resources", "cpus"},
-		"dataStore: {enable: true}":               {"dataStore", "enable"},
-		"certificates: {leaves: {}}":              {"certificates", "leaves"},
-		"version: 3.6":                            {"version: 3.6 is no string"},
-		"version: \"3.6\"":                        {`version: "3.6" is no version X.Y.Z`},
-		"version: 3.6.0-rc.1":                     {`version: "3.6.0-rc.1" is no version`},
-		"version: 3.6.11.1":                       {`version: "3.6.11.1" is no version`},
-		"version: 03.6.11":                        {`version: "03.6.11" is no version`},
-		"version: 3.4.27":                         {"version: 3.4.27 is neither 3.5 nor a later etcd 3"},
-		"version: 4.0.0":                          {"version: 4.0.0 is neither"},
-		"version: 3.99999999999999999999.0":       {"version: 3.99999999999999999999.0 is neither"},
-		"version: null":                           {"version"},
-		"replicas: null":                          {"replicas"},
-		"replicas: 1.5":                           {"replicas: 1.5 is not a whole number"},
-		"storageClass: Fast":                      {`storageClass: "Fast" is no name of a StorageClass`, `write for example storageClass: "fast"`},
+		"replica: 3":                        {"replica"},
+		"resources: {cpus: 1}":              {"resources", "cpus"},
+		"dataStore: {enable: true}":         {"dataStore", "enable"},
+		"certificates: {leaves: {}}":        {"certificates", "leaves"},
+		"version: 3.6":                      {"version: 3.6 is not a string"},
+		"version: \"3.6\"":                  {`version: "3.6" is not a version X.Y.Z`},
+		"version: 3.6.0-rc.1":               {`version: "3.6.0-rc.1" is not a version`},
+		"version: 3.6.11.1":                 {`version: "3.6.11.1" is not a version`},
+		"version: 03.6.11":                  {`version: "03.6.11" is not a version`},
+		"version: 3.4.27":                   {"version: 3.4.27 is neither 3.5 nor a later etcd 3"},
+		"version: 4.0.0":                    {"version: 4.0.0 is neither"},
+		"version: 3.99999999999999999999.0": {"version: 3.99999999999999999999.0 is neither"},
+		"version: null":                     {"version"},
+		"replicas: null":                    {"replicas"},
+		"replicas: 1.5":                     {"replicas: 1.5 is not a whole number"},
+		"storageClass: Fast": {
+			`storageClass: "Fast" is not a valid StorageClass name`, `write for example storageClass: "fast"`,
+		},
 		"storageClass: [fast]":                    {`storageClass: ["fast"] is not a string; write for example storageClass: "fast"`},
-		"storageClass: {name: fast}":              {`storageClass: {"name":"fast"} is no string`},
+		"storageClass: {name: fast}":              {`storageClass: {"name":"fast"} is not a string`},
 		"replicas: [3]":                           {"replicas: [3] is not a whole number"},
-		"resources: [1]":                          {"resources: [1] is no map"},
-		"resources: {cpu: {limit: 1}}":            {`resources.cpu: {"limit":1} is no quantity; write for example cpu: 1000m`},
-		"dataStore: []":                           {"dataStore: [] is no map"},
-		"affinity: none":                          {`affinity: "none" is no map`},
+		"resources: [1]":                          {"resources: [1] is not a map"},
+		"resources: {cpu: {limit: 1}}":            {`resources.cpu: {"limit":1} is not a quantity; write for example cpu: 1000m`},
+		"dataStore: []":                           {"dataStore: [] is not a map"},
+		"affinity: none":                          {`affinity: "none" is not a map`},
 		"affinity: {podAntiAfinity: {}}":          {"/affinity", "podAntiAfinity"},
 		"affinity: {podAffinity: soft}":           {"/affinity/podAffinity", "string"},
 		"affinity: {nodeAffinity: {required: 1}}": {"/affinity/nodeAffinity", "required"},
-		"storageClass: a..b":                      {`storageClass: "a..b" is no name`},
+		"storageClass: a..b":                      {`storageClass: "a..b" is not a valid StorageClass name`},
 		"clusterDomain: .local":                   {`clusterDomain: ".local" is not`},
-		"dataStore: {name: Tenant_A}":             {`dataStore.name: "Tenant_A" is no name`, `write for example name: "tenant-a"`},
+		"dataStore: {name: Tenant_A}": {
+			`dataStore.name: "Tenant_A" is not a valid object name`, `write for example name: "tenant-a"`,
+		},
 		"dataStore: {name: " + strings.Repeat("a", 64) + "}": {"/dataStore/name", "got 64, want 63"},
-		"dataStore: {enabled: \"maybe\"}":                    {`dataStore.enabled: "maybe" is no boolean`},
+		"dataStore: {enabled: \"maybe\"}":                    {`dataStore.enabled: "maybe" is not a boolean`},
 		"certificates: {ca: {duration: 10y}}":                {"certificates.ca.duration", "10y"},
-		"certificates: {privateKey: {size: 1}}":              {"certificates.privateKey.size: 1 does not go with RSA"},
+		"certificates: {privateKey: {size: 1}}":              {"certificates.privateKey.size: 1 is not valid for RSA"},
 		"size: -1Gi":                                         {`size: "-1Gi" is not a positive Kubernetes quantity; write for example 4Gi`},
 		"size: 10gb":                                         {`size: "10gb" is not a positive Kubernetes quantity; write for example 10G`},
 		"size: -5":                                           {`size: "-5" is not a positive`},
-		"resources: {memory: 512MB}":                         {`resources.memory: "512MB" is not a positive Kubernetes quantity; write for example 512M`},
-		"gitops: {deletionPolicy: Retain}":                   {`gitops.deletionPolicy: "Retain" is no word for it (Keep, Delete); write for example deletionPolicy: Keep`},
+		"resources: {memory: 512MB}": {
+			`resources.memory: "512MB" is not a positive Kubernetes quantity; write for example 512M`,
+		},
+		"gitops: {deletionPolicy: Retain}": {
+			`gitops.deletionPolicy: "Retain" is not a valid policy (Keep, Delete); write for example deletionPolicy: Keep`,
+		},
 	} {
 		_, err := Render(Request{Values: values})
 		require.Error(t, err, values)
@@ -61,17 +69,22 @@ func TestSchemaRefuses(t *testing.T) {
 	}
 }
 
-// The API server would refuse these too, but only when half of the release is installed.
+// The API server would reject these too, but only after half of the release is installed.
 func TestAffinityShape(t *testing.T) {
 	const required, preferred = "requiredDuringSchedulingIgnoredDuringExecution", "preferredDuringSchedulingIgnoredDuringExecution"
 	for affinity, want := range map[string]string{
-		"podAntiAffinity: {" + required + ": {topologyKey: a}}":                                        required + "': got object, want null or array",
-		"podAntiAffinity: {" + required + ": [{topolgyKey: a}]}":                                       "missing property 'topologyKey'",
-		"podAntiAffinity: {" + preferred + ": [{topologyKey: a}]}":                                     "missing properties 'weight', 'podAffinityTerm'",
-		"podAffinity: {" + required + ": [{topologyKey: a, labelSelector: {app: etcd}}]}":              "labelSelector': additional properties 'app' not allowed",
-		"podAffinity: {" + required + ": [{topologyKey: a, labelSelector: {matchLabels: {app: 5}}}]}":  "app': got number, want null or string",
-		"nodeAffinity: {" + required + ": [{matchExpressions: []}]}":                                   required + "': got array, want null or object",
-		"nodeAffinity: {" + required + ": {nodeSelectorTerms: [{matchLabels: {a: b}}]}}":               "additional properties 'matchLabels' not allowed",
+		"podAntiAffinity: {" + required + ": {topologyKey: a}}": required + "': got object, " +
+			"want null or array",
+		"podAntiAffinity: {" + required + ": [{topolgyKey: a}]}": "missing property 'topologyKey'",
+		"podAntiAffinity: {" + preferred + ": [{topologyKey: a}]}": "missing properties 'weight', " +
+			"'podAffinityTerm'",
+		"podAffinity: {" + required + ": [{topologyKey: a, labelSelector: {app: etcd}}]}": "labelSelector': " +
+			"additional properties 'app' not allowed",
+		"podAffinity: {" + required + ": [{topologyKey: a, labelSelector: {matchLabels: {app: 5}}}]}": "app': got number, want null or string",
+		"nodeAffinity: {" + required + ": [{matchExpressions: []}]}": required + "': got array, " +
+			"want null or object",
+		"nodeAffinity: {" + required + ": {nodeSelectorTerms: [{matchLabels: {a: b}}]}}": "additional properties " +
+			"'matchLabels' not allowed",
 		"nodeAffinity: {" + preferred + ": [{weight: 1, preference: {matchExpressions: [{key: a}]}}]}": "missing property 'operator'",
 	} {
 		_, err := Render(Request{Values: "affinity: {" + affinity + "}"})
@@ -81,11 +94,12 @@ func TestAffinityShape(t *testing.T) {
 	}
 }
 
-// What no label can be is refused with what there is to write, as are all texts of another form: the schema has none of those, as it could only answer with the form.
-func TestFormsAreExplained(t *testing.T) {
+// Templates check string formats and suggest a valid value. The schema has no patterns, because its errors could only quote them.
+func TestFormatErrorsSuggestAValue(t *testing.T) {
 	for affinity, want := range map[string]string{
 		"{topologyKey: 'a b'}": `affinity: "a b" is not a valid label name; write for example kubernetes.io/hostname`,
-		"{topologyKey: a, labelSelector: {matchLabels: {app: 'a b'}}}":                          `affinity: matchLabels has "app": "a b", which no label can be`,
+		"{topologyKey: a, labelSelector: {matchLabels: {app: 'a b'}}}": `affinity: matchLabels has "app": ` +
+			`"a b", which is not a valid label`,
 		"{topologyKey: a, labelSelector: {matchExpressions: [{key: 'a b', operator: Exists}]}}": `affinity: "a b" is not a valid label name`,
 	} {
 		_, err := Render(Request{Values: "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [" + affinity + "]}}"})
@@ -96,7 +110,7 @@ func TestFormsAreExplained(t *testing.T) {
 	require.NotContains(t, string(text), `"pattern"`)
 }
 
-// A schema can only say the type of a wrong value, so a template says the rest; of every parameter, with the schema and without it.
+// A schema error names only the type of a wrong value, so a template reports it instead, for every parameter, with and without the schema.
 func TestWrongTypesAreNamed(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(Root(), "charts/etcd/values.schema.json"))
 	require.NoError(t, err)
@@ -116,12 +130,14 @@ func TestWrongTypesAreNamed(t *testing.T) {
 		}
 		for _, skip := range []bool{false, true} {
 			_, err := Render(Request{Values: values, SkipSchema: skip})
-			require.ErrorContains(t, err, path+": "+wrong+" is no ", values)
+			require.ErrorContains(t, err, path+": "+wrong+" is not a ", values)
 		}
 	}
-	for _, values := range []string{"dataStore: null", "certificates: null", "certificates: {leaf: null}", "dataStore: {enabled: null}", "size: null"} {
+	for _, values := range []string{
+		"dataStore: null", "certificates: null", "certificates: {leaf: null}", "dataStore: {enabled: null}", "size: null",
+	} {
 		_, err := Render(Request{Values: values, SkipSchema: true})
-		require.ErrorContains(t, err, ": null is no ", values)
+		require.ErrorContains(t, err, ": null is not a ", values)
 	}
 }
 
@@ -130,7 +146,8 @@ type property struct {
 	Properties map[string]property
 }
 
-// paths are the parameters. What has no type is accepted and ignored; what stands in a free-form map is the API server's to judge.
+// paths returns the paths of all parameters. It skips untyped keys, which the chart ignores, and the content of affinity, which the API
+// server validates.
 func (p property) paths(prefix string) []string {
 	var all []string
 	for name, child := range p.Properties {
@@ -145,18 +162,18 @@ func (p property) paths(prefix string) []string {
 	return all
 }
 
-// C12: the domain as the platform tells it. A name that no look-up gives would part the members.
-func TestC12Domains(t *testing.T) {
+// With a wrong cluster domain in their certificates, members could not connect to each other.
+func TestInvalidClusterDomainsAreRejected(t *testing.T) {
 	for values, want := range map[string]string{
 		"_cluster: {cluster-domain: Cozy.Local}":                       `_cluster.cluster-domain: "Cozy.Local"`,
 		"_cluster: {cluster-domain: cozy.local.}":                      `_cluster.cluster-domain: "cozy.local."`,
 		"_cluster: {cluster-domain: [a]}":                              "_cluster.cluster-domain",
 		"_cluster: {cluster-domain: a b}":                              "_cluster.cluster-domain",
-		"_cluster: {cluster-domain: 5}":                                "_cluster.cluster-domain: 5 is no string",
+		"_cluster: {cluster-domain: 5}":                                "_cluster.cluster-domain: 5 is not a string",
 		"_cluster: {cluster-domain: svc.cozy.local}":                   `_cluster.cluster-domain: "svc.cozy.local" begins with svc`,
 		"clusterDomain: svc.cluster.local":                             `clusterDomain: "svc.cluster.local" begins with svc`,
-		"_cluster: cozy.local":                                         `_cluster: "cozy.local" is no map`,
-		"_cluster: [cozy.local]":                                       `_cluster: ["cozy.local"] is no map`,
+		"_cluster: cozy.local":                                         `_cluster: "cozy.local" is not a map`,
+		"_cluster: [cozy.local]":                                       `_cluster: ["cozy.local"] is not a map`,
 		"clusterDomain: " + strings.Repeat("a", 64) + ".local":         "clusterDomain: \"aaaa",
 		"clusterDomain: " + strings.Repeat("aaaaaaaaa.", 17) + "local": "clusterDomain: \"aaaa",
 	} {
@@ -167,10 +184,14 @@ func TestC12Domains(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A cluster without one of the operators says which is missing, instead of that a look-up failed.
+// If an operator is not installed, the error names it instead of reporting a failed lookup.
 func TestMissingKindsAreNamed(t *testing.T) {
-	served := []string{"v1/Secret", "cert-manager.io/v1/Certificate", "etcd-operator.cozystack.io/v1alpha2/EtcdCluster", "kamaji.clastix.io/v1alpha1/DataStore"}
-	for i, want := range []string{"install cert-manager", "install the cozystack etcd-operator", "install Kamaji, or set dataStore.enabled to false"} {
+	served := []string{
+		"v1/Secret", "cert-manager.io/v1/Certificate", "etcd-operator.cozystack.io/v1alpha2/EtcdCluster", "kamaji.clastix.io/v1alpha1/DataStore",
+	}
+	for i, want := range []string{
+		"install cert-manager", "install the cozystack etcd-operator", "install Kamaji, or set dataStore.enabled to false",
+	} {
 		_, err := Render(Request{Kinds: slices.Delete(slices.Clone(served), i+1, i+2)})
 		require.ErrorContains(t, err, "does not serve "+served[i+1]+": "+want)
 	}
@@ -179,11 +200,11 @@ func TestMissingKindsAreNamed(t *testing.T) {
 	_, err = Render(Request{Kinds: served[:3], Values: "dataStore: {enabled: false}"})
 	require.NoError(t, err)
 	_, err = Render(Request{Kinds: served, Values: "gitops: {enabled: true}"})
-	require.ErrorContains(t, err, "does not serve gitops.cozy-etcd.io/v1alpha1/Etcd: upgrade the controller of this project")
+	require.ErrorContains(t, err, "does not serve gitops.cozy-etcd.io/v1alpha1/Etcd: upgrade charts/etcd-controller")
 }
 
-// C51: even sizes, too many and negative ones.
-func TestC51Replicas(t *testing.T) {
+// Even, negative and too large numbers are rejected.
+func TestReplicas(t *testing.T) {
 	for _, replicas := range []string{"2", "4", "6", "8", "9", "-1"} {
 		_, err := Render(Request{Values: "replicas: " + replicas})
 		require.ErrorContains(t, err, "replicas: "+replicas+" ", replicas)
@@ -194,8 +215,8 @@ func TestC51Replicas(t *testing.T) {
 	}
 }
 
-// What the platform and the former chart leave in a tenant's values.
-func TestSchemaIgnores(t *testing.T) {
+// The platform and the previous chart leave these keys in a tenant's values.
+func TestPlatformAndLegacyValuesAreIgnored(t *testing.T) {
 	plain, err := Render(Request{})
 	require.NoError(t, err)
 	with, err := Render(Request{Values: `
@@ -208,14 +229,16 @@ enabled: true
 `})
 	require.NoError(t, err)
 	require.Equal(t, plain.Manifest, with.Manifest)
-	for _, values := range []string{"backup: null", "_cluster: null", "_namespace: {}", "backup: true", "affinity: null", "resources: null", "storageClass: null", "quotaBackendBytes: null"} {
+	for _, values := range []string{
+		"backup: null", "_cluster: null", "_namespace: {}", "backup: true", "affinity: null", "resources: null", "storageClass: null",
+		"quotaBackendBytes: null",
+	} {
 		_, err := Render(Request{Values: values})
 		require.NoError(t, err, values)
 	}
 }
 
-// C07: another release name is refused in one sentence.
-func TestC07ReleaseName(t *testing.T) {
+func TestReleaseMustBeNamedEtcd(t *testing.T) {
 	for _, name := range []string{"etcd-b", "tenant"} {
 		_, err := Render(Request{Release: name})
 		require.ErrorContains(t, err, `must be installed as "etcd"`)

@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// C66: the README's table of sizes is what the chart makes of them, and the notes say when the memory is less.
-func TestC66MemoryGoesWithTheQuota(t *testing.T) {
+// The README's sizing table matches the chart, and the notes warn if the memory is lower.
+func TestRecommendedMemoryMatchesQuota(t *testing.T) {
 	readme, err := os.ReadFile(filepath.Join(Root(), "charts/etcd/README.md"))
 	require.NoError(t, err)
-	rows := regexp.MustCompile("(?m)^\\| `([0-9]+[GM]i)`[^|]* \\| ([0-9]+) MiB \\| `([0-9]+)Mi` \\|$").FindAllStringSubmatch(string(readme), -1)
+	tableRow := regexp.MustCompile("(?m)^\\| `([0-9]+[GM]i)`[^|]* \\| ([0-9]+) MiB \\| `([0-9]+)Mi` \\|$")
+	rows := tableRow.FindAllStringSubmatch(string(readme), -1)
 	require.Len(t, rows, 4)
 	for _, row := range rows {
 		memory, err := strconv.Atoi(row[3])

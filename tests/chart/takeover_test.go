@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// The policies are there unless they are switched off, also for values of a release that did not know them, and go by where Cozystack's driver runs.
+// The policies are installed unless disabled, also for values of an older release, and use the namespace of Cozystack's built-in driver.
 func TestTakeoverPolicies(t *testing.T) {
 	for values, count := range map[string]int{"": 6, "takeover: null": 6, "takeover: {enabled: null}": 6, "takeover: {enabled: false}": 0} {
 		objects, err := controller(Request{Values: "controller: {stockDriverNamespace: elsewhere}\n" + values})
@@ -31,7 +31,8 @@ func TestTakeoverPolicies(t *testing.T) {
 	}
 }
 
-// An uninstall waits, and so does the upgrade that gives etcds back. The hook's Pods are none of the Deployment's, and no Service leads to them.
+// The hook runs before an uninstall, and before an upgrade that returns etcds to the built-in driver. Its Pods must not match the selector
+// of the Deployment or the Service.
 func TestHandBackHook(t *testing.T) {
 	for values, events := range map[string]string{"podLabels: {a: b}": "pre-delete", "takeover: {enabled: false}": "pre-delete,pre-upgrade"} {
 		objects, err := controller(Request{Release: strings.Repeat("a", 53), Values: values})
@@ -42,16 +43,16 @@ func TestHandBackHook(t *testing.T) {
 				name = o.GetName()
 			}
 		}
-		require.LessOrEqual(t, len(name), 63, "a label has it")
+		require.LessOrEqual(t, len(name), 63, "the name is used as a label value")
 		job := &batchv1.Job{}
 		require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(find(t, objects, "Job", name).Object, job, true))
 		require.Equal(t, events, job.Annotations["helm.sh/hook"])
-		require.Equal(t, "PreDelete,Skip", job.Annotations["argocd.argoproj.io/hook"], "before a deletion, and in no sync")
-		require.Equal(t, "Delete=false", job.Annotations["argocd.argoproj.io/sync-options"], "the controller goes before it")
+		require.Equal(t, "PreDelete,Skip", job.Annotations["argocd.argoproj.io/hook"], "runs before a deletion, but not in a sync")
+		require.Equal(t, "Delete=false", job.Annotations["argocd.argoproj.io/sync-options"], "the Job must outlive the controller")
 		require.Equal(t, []string{"--hand-back", "--namespace=tenant-a"}, job.Spec.Template.Spec.Containers[0].Args)
 		for _, kind := range []string{"ServiceAccount", "ClusterRole", "ClusterRoleBinding"} {
 			annotations := find(t, objects, kind, job.Spec.Template.Spec.ServiceAccountName).GetAnnotations()
-			require.Equal(t, events, annotations["helm.sh/hook"], "the controller's may be gone")
+			require.Equal(t, events, annotations["helm.sh/hook"], "the controller's own RBAC objects may already be deleted")
 			require.Equal(t, "PreDelete,Skip", annotations["argocd.argoproj.io/hook"])
 		}
 		deployment := find(t, objects, "Deployment", strings.TrimSuffix(name, "-finish"))

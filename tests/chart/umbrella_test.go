@@ -14,9 +14,9 @@ import (
 	"helm.sh/helm/v3/pkg/downloader"
 )
 
-var update = flag.Bool("update", false, "write Chart.lock anew after a change of the dependencies in Chart.yaml")
+var update = flag.Bool("update", false, "regenerate Chart.lock after changing the dependencies in Chart.yaml")
 
-// copyChart copies what Helm would package of the root chart, since building dependencies moves folders about.
+// copyChart copies the files of the root chart that Helm would package, because building dependencies moves directories.
 func copyChart(t *testing.T) string {
 	t.Helper()
 	loaded, err := loader.LoadDir(Root())
@@ -33,7 +33,9 @@ func copyChart(t *testing.T) string {
 // `helm dependency build` accepts the lock; a stale digest or version fails here.
 func TestUmbrellaLockIsCurrent(t *testing.T) {
 	dir := copyChart(t)
-	manager := &downloader.Manager{Out: &bytes.Buffer{}, ChartPath: dir, SkipUpdate: true, RepositoryConfig: filepath.Join(dir, "none"), RepositoryCache: t.TempDir()}
+	manager := &downloader.Manager{
+		Out: &bytes.Buffer{}, ChartPath: dir, SkipUpdate: true, RepositoryConfig: filepath.Join(dir, "none"), RepositoryCache: t.TempDir(),
+	}
 	if *update {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "Chart.lock")))
 		require.NoError(t, manager.Update())
@@ -45,7 +47,7 @@ func TestUmbrellaLockIsCurrent(t *testing.T) {
 	require.NoError(t, manager.Build(), "run: go test ./tests/chart -run UmbrellaLock -update")
 }
 
-// Helm packages the charts, and nothing of the controller's source.
+// The package contains the charts, but none of the controller's source.
 func TestUmbrellaHoldsOnlyCharts(t *testing.T) {
 	loaded, err := loader.LoadDir(Root())
 	require.NoError(t, err)
@@ -65,7 +67,7 @@ func TestUmbrellaHoldsOnlyCharts(t *testing.T) {
 	}
 }
 
-// The tenant's objects come out of the quick start as they come out of the tenant chart.
+// The quick-start chart renders the same tenant objects as the tenant chart.
 func TestUmbrellaRendersTheTenantChart(t *testing.T) {
 	alone, err := Objects(Request{Values: "replicas: 5\nstorageClass: fast"})
 	require.NoError(t, err)
@@ -92,13 +94,14 @@ func TestUmbrellaRendersTheTenantChart(t *testing.T) {
 		require.ErrorContains(t, err, want, values)
 	}
 	_, err = Render(Request{Chart: ".", Values: "etcd: {enabled: true, global: {a: 1}}\netcd-controller: {enabled: true}\nglobal: {b: 2}"})
-	require.NoError(t, err, "what parents with conditions of their own hand down")
+	require.NoError(t, err, "values that a parent chart with its own conditions passes down")
 	_, err = Render(Request{Chart: ".", Release: "quick"})
 	require.ErrorContains(t, err, `must be installed as "etcd"`)
 }
 
-// A null takes a default away in the quick start too.
+// Null removes a default in the quick-start chart too.
 func TestUmbrellaNulls(t *testing.T) {
-	_, err := Render(Request{Chart: ".", Values: "etcd: {storageClass: null, affinity: null, quotaBackendBytes: null, resources: {cpu: null}}"})
+	_, err := Render(Request{Chart: ".",
+		Values: "etcd: {storageClass: null, affinity: null, quotaBackendBytes: null, resources: {cpu: null}}"})
 	require.NoError(t, err)
 }

@@ -34,7 +34,7 @@ func TestOtherSpellingsGiveTheSameRelease(t *testing.T) {
 	require.Equal(t, want.Manifest, got.Manifest, "the quick-start chart")
 }
 
-func TestRefusalsSayWhatToWrite(t *testing.T) {
+func TestErrorsSuggestWhatToWrite(t *testing.T) {
 	for values, want := range map[string]string{
 		`replicas: 2`:                            "replicas: 2 members tolerate no more failures than 1; write 1 or 3",
 		`replicas: "4"`:                          "replicas: 4 members tolerate no more failures than 3; write 3 or 5",
@@ -50,8 +50,9 @@ func TestRefusalsSayWhatToWrite(t *testing.T) {
 		`resources.cpu: 1`:                       "resources.cpu: this chart has no such value",
 		`nodeSelector: {pool: etcd}`:             `{nodeSelectorTerms: [{matchExpressions: [{key: pool, operator: In, values: ["etcd"]}]}]}`,
 		`tolerations: [{operator: Exists}]`:      "tolerations: the etcd-operator has no such field; choose untainted nodes",
-		`priorityClassName: high`:                "priorityClassName: the etcd-operator has no such field; set it with a mutating admission policy",
-		`replicaCount: 5`:                        "write replicas: 5",
+		`priorityClassName: high`: "priorityClassName: the etcd-operator has no such field; " +
+			"set it with a mutating admission policy",
+		`replicaCount: 5`: "write replicas: 5",
 	} {
 		_, err := Render(Request{Values: values})
 		require.ErrorContains(t, err, want, values)

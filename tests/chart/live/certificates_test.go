@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// C09, C12, C13: the certificates that cert-manager really makes of the chart.
+// issuesUsableCertificates checks the certificates that cert-manager issues for the chart.
 func issuesUsableCertificates(t *testing.T, f *fixture) {
 	const ns = "certs"
 	f.install(t, ns, values{"clusterDomain": "cozy.local"})
@@ -51,11 +51,11 @@ func parse(t *testing.T, text []byte) *x509.Certificate {
 	return certificate
 }
 
-// verify checks that a leaf chains to its authority and to the bundle in its own Secret, for each of the usages.
-func verify(t *testing.T, leaf, authority map[string][]byte, usages ...x509.ExtKeyUsage) *x509.Certificate {
+// verify checks that a leaf certificate chains to its CA and to the bundle in its own Secret, for each usage.
+func verify(t *testing.T, leaf, ca map[string][]byte, usages ...x509.ExtKeyUsage) *x509.Certificate {
 	t.Helper()
 	certificate := parse(t, leaf["tls.crt"])
-	for _, bundle := range [][]byte{authority["tls.crt"], leaf["ca.crt"]} {
+	for _, bundle := range [][]byte{ca["tls.crt"], leaf["ca.crt"]} {
 		roots := x509.NewCertPool()
 		require.True(t, roots.AppendCertsFromPEM(bundle))
 		for _, usage := range append(usages, x509.ExtKeyUsageClientAuth) {

@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// A tenant of Cozystack takes our chart and goes back. Members end where their EtcdCluster is made anew or gets fewer replicas, and cannot talk to each other where an
-// authority does.
+// A Cozystack tenant switches to our chart and back. Members would be lost if the EtcdCluster were recreated or scaled down, and could not
+// connect to each other if a CA were replaced.
 func changesTheChartOfATenant(t *testing.T, f *fixture) {
 	const ns = cozystack.Tenant
 	ctx := t.Context()
@@ -36,20 +36,21 @@ func changesTheChartOfATenant(t *testing.T, f *fixture) {
 		require.NoError(t, f.Client.Get(ctx, client.ObjectKeyFromObject(o), o))
 		uids[o] = o.GetUID()
 		if o.GetKind() == "CronJob" { // as examples/cozystack says
-			require.NoError(t, f.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"helm.sh/resource-policy":"keep"}}}`))))
+			require.NoError(t, f.Client.Patch(ctx, o,
+				client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"helm.sh/resource-policy":"keep"}}}`))))
 		}
 	}
 	same := func() {
 		t.Helper()
 		for _, o := range objects {
 			require.NoError(t, f.Client.Get(ctx, client.ObjectKeyFromObject(o), o), "nothing is pruned that is still used")
-			require.Equal(t, uids[o], o.GetUID(), "%s %s was made anew", o.GetKind(), o.GetName())
+			require.Equal(t, uids[o], o.GetUID(), "%s %s was recreated", o.GetKind(), o.GetName())
 		}
 		now := f.cluster(t, ns).Spec
 		require.Equal(t, cluster.Spec.Replicas, now.Replicas)
-		require.Equal(t, cluster.Spec.Options, now.Options, "the larger quota of the running cluster too")
-		for _, authority := range []string{"etcd-ca-tls", "etcd-peer-ca-tls"} {
-			require.Equal(t, secrets[authority], f.secrets(t, ns)[authority])
+		require.Equal(t, cluster.Spec.Options, now.Options, "the running cluster keeps its larger quota")
+		for _, ca := range []string{"etcd-ca-tls", "etcd-peer-ca-tls"} {
+			require.Equal(t, secrets[ca], f.secrets(t, ns)[ca])
 		}
 	}
 
@@ -60,7 +61,7 @@ func changesTheChartOfATenant(t *testing.T, f *fixture) {
 	same()
 }
 
-// examples/cozystack: whatever an upgrade of the platform writes into a tenant's HelmRelease, our chart stays. Where nobody asked for it, theirs does.
+// With the policy in examples/cozystack, a tenant that opted in keeps our chart through platform upgrades. Other tenants keep Cozystack's.
 func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	ctx := t.Context()
 	policy, err := harness.Example(chart.Root(), "cozystack", "tenant-chart.yaml")
@@ -73,18 +74,21 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 		require.NoError(t, err)
 		release := objects[0]
 		release.SetNamespace(namespace)
-		require.NoError(t, f.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(release), client.FieldOwner("helm-controller"), client.ForceOwnership))
+		require.NoError(t,
+			f.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(release), client.FieldOwner("helm-controller"), client.ForceOwnership))
 		require.NoError(t, f.Client.Get(ctx, client.ObjectKeyFromObject(release), release))
 		chart, _, err = unstructured.NestedString(release.Object, "spec", "chartRef", "name")
 		require.NoError(t, err)
 		return chart
 	}
-	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant-ours", Labels: map[string]string{"cozy-etcd.io/tenant-chart": "enabled"}}}))
+	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		Name: "tenant-ours", Labels: map[string]string{"cozy-etcd.io/tenant-chart": "enabled"},
+	}}))
 	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant-theirs"}}))
-	// Where a policy mutates a kind, the API server answers 503 for up to five seconds after its CRD was made.
+	// If a policy mutates a kind, the API server returns 503 for up to five seconds after its CRD is created.
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"))
-	}, time.Minute, 100*time.Millisecond, "the API server takes note of a new policy")
+	}, time.Minute, 100*time.Millisecond, "the API server loads the new policy")
 	require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"), "the next upgrade")
 	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade(t, "tenant-theirs"))
 }

@@ -61,7 +61,8 @@ func (f *fixture) upgradeUnreadyRelease(t *testing.T, namespace string) {
 	before := f.secrets(t, namespace)
 	store := f.awaitDataStore(t, namespace, func(s kamajiv1alpha1.DataStoreStatus) bool { return s.ObservedGeneration > 0 })
 	// On a busy machine cert-manager may have been faster than Kamaji.
-	require.NoError(t, f.Client.Status().Patch(t.Context(), store, client.RawPatch(types.MergePatchType, []byte(`{"status":{"ready":false}}`))))
+	require.NoError(t,
+		f.Client.Status().Patch(t.Context(), store, client.RawPatch(types.MergePatchType, []byte(`{"status":{"ready":false}}`))))
 
 	require.NoError(t, f.upgrade(t, namespace, ecdsa(nil)))
 	after := f.secrets(t, namespace)
@@ -87,7 +88,7 @@ func (f *fixture) installWithFlux(t *testing.T, namespace string) {
 	require.NoError(t, f.Client.Create(t.Context(), release))
 }
 
-// syncLikeArgoCD renders without a cluster and applies one sync wave after the other, each when the Certificates before it are Ready.
+// syncLikeArgoCD renders without a cluster and applies the sync waves in order, waiting for the Certificates of each to be Ready.
 func (f *fixture) syncLikeArgoCD(t *testing.T, namespace string) {
 	raw, err := json.Marshal(ecdsa(nil))
 	require.NoError(t, err)

@@ -17,20 +17,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 )
 
-// The controller comes, goes, and comes back under its own or another name. Each time the API server has to take note of Leases that are newer than the policy which reads them.
+// The controller is installed, uninstalled and reinstalled under the same and another name. Each time, the API server must see Leases that
+// are newer than the policy that reads them.
 func fencesAfterEachInstall(t *testing.T, f *fixture) {
 	ctx := t.Context()
-	// What a quick start leaves keeps a controller from being installed elsewhere, as its README says.
-	for _, left := range []client.Object{&admissionregistrationv1.ValidatingAdmissionPolicy{}, &admissionregistrationv1.ValidatingAdmissionPolicyBinding{}} {
+	// The policy that a quick-start release leaves would block the installation.
+	for _, left := range []client.Object{
+		&admissionregistrationv1.ValidatingAdmissionPolicy{}, &admissionregistrationv1.ValidatingAdmissionPolicyBinding{},
+	} {
 		left.SetName("etcd-in-use.cozy-etcd.io")
 		require.NoError(t, client.IgnoreNotFound(f.Client.Delete(ctx, left)))
 	}
 	dir := chart.Root() + "/charts/etcd-controller"
 	v := values{"crds": values{"install": false, "ops": false}}
-	for i, at := range []struct{ namespace, release string }{{"system-a", "etcd-controller"}, {"system-a", "etcd-controller"}, {"system-b", "backups"}, {"system-a", "etcd-controller"}} {
+	for i, at := range []struct{ namespace, release string }{
+		{"system-a", "etcd-controller"}, {"system-a", "etcd-controller"}, {"system-b", "backups"}, {"system-a", "etcd-controller"},
+	} {
 		if i == 3 { // as Argo CD would have left it
 			left := &admissionregistrationv1.ValidatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: "etcd-restore-leases.cozy-etcd.io"}}
-			require.NoError(t, f.Client.Patch(ctx, left, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":null,"labels":null}}`))))
+			require.NoError(t,
+				f.Client.Patch(ctx, left, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":null,"labels":null}}`))))
 		}
 		require.NoError(t, f.Namespace(ctx, at.namespace))
 		_, err := f.helm.Install(ctx, at.namespace, at.release, dir, v)
@@ -41,11 +47,11 @@ func fencesAfterEachInstall(t *testing.T, f *fixture) {
 		refused := func() bool { return apierrors.IsForbidden(f.Client.Create(ctx, empty.DeepCopy(), client.DryRunAll)) }
 		require.Eventually(t, refused, time.Minute, 50*time.Millisecond, "install %d, as %s in %s", i+1, at.release, at.namespace)
 		require.NoError(t, f.helm.Uninstall(at.namespace, at.release))
-		require.Eventually(t, func() bool { return !refused() }, time.Minute, 50*time.Millisecond, "the API server takes note of the uninstall")
+		require.Eventually(t, func() bool { return !refused() }, time.Minute, 50*time.Millisecond, "the API server unloads the policy")
 	}
 }
 
-// fencedOff is an EtcdCluster that a restore has deleted, in a namespace of its own.
+// fencedOff creates a namespace with an active restore fence, and returns an EtcdCluster that the fence blocks.
 func (f *fixture) fencedOff(t *testing.T, namespace string) *unstructured.Unstructured {
 	t.Helper()
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{

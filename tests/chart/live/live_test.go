@@ -1,5 +1,5 @@
-// Package live installs charts/etcd through Helm on a real API server with cert-manager's own controllers. There is no operator, so nothing runs; what is shown
-// is what Helm, the CRDs' rules and cert-manager make of the chart.
+// Package live installs charts/etcd with Helm on a real API server with cert-manager's controllers. No operator runs, so the tests cover
+// only Helm, the CRDs' validation rules and cert-manager.
 package live
 
 import (
@@ -26,14 +26,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
 )
 
-// fixture is one environment and a Helm client, shared by the tests, each in a namespace of its own.
+// fixture is the environment and Helm client that all tests share. Each test uses its own namespace.
 type fixture struct {
 	*env.Env
 	helm *helm.Client
 }
 
 func TestChartOnARealAPIServer(t *testing.T) {
-	e, err := env.Start(t.Context(), env.Options{Name: "chart", CRDDirs: cozystack.CRDDirs(chart.Root()), NoOperator: true, NoFlux: true, NoKamaji: true, NoS3: true})
+	e, err := env.Start(t.Context(), env.Options{
+		Name: "chart", CRDDirs: cozystack.CRDDirs(chart.Root()), NoOperator: true, NoFlux: true, NoKamaji: true, NoS3: true,
+	})
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
 	h, err := helm.New(e.Config)
@@ -42,11 +44,11 @@ func TestChartOnARealAPIServer(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"certificates":          issuesUsableCertificates,
 		"immutable fields":      refusesImmutableChanges,
-		"running versions":      judgesByRunningVersions,
+		"running versions":      checksRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
-		"foreign DataStore":     refusesTheDataStoreOfAnother,
-		"own namespace only":    needsNoRightsOutsideItsNamespace,
-		"terminating DataStore": waitsForTheDataStoreToGo,
+		"foreign DataStore":     refusesAnotherTenantsDataStore,
+		"own namespace only":    needsOnlyNamespacedRBAC,
+		"terminating DataStore": refusesTerminatingObjects,
 		"precreated Secrets":    fillsPrecreatedSecrets,
 		"DataStore is ready":    dataStoreIsReadyWithDefaultValues,
 		"leftover Secrets":      reinstallsOverLeftovers,
@@ -63,7 +65,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 
 type values = map[string]any
 
-// ecdsa makes keys in no time; the sizes that tenants get are slow to make and are checked once.
+// ecdsa adds values for ECDSA keys, which are fast to generate. The slow default keys are tested only once.
 func ecdsa(more values) values {
 	v := values{"certificates": values{"privateKey": values{"algorithm": "ECDSA", "size": 256}}}
 	for key, value := range more {
@@ -96,7 +98,7 @@ func (f *fixture) cluster(t *testing.T, namespace string) *etcdv1alpha2.EtcdClus
 
 var allSecrets = []string{"etcd-ca-tls", "etcd-peer-ca-tls", "etcd-server-tls", "etcd-peer-tls", "etcd-client-tls"}
 
-// secrets waits until all five Secrets hold a certificate, its key and its authority.
+// secrets waits until all five Secrets hold a certificate, its key and its CA.
 func (f *fixture) secrets(t *testing.T, namespace string) map[string]map[string][]byte {
 	t.Helper()
 	got := map[string]map[string][]byte{}
@@ -114,12 +116,12 @@ func (f *fixture) secrets(t *testing.T, namespace string) map[string]map[string]
 			got[name] = secret.Data
 		}
 		return true
-	}, 10*time.Minute, 100*time.Millisecond, "keys of the default size take seconds as a rule, and now and then a minute")
+	}, 10*time.Minute, 100*time.Millisecond, "default-size keys usually take seconds, but sometimes a minute")
 	return got
 }
 
-// uninstall gives the Secrets that stay. They are read after it, as cert-manager on a busy machine may issue a new leaf a second time, before its cache has shown
-// it the first.
+// uninstall removes the release and returns the remaining Secrets. They are read afterwards, because on a busy machine cert-manager may
+// issue a certificate twice before its cache shows the first.
 func (f *fixture) uninstall(t *testing.T, namespace string) map[string]map[string][]byte {
 	t.Helper()
 	require.NoError(t, f.helm.Uninstall(namespace, "etcd"))
@@ -151,7 +153,8 @@ func refusesImmutableChanges(t *testing.T, f *fixture) {
 		require.ErrorContains(t, err, "backup + restore", c.change)
 	}
 	require.ErrorContains(t, f.upgrade(t, ns, values{"storageClass": "fast"}), "certificates.privateKey")
-	require.ErrorContains(t, f.upgrade(t, ns, ecdsa(values{"storageClass": "fast", "version": "3.5.26"})), "version: members run 3.6.11, these values give 3.5.26")
+	require.ErrorContains(t, f.upgrade(t, ns, ecdsa(values{"storageClass": "fast", "version": "3.5.26"})),
+		"version: members run 3.6.11, these values give 3.5.26")
 	require.Equal(t, before.ResourceVersion, f.cluster(t, ns).ResourceVersion, "nothing was applied")
 	release, err := f.helm.Get(ns, "etcd")
 	require.NoError(t, err)
@@ -161,7 +164,7 @@ func refusesImmutableChanges(t *testing.T, f *fixture) {
 	require.EqualValues(t, 5, *f.cluster(t, ns).Spec.Replicas)
 }
 
-// C57: after a restore the live object carries bootstrap, which the chart never mentions.
+// A restored EtcdCluster has spec.bootstrap, which the chart never sets.
 func upgradesARestoredCluster(t *testing.T, f *fixture) {
 	const ns = "restored"
 	f.install(t, ns, ecdsa(nil))
@@ -183,8 +186,8 @@ func upgradesARestoredCluster(t *testing.T, f *fixture) {
 	require.Equal(t, restored.Spec.Bootstrap, after.Spec.Bootstrap)
 }
 
-// C07: the DataStore is cluster-scoped.
-func refusesTheDataStoreOfAnother(t *testing.T, f *fixture) {
+// The DataStore is cluster-scoped, so its name can conflict with another tenant's.
+func refusesAnotherTenantsDataStore(t *testing.T, f *fixture) {
 	const ns, other = "store-a", "store-b"
 	f.install(t, ns, ecdsa(nil))
 	require.NoError(t, f.Namespace(t.Context(), other))
@@ -195,8 +198,8 @@ func refusesTheDataStoreOfAnother(t *testing.T, f *fixture) {
 	f.install(t, other, ecdsa(nil))
 }
 
-// A tenant whose Flux may do everything, but in the tenant's namespace only, can do without a DataStore.
-func needsNoRightsOutsideItsNamespace(t *testing.T, f *fixture) {
+// Without a DataStore, the chart needs RBAC permissions only in the tenant's namespace.
+func needsOnlyNamespacedRBAC(t *testing.T, f *fixture) {
 	const ns = "confined"
 	require.NoError(t, f.Namespace(t.Context(), ns))
 	require.NoError(t, f.Client.Create(t.Context(), &rbacv1.RoleBinding{
@@ -204,7 +207,7 @@ func needsNoRightsOutsideItsNamespace(t *testing.T, f *fixture) {
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, APIGroup: rbacv1.GroupName, Name: "tenant"}},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"},
 	}))
-	require.Eventually(t, func() bool { // the API server takes a moment to learn of the right
+	require.Eventually(t, func() bool { // the RoleBinding takes a moment to become effective
 		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
 			User: "tenant", ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: ns, Verb: "create", Resource: "secrets"},
 		}}
@@ -221,8 +224,8 @@ func needsNoRightsOutsideItsNamespace(t *testing.T, f *fixture) {
 	require.NoError(t, err)
 }
 
-// C08: what is still being deleted, such as a DataStore that Kamaji holds while a TenantControlPlane uses it, would be patched by an install and gone a moment later.
-func waitsForTheDataStoreToGo(t *testing.T, f *fixture) {
+// An install would patch a terminating object, such as a DataStore that a TenantControlPlane still uses, and lose it a moment later.
+func refusesTerminatingObjects(t *testing.T, f *fixture) {
 	const ns = "held"
 	f.install(t, ns, ecdsa(nil))
 	store := &kamajiv1alpha1.DataStore{}
@@ -243,7 +246,7 @@ func waitsForTheDataStoreToGo(t *testing.T, f *fixture) {
 	_, err = f.helm.Install(t.Context(), ns, "etcd", dir(), ecdsa(nil))
 	require.ErrorContains(t, err, `DataStore "held" is being deleted`)
 	require.ErrorContains(t, err, "TenantControlPlane")
-	require.ErrorContains(t, err, "kubectl patch datastore held", "older Kamajis hold what nobody uses")
+	require.ErrorContains(t, err, "kubectl patch datastore held", "older Kamaji versions do not finalize an unused DataStore")
 
 	require.NoError(t, f.Client.Get(t.Context(), client.ObjectKey{Name: ns}, store))
 	store.Status.UsedBy = []string{ns + "/one"}
@@ -257,7 +260,7 @@ func waitsForTheDataStoreToGo(t *testing.T, f *fixture) {
 	f.install(t, ns, ecdsa(nil))
 }
 
-// The Secrets exist before the DataStore does, cert-manager fills them, and neither an upgrade nor a second install touches the filled ones.
+// The Secrets exist before the DataStore and cert-manager fills them. Neither an upgrade nor a reinstall overwrites them.
 func fillsPrecreatedSecrets(t *testing.T, f *fixture) {
 	const ns = "precreated"
 	v := ecdsa(values{"dataStore": values{"precreateSecrets": true}})
@@ -275,7 +278,7 @@ func fillsPrecreatedSecrets(t *testing.T, f *fixture) {
 	require.Equal(t, left, f.secrets(t, ns), "a second install over the Secrets of the first")
 }
 
-// C10: all Secrets left, none left, and a mixture that cert-manager would not repair.
+// Covers all Secrets left, none left, and a mixture that cert-manager would not repair.
 func reinstallsOverLeftovers(t *testing.T, f *fixture) {
 	const ns = "again"
 	f.install(t, ns, ecdsa(nil))
@@ -286,7 +289,7 @@ func reinstallsOverLeftovers(t *testing.T, f *fixture) {
 
 	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
 	_, err := f.helm.Install(t.Context(), ns, "etcd", dir(), nil)
-	require.ErrorContains(t, err, "Secret etcd-ca-tls of an earlier install has a key ECDSA 256, these values give RSA 4096")
+	require.ErrorContains(t, err, "Secret etcd-ca-tls of an earlier install has the key type ECDSA 256, these values give RSA 4096")
 	f.deleteSecrets(t, ns, "etcd-ca-tls")
 	_, err = f.helm.Install(t.Context(), ns, "etcd", dir(), ecdsa(nil))
 	require.ErrorContains(t, err, "Secret etcd-server-tls is left from an earlier install")
@@ -295,8 +298,10 @@ func reinstallsOverLeftovers(t *testing.T, f *fixture) {
 	f.install(t, ns, ecdsa(nil))
 	second := f.secrets(t, ns)
 	require.NotEqual(t, first["etcd-ca-tls"]["tls.crt"], second["etcd-ca-tls"]["tls.crt"])
-	for leaf, authority := range map[string]string{"etcd-server-tls": "etcd-ca-tls", "etcd-client-tls": "etcd-ca-tls", "etcd-peer-tls": "etcd-peer-ca-tls"} {
-		verify(t, second[leaf], second[authority])
+	for leaf, ca := range map[string]string{
+		"etcd-server-tls": "etcd-ca-tls", "etcd-client-tls": "etcd-ca-tls", "etcd-peer-tls": "etcd-peer-ca-tls",
+	} {
+		verify(t, second[leaf], second[ca])
 	}
 }
 
@@ -308,7 +313,7 @@ func (f *fixture) deleteSecrets(t *testing.T, namespace string, names ...string)
 	}
 }
 
-// C08: nothing of the release stays but the certificates' Secrets, which cert-manager leaves.
+// Only the certificate Secrets, which cert-manager does not delete, remain after an uninstall.
 func uninstallLeavesOnlySecrets(t *testing.T, f *fixture) {
 	const ns = "gone"
 	f.install(t, ns, ecdsa(nil))
@@ -321,7 +326,7 @@ func uninstallLeavesOnlySecrets(t *testing.T, f *fixture) {
 	f.secrets(t, ns)
 }
 
-// Switching the tenant's chart off would delete its data with an upgrade, so that has to be said in so many words.
+// Disabling the tenant chart in an upgrade would delete its data, so the EtcdCluster must be deleted explicitly first.
 func keepsTheTenantOfAQuickStart(t *testing.T, f *fixture) {
 	const ns = "quick"
 	v := values{"install": values{"controller": false}, "etcd": ecdsa(nil)}
@@ -336,12 +341,14 @@ func keepsTheTenantOfAQuickStart(t *testing.T, f *fixture) {
 	require.NoError(t, err)
 }
 
-// Nobody reads why an uninstall was refused, as Helm does not say it, and Flux tries again by itself: the guard must outlive the first attempt.
+// Helm does not report why an uninstall was refused, and Flux retries automatically, so the policy must survive the first attempt.
 func keepsTheDataOfAQuickStart(t *testing.T, f *fixture) {
 	const ns = "quick-used"
 	ctx := t.Context()
 	require.NoError(t, f.Namespace(ctx, ns))
-	_, err := f.helm.Install(ctx, ns, "etcd", chart.Root(), values{"etcd": ecdsa(nil), "etcd-controller": values{"crds": values{"install": false, "ops": false}}})
+	_, err := f.helm.Install(ctx, ns, "etcd", chart.Root(), values{
+		"etcd": ecdsa(nil), "etcd-controller": values{"crds": values{"install": false, "ops": false}},
+	})
 	require.NoError(t, err)
 	cluster, store := f.cluster(t, ns), &kamajiv1alpha1.DataStore{}
 	cluster.Status.ClusterID = "f10036cba32b2f2a"
@@ -352,11 +359,11 @@ func keepsTheDataOfAQuickStart(t *testing.T, f *fixture) {
 	store.Status.UsedBy = []string{ns + "/one"}
 	require.NoError(t, f.Client.Status().Update(ctx, store))
 	refused := func() bool { return apierrors.IsForbidden(f.Client.Delete(ctx, cluster, client.DryRunAll)) }
-	require.Eventually(t, refused, time.Minute, 100*time.Millisecond, "the API server takes note of a new policy")
+	require.Eventually(t, refused, time.Minute, 100*time.Millisecond, "the API server loads the new policy")
 	for range 2 {
 		require.ErrorContains(t, f.helm.Uninstall(ns, "etcd"), "failed to delete release")
 		require.Nil(t, f.cluster(t, ns).DeletionTimestamp)
-		// The API server works with a deleted policy for some moments more, so the objects tell.
+		// The API server enforces a deleted policy for a short time, so check the objects themselves.
 		require.False(t, f.absent(ctx, "", &admissionregistrationv1.ValidatingAdmissionPolicy{}, "etcd-in-use.cozy-etcd.io"))
 		require.False(t, f.absent(ctx, "", &admissionregistrationv1.ValidatingAdmissionPolicyBinding{}, "etcd-in-use.cozy-etcd.io"))
 	}

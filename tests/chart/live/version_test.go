@@ -10,7 +10,7 @@ import (
 )
 
 // Only the version that a member reports counts: an upgrade that it never started can be reverted.
-func judgesByRunningVersions(t *testing.T, f *fixture) {
+func checksRunningVersions(t *testing.T, f *fixture) {
 	const ns = "versions"
 	f.install(t, ns, ecdsa(nil))
 	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd-a"}}
