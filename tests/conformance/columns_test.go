@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// TestOurColumnsPrint reads what kubectl would print: a path that finds nothing prints nothing and is no error anywhere.
+// TestOurColumnsPrint checks what kubectl would print, because a wrong JSONPath prints nothing and causes no error.
 func TestOurColumnsPrint(t *testing.T) {
 	s := shared(t, ourCRDs()...)
 	const namespaced = "/apis/backups.cozystack.io/v1alpha1/namespaces/default/"
@@ -32,8 +32,11 @@ func TestOurColumnsPrint(t *testing.T) {
 		},
 		"restore": {
 			namespaced + "restorejobs/",
-			`{phase: Failed, message: refused, conditions: [` + printedCondition("Ready", "Incomplete") + `, ` + printedCondition("Serving", "Answered") + `, ` + printedCondition("Stalled", "Incomplete") + `]}`,
-			map[string]any{"Phase": "Failed", "Reason": "Incomplete", "Backup": "backup", "Serving": "True", "Stalled": "Incomplete", "Message": "refused"},
+			`{phase: Failed, message: refused, conditions: [` + printedCondition("Ready", "Incomplete") + `, ` +
+				printedCondition("Serving", "Answered") + `, ` + printedCondition("Stalled", "Incomplete") + `]}`,
+			map[string]any{
+				"Phase": "Failed", "Reason": "Incomplete", "Backup": "backup", "Serving": "True", "Stalled": "Incomplete", "Message": "refused",
+			},
 		},
 		"strategy": {"/apis/strategy.backups.cozystack.io/v1alpha1/etcds/", "", map[string]any{"Bucket": "backups"}},
 	}
@@ -57,7 +60,7 @@ func printedCondition(kind, reason string) string {
 	return `{type: ` + kind + `, status: "True", reason: ` + reason + `, message: "", lastTransitionTime: "2026-01-02T03:04:05Z"}`
 }
 
-// printed asks for an object as a table and returns its cells by column.
+// printed requests an object as a table and returns its cells by column.
 func printed(t *testing.T, s *server, path string) map[string]any {
 	t.Helper()
 	httpClient, err := rest.HTTPClientFor(s.cluster.Config)

@@ -49,8 +49,11 @@ func acceptsGoodEdits(t *testing.T, s *server) {
 	}
 }
 
-// elsewhere are groups whose CRDs the platform does not have, or neither side of the comparison.
-var elsewhere = []string{"cert-manager.io", "monitoring.coreos.com", "operator.victoriametrics.com", "autoscaling.k8s.io", "argoproj.io", opsv1alpha1.Group, gitopsv1alpha1.Group}
+// uncheckedGroups are the API groups whose CRDs are missing on one or both sides of the comparison.
+var uncheckedGroups = []string{
+	"cert-manager.io", "monitoring.coreos.com", "operator.victoriametrics.com", "autoscaling.k8s.io", "argoproj.io", opsv1alpha1.Group,
+	gitopsv1alpha1.Group,
+}
 
 func acceptsWhatWeWrite(t *testing.T, s *server) {
 	for _, w := range written(t) {
@@ -58,7 +61,7 @@ func acceptsWhatWeWrite(t *testing.T, s *server) {
 			obj := w.obj.DeepCopy()
 			namespaced, err := s.client.IsObjectNamespaced(obj)
 			if meta.IsNoMatchError(err) {
-				require.Contains(t, elsewhere, obj.GroupVersionKind().Group)
+				require.Contains(t, uncheckedGroups, obj.GroupVersionKind().Group)
 				return
 			}
 			require.NoError(t, err)
@@ -91,7 +94,7 @@ func selectsByApplication(t *testing.T, s *server) {
 	}
 }
 
-// TestBothStoreTheSame compares what is stored after each good edit: defaults and dropped fields would show here.
+// TestBothStoreTheSame compares the stored objects after each good edit, to detect different defaults and dropped fields.
 func TestBothStoreTheSame(t *testing.T) {
 	theirs, ours := shared(t, upstreamCRDs(t)), shared(t, ourCRDs()...)
 	for _, e := range goodEdits {
@@ -108,10 +111,12 @@ func TestBothStoreTheSame(t *testing.T) {
 	}
 }
 
-// partial tells of a mirror that types only what somebody here reads; the platform adds defaults of its own there.
+// partial reports whether our type for the kind has only the fields that we read. Upstream adds its own defaults to those kinds.
 func partial(kind string) bool { return kind == "HelmRelease" || kind == "TenantControlPlane" }
 
-// content is an object without what the server sets.
+// content returns an object without its server-generated metadata.
 func content(obj *unstructured.Unstructured) map[string]any {
-	return map[string]any{"spec": obj.Object["spec"], "status": obj.Object["status"], "labels": obj.GetLabels(), "generation": obj.GetGeneration()}
+	return map[string]any{
+		"spec": obj.Object["spec"], "status": obj.Object["status"], "labels": obj.GetLabels(), "generation": obj.GetGeneration(),
+	}
 }

@@ -19,13 +19,13 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// named is an object with the place that it comes from.
+// named is an object and its source.
 type named struct {
 	from string
 	obj  *unstructured.Unstructured
 }
 
-// bases are the objects of testdata/bases.yaml by name.
+// bases returns the objects of testdata/bases.yaml by name.
 func bases(t *testing.T) map[string]*unstructured.Unstructured {
 	t.Helper()
 	content, err := os.ReadFile("testdata/bases.yaml")
@@ -62,7 +62,7 @@ func toJSON(t *testing.T, doc string) []byte {
 	return out
 }
 
-// merged applies a JSON merge patch here rather than on the server.
+// merged applies a JSON merge patch locally.
 func merged(t *testing.T, obj *unstructured.Unstructured, patch string) *unstructured.Unstructured {
 	t.Helper()
 	var edit map[string]any
@@ -91,8 +91,8 @@ func mergeInto(target, edit map[string]any) {
 	}
 }
 
-// written is everything that the project writes and that can be had without running it: the bases, the examples, what the
-// charts render, and what the product's builders make of them.
+// written returns all objects of this project that are available without running it: the bases, the examples, the rendered charts, and the
+// output of the product's builders.
 func written(t *testing.T) []named {
 	t.Helper()
 	var all []named
@@ -137,7 +137,7 @@ func yamlFiles(t *testing.T, dir string) []string {
 	return files
 }
 
-// rendered is what a chart renders with its defaults and, for the tenant chart, with each of the example values.
+// rendered renders a chart with its defaults and, for the tenant chart, with each example values file.
 func rendered(t *testing.T, dir string) []named {
 	t.Helper()
 	chart, err := loader.LoadDir(dir)

@@ -29,8 +29,8 @@ const future = "futureField"
 func TestOurCRDsKeepUnknownFields(t *testing.T)   { keepsUnknownFields(t, ourCRDs()...) }
 func TestUpstreamKeepsUnknownFields(t *testing.T) { keepsUnknownFields(t, upstreamCRDs(t)) }
 
-// keepsUnknownFields runs on CRDs of a later day: the controller's own writes keep what its types do not know, and a typed
-// update, as the control, loses it. That is why the controller only patches.
+// keepsUnknownFields uses CRDs with an extra field. The controller's patches preserve it, whereas a typed update, the control case, drops
+// it. This is why the controller only patches.
 func keepsUnknownFields(t *testing.T, dirs ...string) {
 	s, err := serve(withFutureField(t, dirs...))
 	require.NoError(t, err)
@@ -50,12 +50,13 @@ func keepsUnknownFields(t *testing.T, dirs ...string) {
 			}
 		})
 	}
-	t.Run("backup that gets its status", func(t *testing.T) { keepingABackup(t, s) })
+	t.Run("backup that gets its status", func(t *testing.T) { backupKeepsUnknownFields(t, s) })
 }
 
-// keepingABackup lets the controller write the status of a Backup that somebody else has added to.
-func keepingABackup(t *testing.T, s *server) {
-	base := merged(t, bases(t)["backup"], `{spec: {driverMetadata: {etcd.aenix.io/backup-name: snapshot}}, status: {phase: Pending, artifact: null, conditions: null}}`)
+// backupKeepsUnknownFields has the controller write the status of a Backup to which another client has added fields.
+func backupKeepsUnknownFields(t *testing.T, s *server) {
+	base := merged(t, bases(t)["backup"],
+		`{spec: {driverMetadata: {etcd.aenix.io/backup-name: snapshot}}, status: {phase: Pending, artifact: null, conditions: null}}`)
 	obj := createWithFuture(t, s, base)
 	request := backupstrategy.BackupRequest{
 		Name: obj.GetName(), Namespace: obj.GetNamespace(), Snapshot: "snapshot", Strategy: "strategy", TakenAt: metav1.Now(),
@@ -104,7 +105,7 @@ func readTyped(t *testing.T, s *server, obj *unstructured.Unstructured) client.O
 func writeTyped(ctx context.Context, c client.Client, typed client.Object, way string) error {
 	before, ok := typed.DeepCopyObject().(client.Object)
 	if !ok {
-		return fmt.Errorf("%T is no object", typed)
+		return fmt.Errorf("%T is not a client.Object", typed)
 	}
 	typed.SetAnnotations(map[string]string{"way": "changed"})
 	touchStatus(typed)
@@ -126,7 +127,7 @@ func writeTyped(ctx context.Context, c client.Client, typed client.Object, way s
 	return nil
 }
 
-// touchStatus sets a condition on the kinds whose status is ours to write.
+// touchStatus sets a condition on the kinds whose status the controller owns.
 func touchStatus(obj client.Object) {
 	var conditions *[]metav1.Condition
 	switch o := obj.(type) {
@@ -148,7 +149,7 @@ func touchStatus(obj client.Object) {
 	meta.SetStatusCondition(conditions, metav1.Condition{Type: "Ready", Status: metav1.ConditionTrue, Reason: "Touched"})
 }
 
-// withFutureField copies the CRDs into a folder and adds the field to each.
+// withFutureField copies the CRDs to a temporary directory and adds the field to each.
 func withFutureField(t *testing.T, dirs ...string) string {
 	t.Helper()
 	out := t.TempDir()

@@ -13,7 +13,7 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// crds reads the CRDs of folders by name.
+// crds returns the CRDs in dirs by name.
 func crds(t *testing.T, dirs ...string) map[string]*apiextensionsv1.CustomResourceDefinition {
 	t.Helper()
 	all := map[string]*apiextensionsv1.CustomResourceDefinition{}
@@ -29,8 +29,8 @@ func crds(t *testing.T, dirs ...string) map[string]*apiextensionsv1.CustomResour
 	return all
 }
 
-// flatten lists a schema by path, without its prose. Of rules only the number counts: ours are written anew, and the
-// edits show that they mean the same.
+// flatten indexes a schema by path, without descriptions. Only the number of validation rules is compared: ours are written independently,
+// and the edits show that they are equivalent.
 func flatten(path string, s *apiextensionsv1.JSONSchemaProps, into map[string]apiextensionsv1.JSONSchemaProps) {
 	one := *s.DeepCopy()
 	one.Description, one.Properties, one.Items, one.AdditionalProperties = "", nil, nil, nil
@@ -51,13 +51,13 @@ func flatten(path string, s *apiextensionsv1.JSONSchemaProps, into map[string]ap
 	}
 }
 
-// fewerRules are paths where one of the platform's rules says what another one says already.
+// fewerRules lists the paths at which upstream has a redundant rule.
 var fewerRules = map[string]string{"datastores.kamaji.clastix.io": ".spec"}
 
 func TestSchemasAgree(t *testing.T) {
 	theirs, ours := crds(t, upstreamCRDs(t)), crds(t, ourCRDs()...)
 	for _, name := range slices.Sorted(maps.Keys(ours)) {
-		if strings.HasSuffix(name, ".cozy-etcd.io") { // a kind of our own
+		if strings.HasSuffix(name, ".cozy-etcd.io") { // exists only in this project
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +91,7 @@ func sameSubresources(t *testing.T, want, got *apiextensionsv1.CustomResourceSub
 	}
 }
 
-// hasColumns wants each of the platform's columns; ours may have more.
+// hasColumns requires each upstream column; ours may have more.
 func hasColumns(t *testing.T, want, got []apiextensionsv1.CustomResourceColumnDefinition, partial bool) {
 	t.Helper()
 	for _, w := range want {

@@ -1,7 +1,7 @@
-// Package conformance holds the schemas of this project against the platform's.
+// Package conformance compares this project's schemas with the upstream ones.
 //
-// Without anything else it pins what our own CRDs and mirrors accept and refuse on a real API server. With UPSTREAM_CRDS,
-// a folder of the platform's CRDs, the same objects and edits must meet the same verdicts there.
+// By default it checks what our CRDs accept and reject on a real API server. If UPSTREAM_CRDS names a directory of upstream CRDs, the same
+// objects and edits must have the same results with those.
 package conformance
 
 import (
@@ -28,7 +28,7 @@ import (
 
 const upstreamVariable = "UPSTREAM_CRDS"
 
-// root is the repository's folder.
+// root returns the repository's root directory.
 func root() string {
 	_, file, _, _ := runtime.Caller(0)
 	return filepath.Join(filepath.Dir(file), "..", "..")
@@ -38,7 +38,7 @@ func ourCRDs() []string {
 	return []string{filepath.Join(root(), "charts/etcd-controller/files/crds"), filepath.Join(root(), "tests/env/crds")}
 }
 
-// upstreamCRDs is the platform's folder; the test is skipped where it is not at hand.
+// upstreamCRDs returns the directory of upstream CRDs, or skips the test if none is set.
 func upstreamCRDs(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv(upstreamVariable)
@@ -58,7 +58,7 @@ type server struct {
 	dir     string
 }
 
-// serve starts an API server with the CRDs of the folders.
+// serve starts an API server with the CRDs in dirs.
 func serve(dirs ...string) (_ *server, err error) {
 	dir, err := os.MkdirTemp("", "conformance-")
 	if err != nil {
@@ -85,7 +85,7 @@ func serve(dirs ...string) (_ *server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Strict: an unknown field is an error rather than dropped in silence.
+	// Reject unknown fields instead of dropping them silently.
 	s.client = client.WithFieldValidation(c, metav1.FieldValidationStrict)
 	return s, nil
 }
@@ -102,7 +102,7 @@ var running struct {
 	servers map[string]*server
 }
 
-// shared returns the one server with these CRDs that lasts as long as the package's tests.
+// shared returns a server with these CRDs that all tests of the package share.
 func shared(t *testing.T, dirs ...string) *server {
 	t.Helper()
 	running.Lock()
@@ -130,7 +130,7 @@ func TestMain(m *testing.M) {
 
 var serial atomic.Int64
 
-// fresh is a copy under a name that no other object has, in the default namespace where the kind has namespaces.
+// fresh returns a copy with a unique name, in the default namespace if the kind is namespaced.
 func (s *server) fresh(t *testing.T, obj *unstructured.Unstructured) *unstructured.Unstructured {
 	t.Helper()
 	obj = obj.DeepCopy()
@@ -143,7 +143,7 @@ func (s *server) fresh(t *testing.T, obj *unstructured.Unstructured) *unstructur
 	return obj
 }
 
-// apply writes an edit and returns what is stored, or the refusal.
+// apply writes an edit and returns the stored object or the API error.
 func (s *server) apply(t *testing.T, e edit) (*unstructured.Unstructured, error) {
 	t.Helper()
 	ctx := t.Context()
@@ -166,7 +166,7 @@ func (s *server) apply(t *testing.T, e edit) (*unstructured.Unstructured, error)
 	return obj, err
 }
 
-// refused tells a verdict of the schema from an accident.
+// refused reports whether the schema caused err, as opposed to an unrelated failure.
 func refused(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsNotFound(err)
 }

@@ -36,7 +36,7 @@ func TestMirrorsReadTheRealOperator(t *testing.T) {
 	}
 }
 
-// The kinds without their own decoding, which lets unknown fields pass.
+// These types drop the custom decoders, which accept unknown fields.
 type (
 	plainCluster  etcdv1alpha2.EtcdCluster
 	plainMember   etcdv1alpha2.EtcdMember

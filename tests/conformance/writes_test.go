@@ -26,9 +26,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/writes"
 )
 
-// codeWrites runs the example strategy through the product's builders: the job of a Plan, the snapshot that a BackupJob asks
-// for, the Backup that it leaves, those of a restore's safety copy, a suspended release, and the cluster that a restore makes
-// of what the chart rendered.
+// codeWrites runs the example strategy through the product's builders. It returns a Plan's BackupJob, the EtcdSnapshot and Backup of a
+// BackupJob and of a safety snapshot, a suspended HelmRelease, and the restored form of each rendered EtcdCluster.
 func codeWrites(t *testing.T, clusters []named) []named {
 	t.Helper()
 	snapshot := snapshotOf(t)
@@ -59,7 +58,7 @@ func codeWrites(t *testing.T, clusters []named) []named {
 	return all
 }
 
-// complete gives a snapshot the status of the operator's success.
+// complete sets the status that the operator reports for a successful snapshot.
 func complete(t *testing.T, snapshot *etcdv1alpha2.EtcdSnapshot) backupstrategy.Destination {
 	t.Helper()
 	destination, ok := backupstrategy.DestinationOf(snapshot.Spec)
@@ -74,7 +73,7 @@ func complete(t *testing.T, snapshot *etcdv1alpha2.EtcdSnapshot) backupstrategy.
 	return destination
 }
 
-// safetyWrites are the EtcdSnapshot and the Backup of a restore's safety copy.
+// safetyWrites returns the EtcdSnapshot and the Backup of a restore's safety snapshot.
 func safetyWrites(t *testing.T, destination backupstrategy.Destination) []named {
 	t.Helper()
 	restore := &backupsv1alpha1.RestoreJob{}
@@ -83,12 +82,12 @@ func safetyWrites(t *testing.T, destination backupstrategy.Destination) []named 
 	safety := writes.Safety{Application: "etcd", Strategy: "etcd-s3", Beside: destination, Key: destination.ObjectKey("nightly")}
 	snapshot, err := safety.Snapshot(restore, backupstrategy.Facts{Version: "3.6.11", ClusterSpec: "{}"})
 	require.NoError(t, err)
-	asked := plain(t, snapshot, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	created := plain(t, snapshot, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	complete(t, snapshot)
 	backup, err := safety.Backup(restore, snapshot)
 	require.NoError(t, err)
 	return []named{
-		{"RestoreJob: EtcdSnapshot", asked},
+		{"RestoreJob: EtcdSnapshot", created},
 		{"RestoreJob: Backup", plain(t, backup, backupsv1alpha1.GroupVersion.WithKind("Backup"))},
 	}
 }
@@ -103,7 +102,7 @@ func planWrites(t *testing.T) named {
 	return named{"Plan: BackupJob", plain(t, run, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))}
 }
 
-// suspended is a release as a restore holds it.
+// suspended returns a HelmRelease that a restore has suspended.
 func suspended(t *testing.T) named {
 	t.Helper()
 	release := merged(t, bases(t)["release"], `{metadata: {name: suspended, finalizers: null}, spec: {suspend: null}}`)
@@ -118,31 +117,32 @@ func job() *backupsv1alpha1.BackupJob {
 	j := &backupsv1alpha1.BackupJob{}
 	j.Name, j.Namespace, j.UID = "nightly-29455374", "default", "0f1e2d3c-0000-0000-0000-000000000000"
 	group := backupsv1alpha1.DefaultApplicationGroup
-	j.Spec.ApplicationRef.APIGroup, j.Spec.ApplicationRef.Kind, j.Spec.ApplicationRef.Name = &group, backupsv1alpha1.EtcdApplicationKind, "etcd"
+	j.Spec.ApplicationRef.APIGroup = &group
+	j.Spec.ApplicationRef.Kind, j.Spec.ApplicationRef.Name = backupsv1alpha1.EtcdApplicationKind, "etcd"
 	j.Spec.BackupClassName = "etcd-s3"
 	return j
 }
 
-// snapshotOf is what a job with the example class and strategy asks for.
+// snapshotOf returns the EtcdSnapshot of a BackupJob that uses the example class and strategy.
 func snapshotOf(t *testing.T) *etcdv1alpha2.EtcdSnapshot {
 	t.Helper()
 	class, strategy := &backupsv1alpha1.BackupClass{}, &strategyv1alpha1.Etcd{}
 	example(t, "backupclass.yaml", (*plainClass)(class))
 	example(t, "strategy.yaml", (*plainStrategy)(strategy))
-	row, err := backupstrategy.Resolve(class, job().Spec.ApplicationRef)
+	entry, err := backupstrategy.Resolve(class, job().Spec.ApplicationRef)
 	require.NoError(t, err)
 	app := backupstrategy.Application(job().Spec.ApplicationRef, "default", nil)
-	destination, err := backupstrategy.Render(strategy.Spec.Template, app, row.Parameters)
+	destination, err := backupstrategy.Render(strategy.Spec.Template, app, entry.Parameters)
 	require.NoError(t, err)
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
-		Job: job(), Cluster: "etcd", Strategy: strategy.Name, Parameters: row.Parameters, Destination: destination,
+		Job: job(), Cluster: "etcd", Strategy: strategy.Name, Parameters: entry.Parameters, Destination: destination,
 		Facts: backupstrategy.Facts{Version: "3.6.11", ClusterID: "3fcee40164b50008", Revision: "31", ClusterSpec: "{}"},
 	})
 	require.NoError(t, err)
 	return snapshot
 }
 
-// The kinds without their own decoding, which lets unknown fields pass.
+// These types drop the custom decoders, which accept unknown fields.
 type (
 	plainClass    backupsv1alpha1.BackupClass
 	plainStrategy strategyv1alpha1.Etcd
@@ -162,7 +162,7 @@ func toMap(t *testing.T, typed any) map[string]any {
 	return m
 }
 
-// plain is a typed object as it goes over the wire.
+// plain converts a typed object to its wire form.
 func plain(t *testing.T, typed any, gvk schema.GroupVersionKind) *unstructured.Unstructured {
 	t.Helper()
 	obj := &unstructured.Unstructured{Object: toMap(t, typed)}
@@ -196,7 +196,7 @@ func reasonsOf(t *testing.T) []string {
 	return reasons
 }
 
-// acceptsOurReasons writes each reason in a condition: the API server refuses what kstatus and kubectl could not read.
+// acceptsOurReasons writes each reason to a condition, to check that the API server accepts its format.
 func acceptsOurReasons(t *testing.T, s *server) {
 	obj := &backupsv1alpha1.RestoreJob{}
 	obj.Name, obj.Namespace, obj.Spec.BackupRef.Name = "reasons-"+strconv.FormatInt(serial.Add(1), 10), "default", "b"

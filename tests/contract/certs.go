@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// authority signs the certificates of one plane. The facts make their own, so that they can leave out what a chart would put in.
-type authority struct {
+// certAuthority is a CA. The facts issue their own certificates, so that they can omit names and usages that the chart includes.
+type certAuthority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pem  []byte
 }
 
-func newAuthority(name string) (*authority, error) {
+func newCertAuthority(name string) (*certAuthority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func newAuthority(name string) (*authority, error) {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
-	return &authority{cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}, err
+	return &certAuthority{cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}, err
 }
 
 func template(name string) *x509.Certificate {
@@ -46,7 +46,7 @@ func template(name string) *x509.Certificate {
 var bothUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 
 // issue returns a Secret's content: tls.crt, tls.key and ca.crt.
-func (a *authority) issue(name string, usages []x509.ExtKeyUsage, names ...string) (map[string][]byte, error) {
+func (a *certAuthority) issue(name string, usages []x509.ExtKeyUsage, names ...string) (map[string][]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -75,14 +75,16 @@ func (a *authority) issue(name string, usages []x509.ExtKeyUsage, names ...strin
 	}, nil
 }
 
-// serverNames are the SANs of a server certificate that everything works with.
+// serverNames returns the complete SANs of a server certificate.
 func serverNames(namespace, domain string) []string {
 	base := clusterName + "." + namespace + ".svc"
 	client := clusterName + "-client." + namespace + ".svc"
-	return []string{base, base + "." + domain, client, client + "." + domain, "*." + base, "*." + base + "." + domain, "localhost", "127.0.0.1"}
+	return []string{
+		base, base + "." + domain, client, client + "." + domain, "*." + base, "*." + base + "." + domain, "localhost", "127.0.0.1",
+	}
 }
 
-// peerNames leave the bare name of the headless Service out: it would make the others unnecessary.
+// peerNames returns the SANs of a peer certificate. It omits the bare name of the headless Service, which would make the others redundant.
 func peerNames(namespace, domain string) []string {
 	base := clusterName + "." + namespace + ".svc"
 	return []string{"*." + base, "*." + base + "." + domain}

@@ -17,19 +17,19 @@ import (
 	"google.golang.org/grpc"
 )
 
-// caller is how a client introduces itself to etcd: with a certificate, as root with a password, with both or not at all.
+// caller holds a client's credentials: a certificate, the root password, both or neither.
 type caller struct {
 	certificate map[string][]byte
 	password    string
 }
 
-// itself is the caller that the lab's present cluster lets in.
-func (l *lab) itself() caller { return caller{l.clientConfig, l.password} }
+// validCaller returns credentials that the current cluster accepts.
+func (l *fixture) validCaller() caller { return caller{l.clientConfig, l.password} }
 
-// secure trusts the lab's authority.
-func (l *lab) secure(who caller) (*tls.Config, error) {
+// tlsConfig returns a client configuration that trusts the fixture's CA.
+func (l *fixture) tlsConfig(who caller) (*tls.Config, error) {
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(l.clients.pem)
+	roots.AppendCertsFromPEM(l.clientCA.pem)
 	config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	if who.certificate != nil {
 		pair, err := tls.X509KeyPair(who.certificate["tls.crt"], who.certificate["tls.key"])
@@ -42,8 +42,8 @@ func (l *lab) secure(who caller) (*tls.Config, error) {
 }
 
 // etcd opens a client that dials a host by its real name and verifies it.
-func (l *lab) etcd(ctx context.Context, host string, who caller) (*clientv3.Client, error) {
-	secure, err := l.secure(who)
+func (l *fixture) etcd(ctx context.Context, host string, who caller) (*clientv3.Client, error) {
+	secure, err := l.tlsConfig(who)
 	if err != nil {
 		return nil, err
 	}
@@ -63,17 +63,17 @@ func (l *lab) etcd(ctx context.Context, host string, who caller) (*clientv3.Clie
 	return clientv3.New(config)
 }
 
-func (l *lab) serviceHost() string { return clusterName + "-client." + l.ns + ".svc" }
+func (l *fixture) serviceHost() string { return clusterName + "-client." + l.ns + ".svc" }
 
-func (l *lab) memberHost(member string) string {
+func (l *fixture) memberHost(member string) string {
 	return member + "." + clusterName + "." + l.ns + ".svc"
 }
 
 // callLimit bounds one exchange with etcd.
 const callLimit = 3 * time.Second
 
-// call makes one attempt as somebody.
-func (l *lab) call(ctx context.Context, host string, who caller, f func(context.Context, *clientv3.Client) error) error {
+// call runs f once with a client that has the given credentials.
+func (l *fixture) call(ctx context.Context, host string, who caller, f func(context.Context, *clientv3.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	c, err := l.etcd(ctx, host, who)
@@ -84,13 +84,13 @@ func (l *lab) call(ctx context.Context, host string, who caller, f func(context.
 	return f(ctx, c)
 }
 
-// ask calls f with a client of that host until it succeeds.
-func (l *lab) ask(ctx context.Context, host string, f func(context.Context, *clientv3.Client) error) error {
-	return l.until(ctx, "an answer from "+host, func() error { return l.call(ctx, host, l.itself(), f) })
+// retryCall calls f with a client of the host until it succeeds.
+func (l *fixture) retryCall(ctx context.Context, host string, f func(context.Context, *clientv3.Client) error) error {
+	return l.until(ctx, "an answer from "+host, func() error { return l.call(ctx, host, l.validCaller(), f) })
 }
 
-// getsIn tries one read through the client Service.
-func (l *lab) getsIn(ctx context.Context, who caller) error {
+// tryRead attempts one read through the client Service.
+func (l *fixture) tryRead(ctx context.Context, who caller) error {
 	return l.call(ctx, l.serviceHost(), who, func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.Get(ctx, "a")
 		return err
@@ -98,18 +98,18 @@ func (l *lab) getsIn(ctx context.Context, who caller) error {
 }
 
 // put writes a key into etcd.
-func (l *lab) put(ctx context.Context, key, value string) error {
-	return l.ask(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
+func (l *fixture) put(ctx context.Context, key, value string) error {
+	return l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.Put(ctx, key, value)
 		return err
 	})
 }
 
-// gateway reads a key through the JSON side of the client Service.
-func (l *lab) gateway(ctx context.Context) error {
+// gateway reads a key through etcd's JSON gateway.
+func (l *fixture) gateway(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	secure, err := l.secure(l.itself())
+	secure, err := l.tlsConfig(l.validCaller())
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,8 @@ func (l *lab) gateway(ctx context.Context) error {
 		TLSClientConfig: secure, DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return l.Dial(ctx, l.serviceHost()) },
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+l.serviceHost()+":2379/v3/kv/range", bytes.NewBufferString(`{"key":"YQ=="}`))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+l.serviceHost()+":2379/v3/kv/range",
+		bytes.NewBufferString(`{"key":"YQ=="}`))
 	if err != nil {
 		return err
 	}
@@ -133,18 +134,18 @@ func (l *lab) gateway(ctx context.Context) error {
 	return nil
 }
 
-// serial is the serial number of the certificate that the client Service shows.
-func (l *lab) serial(ctx context.Context) (string, error) {
+// serial returns the serial number of the certificate that the client Service presents.
+func (l *fixture) serial(ctx context.Context) (string, error) {
 	conn, err := l.Dial(ctx, l.serviceHost())
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = conn.Close() }()
-	config, err := l.secure(l.itself())
+	config, err := l.tlsConfig(l.validCaller())
 	if err != nil {
 		return "", err
 	}
-	config.InsecureSkipVerify = true // only looks
+	config.InsecureSkipVerify = true // only reads the certificate
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return "", err

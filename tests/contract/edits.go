@@ -19,49 +19,81 @@ import (
 
 func changeFacts() []Fact {
 	return []Fact{
-		{"edit-reaches-nobody", "An edit of anything but replicas is latched and reported as Reconciled, and touches neither a running member nor its PVC; a member made later has it.", editReachesNobody},
-		{"scale-down-takes-newest", "Scaling down removes the newest member.", scaleDownTakesNewest},
-		{"pod-alone-keeps-template", "Deleting only the Pod rebuilds the old template; only --initial-cluster-state is existing from then on, as a seed may begin a cluster once.", podAloneKeepsTemplate},
-		{"member-roll", "Patching the member and deleting its Pod rebuilds the Pod from the member's spec, on the same PVC, with the same member ID.", memberRoll},
-		{"deadline-waits-for-edit", "After bootstrap the deadline gives DeadlineExceeded, and a spec edit is another try.", deadlineWaitsForEdit},
-		{"park-keeps-volume", "replicas 0 parks: the Pod goes, PVC and member stay, and waking resumes the same cluster and member ID.", parkKeepsVolume},
-		{"delete-cascades", "Deleting the EtcdCluster takes members, Pods, PVCs, Services and budget with it.", deleteCascades},
+		{
+			"edit-skips-running-members",
+			"An edit of any field but replicas is recorded and reported as Reconciled, but changes neither running members nor their PVCs. " +
+				"Only later members get it.",
+			editSkipsRunningMembers,
+		},
+		{
+			"scale-down-takes-newest",
+			"Scaling down removes the newest member.",
+			scaleDownTakesNewest,
+		},
+		{
+			"pod-alone-keeps-template",
+			"Deleting only the Pod recreates it from the old template. Only --initial-cluster-state changes to existing, " +
+				"because a seed may bootstrap a cluster only once.",
+			podAloneKeepsTemplate,
+		},
+		{
+			"member-roll",
+			"Patching the member and deleting its Pod recreates the Pod from the member's spec, with the same PVC and member ID.",
+			memberRoll,
+		},
+		{
+			"deadline-waits-for-edit",
+			"After bootstrap, a missed deadline is reported as DeadlineExceeded, and a spec edit starts another attempt.",
+			deadlineWaitsForEdit,
+		},
+		{
+			"scale-to-zero-keeps-volume",
+			"Scaling to zero deletes the Pod but keeps the PVC and the member. Scaling up resumes with the same cluster and member ID.",
+			scaleToZeroKeepsVolume,
+		},
+		{
+			"delete-cascades",
+			"Deleting the EtcdCluster deletes its members, Pods, PVCs, Services and PodDisruptionBudget.",
+			deleteCascades,
+		},
 	}
 }
 
 func quantity(s string) *resource.Quantity { return ptr.To(resource.MustParse(s)) }
 
-// tune sets an option of etcd and a request of its container to the same number, by which a Pod tells the edit that it is made from.
+// tune sets an etcd option and a resource request to n, which identifies the edit that a Pod was created from.
 func tune(o *etcdv1alpha2.EtcdOptions, r *corev1.ResourceRequirements, n int64) {
 	o.SnapshotCount = ptr.To(n)
 	r.Requests = corev1.ResourceList{corev1.ResourceMemory: *resource.NewQuantity(n, resource.DecimalSI)}
 }
 
-func tuned(p *corev1.Pod, n int64) error {
+func checkTuned(p *corev1.Pod, n int64) error {
 	c := p.Spec.Containers[0]
 	if !slices.Contains(c.Command, fmt.Sprintf("--snapshot-count=%d", n)) || c.Resources.Requests.Memory().Value() != n {
-		return fmt.Errorf("the Pod %s is not made from edit %d: %v, requests %v", p.Name, n, c.Command, c.Resources.Requests)
+		return fmt.Errorf("the Pod %s was not created from edit %d: %v, requests %v", p.Name, n, c.Command, c.Resources.Requests)
 	}
 	return nil
 }
 
-// edit changes a cluster and waits until the operator says that it has reached the new spec.
-func (l *lab) edit(ctx context.Context, c *etcdv1alpha2.EtcdCluster, n int64) error {
+// edit changes a cluster and waits until the operator reports the new spec as reconciled.
+func (l *fixture) edit(ctx context.Context, c *etcdv1alpha2.EtcdCluster, n int64) error {
 	old := c.DeepCopy()
 	tune(c.Spec.Options, &c.Spec.Resources, n)
 	c.Spec.Storage.Size.Add(*quantity("1Gi"))
-	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.whole(ctx, c)); err != nil {
+	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.waitHealthy(ctx, c)); err != nil {
 		return err
 	}
 	if got := c.Status.Observed; *got.Options.SnapshotCount != n || got.Storage.Size.Cmp(c.Spec.Storage.Size) != 0 {
-		return fmt.Errorf("latched is %s", describe(*got))
+		return fmt.Errorf("status.observed is %s", describe(*got))
 	}
 	return nil
 }
 
-// placed sets what else a member's Pod is made from, to values that do no harm on any node.
-func placed(s *etcdv1alpha2.EtcdClusterSpec) {
-	anywhere := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpExists}}}
+// setPodFields sets the remaining fields that affect a member's Pod, to values that are harmless on any node.
+func setPodFields(s *etcdv1alpha2.EtcdClusterSpec) {
+	anywhere := corev1.NodeSelectorTerm{
+		MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpExists}},
+	}
 	s.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
 		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{Weight: 1, Preference: anywhere}},
 	}}
@@ -69,20 +101,21 @@ func placed(s *etcdv1alpha2.EtcdClusterSpec) {
 		MaxSkew: 5, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
 		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{etcdv1alpha2.LabelCluster: clusterName}},
 	}}
-	s.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "nobody-needs-it"}}
+	s.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "unused"}}
 	s.AdditionalMetadata.Labels["edited"] = "yes"
 }
 
-func isPlaced(p *corev1.Pod, s *etcdv1alpha2.EtcdClusterSpec) error {
-	if !equality.Semantic.DeepEqual(p.Spec.Affinity, s.Affinity) || !equality.Semantic.DeepEqual(p.Spec.TopologySpreadConstraints, s.TopologySpreadConstraints) ||
+func checkPodFields(p *corev1.Pod, s *etcdv1alpha2.EtcdClusterSpec) error {
+	if !equality.Semantic.DeepEqual(p.Spec.Affinity, s.Affinity) ||
+		!equality.Semantic.DeepEqual(p.Spec.TopologySpreadConstraints, s.TopologySpreadConstraints) ||
 		!slices.Equal(p.Spec.ImagePullSecrets, s.ImagePullSecrets) || p.Labels["edited"] != "yes" {
 		return fmt.Errorf("the Pod %s has labels %v and the spec %s", p.Name, p.Labels, describe(p.Spec))
 	}
 	return nil
 }
 
-func editReachesNobody(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func editSkipsRunningMembers(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -91,12 +124,12 @@ func editReachesNobody(ctx context.Context, l *lab) error {
 		return err
 	}
 	old := c.DeepCopy()
-	placed(&c.Spec)
+	setPodFields(&c.Spec)
 	c.Spec.Version = "3.6.999"
 	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.edit(ctx, c, 12345)); err != nil {
 		return err
 	}
-	err = l.stays(ctx, "the old Pod with its PVC", func() error {
+	err = l.consistently(ctx, "the old Pod with its PVC", func() error {
 		p, now, err := l.onlyPod(ctx)
 		if err == nil && (p.UID != pod.UID || p.Labels["edited"] != "" || !equality.Semantic.DeepEqual(now.Spec, claim.Spec)) {
 			err = fmt.Errorf("Pod %s for %s with labels %v, PVC %s for %s", p.UID, pod.UID, p.Labels, describe(now.Spec), describe(claim.Spec))
@@ -108,20 +141,20 @@ func editReachesNobody(ctx context.Context, l *lab) error {
 	}
 	old = c.DeepCopy()
 	c.Spec.Version, c.Spec.Replicas = l.Version, ptr.To[int32](2)
-	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.whole(ctx, c)); err != nil {
+	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.waitHealthy(ctx, c)); err != nil {
 		return err
 	}
 	pods, err := l.memberPods(ctx)
 	for i := range pods {
 		if pods[i].Name != pod.Name {
-			return errors.Join(tuned(&pods[i], 12345), isPlaced(&pods[i], &c.Spec))
+			return errors.Join(checkTuned(&pods[i], 12345), checkPodFields(&pods[i], &c.Spec))
 		}
 	}
 	return errors.Join(errors.New("no later Pod"), err)
 }
 
-// onlyPod is the Pod of a cluster of one, with its PVC.
-func (l *lab) onlyPod(ctx context.Context) (*corev1.Pod, *corev1.PersistentVolumeClaim, error) {
+// onlyPod returns the Pod and PVC of a single-member cluster.
+func (l *fixture) onlyPod(ctx context.Context) (*corev1.Pod, *corev1.PersistentVolumeClaim, error) {
 	pods, err := l.memberPods(ctx)
 	if err != nil || len(pods) != 1 {
 		return nil, nil, fmt.Errorf("%d member Pods: %w", len(pods), err)
@@ -130,8 +163,8 @@ func (l *lab) onlyPod(ctx context.Context) (*corev1.Pod, *corev1.PersistentVolum
 	return &pods[0], claim, l.Client.Get(ctx, client.ObjectKey{Namespace: l.ns, Name: "data-" + pods[0].Name}, claim)
 }
 
-// rebuilt deletes the Pod of a member and waits for a ready successor.
-func (l *lab) rebuilt(ctx context.Context, name string) error {
+// recreatePod deletes a member's Pod and waits until its replacement is ready.
+func (l *fixture) recreatePod(ctx context.Context, name string) error {
 	pod := &corev1.Pod{}
 	key := client.ObjectKey{Namespace: l.ns, Name: name}
 	if err := l.Client.Get(ctx, key, pod); err != nil {
@@ -141,7 +174,7 @@ func (l *lab) rebuilt(ctx context.Context, name string) error {
 	if err := l.Client.Delete(ctx, pod); err != nil {
 		return err
 	}
-	return l.until(ctx, "the rebuilt Pod", func() error {
+	return l.until(ctx, "the recreated Pod", func() error {
 		if err := l.Client.Get(ctx, key, pod); err != nil {
 			return err
 		}
@@ -159,8 +192,8 @@ func (l *lab) rebuilt(ctx context.Context, name string) error {
 	})
 }
 
-func podAloneKeepsTemplate(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func podAloneKeepsTemplate(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -168,7 +201,7 @@ func podAloneKeepsTemplate(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.edit(ctx, c, 23456), l.rebuilt(ctx, old.Name)); err != nil {
+	if err := errors.Join(l.edit(ctx, c, 23456), l.recreatePod(ctx, old.Name)); err != nil {
 		return err
 	}
 	pod, _, err := l.onlyPod(ctx)
@@ -185,11 +218,11 @@ func podAloneKeepsTemplate(ctx context.Context, l *lab) error {
 	return nil
 }
 
-func memberRoll(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func memberRoll(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	m, err := l.theMember(ctx)
+	m, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
@@ -199,10 +232,10 @@ func memberRoll(ctx context.Context, l *lab) error {
 	}
 	id, old := m.Status.MemberID, m.DeepCopy()
 	tune(m.Spec.Options, &m.Spec.Resources, 34567)
-	if err := errors.Join(l.Client.Patch(ctx, m, client.MergeFrom(old)), l.rebuilt(ctx, m.Name)); err != nil {
+	if err := errors.Join(l.Client.Patch(ctx, m, client.MergeFrom(old)), l.recreatePod(ctx, m.Name)); err != nil {
 		return err
 	}
-	if m, err = l.theMember(ctx); err != nil {
+	if m, err = l.onlyMember(ctx); err != nil {
 		return err
 	}
 	pod, now, err := l.onlyPod(ctx)
@@ -212,12 +245,12 @@ func memberRoll(ctx context.Context, l *lab) error {
 	if m.Status.MemberID != id || now.UID != claim.UID {
 		return fmt.Errorf("member ID %s for %s, PVC %s for %s", m.Status.MemberID, id, now.UID, claim.UID)
 	}
-	err = l.ask(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
+	err = l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
 		got, err := c.Get(ctx, "a")
 		if err == nil && len(got.Kvs) != 1 {
 			err = errors.New("the key is gone")
 		}
 		return err
 	})
-	return errors.Join(err, tuned(pod, 34567))
+	return errors.Join(err, checkTuned(pod, 34567))
 }

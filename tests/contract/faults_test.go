@@ -22,49 +22,51 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 )
 
-// bench is a double with a lab, for what only a double can do: misbehave on request.
-type bench struct {
-	*lab
+// faultFixture adds the fake operator to a fixture, for fault injection.
+type faultFixture struct {
+	*fixture
 	op *etcdoperator.Operator
 }
 
-// TestDoubleMisbehaves checks that each fault does what its name says and that the double behaves again afterwards.
-func TestDoubleMisbehaves(t *testing.T) {
+// TestFaultInjection checks that each fault has its intended effect and that the fake recovers afterwards.
+func TestFaultInjection(t *testing.T) {
 	op := start(t, etcdoperator.Options{})
 	stage := &Stage{Target: targetOf(t)}
 	for _, f := range []struct {
-		name string
-		see  func(*bench, context.Context) error
+		name  string
+		check func(*faultFixture, context.Context) error
 	}{
-		{"kills a member", (*bench).killsMember},
-		{"lies about a snapshot", (*bench).liesAboutSnapshot},
-		{"dies during a snapshot", (*bench).diesDuringSnapshot},
-		{"keeps a volume that is to stay", (*bench).keepsRetainedVolume},
-		{"blocks a claim", (*bench).blocksClaim},
-		{"fails the seed", (*bench).failsSeed},
-		{"stops growing", (*bench).stopsGrowing},
-		{"dies while a cluster grows", (*bench).diesWhileGrowing},
+		{"kills a member", (*faultFixture).killsMember},
+		{"misreports a snapshot", (*faultFixture).misreportsSnapshot},
+		{"crashes during a snapshot", (*faultFixture).crashesDuringSnapshot},
+		{"keeps a retained volume", (*faultFixture).keepsRetainedVolume},
+		{"blocks a claim", (*faultFixture).blocksClaim},
+		{"fails the seed", (*faultFixture).failsSeed},
+		{"stops growing", (*faultFixture).stopsGrowing},
+		{"crashes while a cluster grows", (*faultFixture).crashesWhileGrowing},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Cleanup(op.Faults.Clear)
-			require.NoError(t, stage.See(t.Context(), Fact{Name: f.name, see: func(ctx context.Context, l *lab) error { return f.see(&bench{l, op}, ctx) }}))
+			require.NoError(t, stage.See(t.Context(), Fact{Name: f.name, check: func(ctx context.Context, l *fixture) error {
+				return f.check(&faultFixture{l, op}, ctx)
+			}}))
 		})
 	}
 	stage.Close(t.Context())
 	op.Stop()
-	require.Empty(t, etcdChildren(t, platform.Dir), "children outlive the double")
+	require.Empty(t, etcdChildren(t, platform.Dir), "child processes outlive the fake operator")
 }
 
-// TestJobEndsAtItsDeadline has a double of its own, as a snapshot that is to succeed may take longer than that on a busy machine.
+// TestJobEndsAtItsDeadline uses its own operator, because a successful snapshot may exceed the short deadline on a busy machine.
 func TestJobEndsAtItsDeadline(t *testing.T) {
 	timing := node.Timing{JobDeadline: 3 * time.Second, JobTTL: 5 * time.Second}
 	start(t, etcdoperator.Options{Timing: etcdoperator.Timing{Node: timing}})
 	stage := &Stage{Target: targetOf(t)}
 	defer stage.Close(t.Context())
-	require.NoError(t, stage.See(t.Context(), Fact{see: jobEndsAtDeadline}))
+	require.NoError(t, stage.See(t.Context(), Fact{check: jobEndsAtDeadline}))
 }
 
-// etcdChildren lists processes whose command names a file below dir.
+// etcdChildren lists the processes whose command line contains a path under dir.
 func etcdChildren(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -79,9 +81,9 @@ func etcdChildren(t *testing.T, dir string) []string {
 	return out
 }
 
-func (b *bench) diesWhileGrowing(ctx context.Context) error {
+func (b *faultFixture) crashesWhileGrowing(ctx context.Context) error {
 	c := b.cluster(3)
-	if err := errors.Join(b.gone(ctx), b.certificates(ctx), b.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(b.deleteCluster(ctx), b.writeCertificates(ctx), b.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	for n := 1; n <= 3; n++ {
@@ -100,11 +102,11 @@ func (b *bench) diesWhileGrowing(ctx context.Context) error {
 			return err
 		}
 	}
-	return b.whole(ctx, c)
+	return b.waitHealthy(ctx, c)
 }
 
-func (b *bench) diesDuringSnapshot(ctx context.Context) error {
-	if _, err := b.standing(ctx, 1); err != nil {
+func (b *faultFixture) crashesDuringSnapshot(ctx context.Context) error {
+	if _, err := b.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	s, err := b.snapshot(ctx, "orphaned", clusterName, b.ns)
@@ -122,14 +124,14 @@ func (b *bench) diesDuringSnapshot(ctx context.Context) error {
 		_, _, err := b.object(ctx, b.ns+"/orphaned.db")
 		return err
 	})
-	return errors.Join(err, b.op.Recover(ctx), b.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored))
+	return errors.Join(err, b.op.Recover(ctx), b.waitPhase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored))
 }
 
-func (b *bench) killsMember(ctx context.Context) error {
-	if _, err := b.standing(ctx, 1); err != nil {
+func (b *faultFixture) killsMember(ctx context.Context) error {
+	if _, err := b.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	m, err := b.theMember(ctx)
+	m, err := b.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +148,7 @@ func (b *bench) killsMember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.ask(ctx, b.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
+	return b.retryCall(ctx, b.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
 		got, err := c.Get(ctx, "a")
 		if err == nil && len(got.Kvs) != 1 {
 			err = errors.New("the key is gone")
@@ -155,27 +157,27 @@ func (b *bench) killsMember(ctx context.Context) error {
 	})
 }
 
-func (b *bench) blocksClaim(ctx context.Context) error {
+func (b *faultFixture) blocksClaim(ctx context.Context) error {
 	b.op.Faults.Update(func(p *etcdoperator.Plan) { p.BlockPVC = func(string, string) bool { return true } })
 	c := b.cluster(1)
-	if err := errors.Join(b.gone(ctx), b.certificates(ctx), b.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(b.deleteCluster(ctx), b.writeCertificates(ctx), b.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	if err := b.until(ctx, "a Pod", func() error { return b.podsReady(ctx, 0) }); err != nil {
 		return err
 	}
-	if err := b.stays(ctx, "a Pending claim", func() error { return b.podsReady(ctx, 0) }); err != nil {
+	if err := b.consistently(ctx, "a Pending claim", func() error { return b.podsReady(ctx, 0) }); err != nil {
 		return err
 	}
 	b.op.Faults.Clear()
-	return b.whole(ctx, c)
+	return b.waitHealthy(ctx, c)
 }
 
-func (b *bench) failsSeed(ctx context.Context) error {
+func (b *faultFixture) failsSeed(ctx context.Context) error {
 	b.op.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed = func(string, string) bool { return true } })
 	c := b.cluster(1)
 	c.Spec.ProgressDeadlineSeconds = ptr.To[int32](3)
-	if err := errors.Join(b.gone(ctx), b.certificates(ctx), b.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(b.deleteCluster(ctx), b.writeCertificates(ctx), b.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	return b.until(ctx, "BootstrapFailed", func() error {
@@ -183,30 +185,30 @@ func (b *bench) failsSeed(ctx context.Context) error {
 	})
 }
 
-func (b *bench) stopsGrowing(ctx context.Context) error {
+func (b *faultFixture) stopsGrowing(ctx context.Context) error {
 	b.op.Faults.Update(func(p *etcdoperator.Plan) { p.NoMembersBeyond = func(string, string) int { return 1 } })
 	c := b.cluster(2)
-	if err := errors.Join(b.gone(ctx), b.certificates(ctx), b.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(b.deleteCluster(ctx), b.writeCertificates(ctx), b.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	if err := b.until(ctx, "one ready member", func() error { return b.podsReady(ctx, 1) }); err != nil {
 		return err
 	}
-	if err := b.stays(ctx, "one member", func() error { _, err := b.theMember(ctx); return err }); err != nil {
+	if err := b.consistently(ctx, "one member", func() error { _, err := b.onlyMember(ctx); return err }); err != nil {
 		return err
 	}
 	b.op.Faults.Clear()
-	return b.whole(ctx, c)
+	return b.waitHealthy(ctx, c)
 }
 
-func (b *bench) liesAboutSnapshot(ctx context.Context) error {
-	if _, err := b.standing(ctx, 1); err != nil {
+func (b *faultFixture) misreportsSnapshot(ctx context.Context) error {
+	if _, err := b.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	b.op.Faults.Update(func(p *etcdoperator.Plan) {
 		p.SnapshotResult = func(*etcdv1alpha2.EtcdSnapshot) *etcdv1alpha2.SnapshotArtifact { return nil }
 	})
-	lie, err := b.taken(ctx, "lie", b.ns)
+	lie, err := b.takeSnapshot(ctx, "lie", b.ns)
 	if err != nil {
 		return err
 	}
@@ -217,19 +219,19 @@ func (b *bench) liesAboutSnapshot(ctx context.Context) error {
 		p.FailSnapshot = func(*etcdv1alpha2.EtcdSnapshot) (string, string) { return "AuthLatchTimeout", "on request" }
 	})
 	s, err := b.snapshot(ctx, "failure", clusterName, b.ns)
-	return errors.Join(err, b.phase(ctx, s, etcdv1alpha2.SnapshotFailed, "AuthLatchTimeout"))
+	return errors.Join(err, b.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, "AuthLatchTimeout"))
 }
 
-// jobEndsAtDeadline lets the snapshot hang on a certificate until the deadline, which is shortened here, and the Job go after its time to live.
-func jobEndsAtDeadline(ctx context.Context, l *lab) error {
-	if err := l.nameless(ctx); err != nil {
+// jobEndsAtDeadline makes a snapshot hang on a certificate until the shortened deadline, then waits for the Job's TTL to delete it.
+func jobEndsAtDeadline(ctx context.Context, l *fixture) error {
+	if err := l.dropServiceName(ctx); err != nil {
 		return err
 	}
 	s, err := l.snapshot(ctx, "hanging", clusterName, l.ns)
-	if err := errors.Join(err, l.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed)); err != nil {
+	if err := errors.Join(err, l.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed)); err != nil {
 		return err
 	}
-	return l.until(ctx, "the Job and its Pods to go", func() error {
+	return l.until(ctx, "the Job and its Pods to be deleted", func() error {
 		pods := &corev1.PodList{}
 		if err := l.Client.List(ctx, pods, client.InNamespace(l.ns), client.MatchingLabels{"job-name": "hanging-snapshot"}); err != nil {
 			return err
@@ -242,8 +244,8 @@ func jobEndsAtDeadline(ctx context.Context, l *lab) error {
 	})
 }
 
-func (b *bench) keepsRetainedVolume(ctx context.Context) error {
-	c, err := b.standing(ctx, 1)
+func (b *faultFixture) keepsRetainedVolume(ctx context.Context) error {
+	c, err := b.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -279,7 +281,7 @@ func (b *bench) keepsRetainedVolume(ctx context.Context) error {
 	if err := b.Client.Patch(ctx, pv, client.MergeFrom(old)); err != nil {
 		return err
 	}
-	return b.until(ctx, "the volume to go", func() error {
+	return b.until(ctx, "the volume to be deleted", func() error {
 		if err := b.Client.Get(ctx, key, pv); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("volume in phase %s", pv.Status.Phase)
 		}

@@ -16,33 +16,53 @@ import (
 
 func growthFacts() []Fact {
 	return []Fact{
-		{"learners-one-at-a-time", "Members beyond the seed join as learners, one at a time; the cluster becomes whole; each condition has its own observedGeneration.", learnersOneAtATime},
-		{"available-before-ready", "Available=True/ClusterDiscovered appears when the seed is discovered, at no ready member.", availableBeforeReady},
-		{"ready-count-is-stale", "readyMembers is not refreshed while a member is being added.", readyCountIsStale},
-		{"crashing-member-is-replaced", "A Pod whose etcd restarts five times is replaced together with its PVC while the others have quorum, which the conditions tell.", crashingMemberIsReplaced},
-		{"member-deletion-replaces", "Deleting an EtcdMember removes it from etcd, and a new one joins from the cluster's spec.", memberDeletionReplaces},
+		{
+			"learners-one-at-a-time",
+			"Members after the seed join as learners, one at a time, until all are healthy. Each condition has its own observedGeneration.",
+			learnersOneAtATime,
+		},
+		{
+			"available-before-ready",
+			"Available=True/ClusterDiscovered is set when the seed is discovered, while readyMembers is still 0.",
+			availableBeforeReady,
+		},
+		{
+			"ready-count-is-stale",
+			"readyMembers is not refreshed while a member is being added.",
+			readyCountIsStale,
+		},
+		{
+			"crashing-member-is-replaced",
+			"A member whose etcd restarts five times is replaced with its PVC while the others have quorum, which the conditions report.",
+			crashingMemberIsReplaced,
+		},
+		{
+			"member-deletion-replaces",
+			"Deleting an EtcdMember removes it from etcd, and a new one joins from the cluster's spec.",
+			memberDeletionReplaces,
+		},
 	}
 }
 
-// birth is what a cluster and its members went through until it was whole.
-type birth struct {
+// bootstrapHistory holds the states of a cluster and its members until all members were healthy.
+type bootstrapHistory struct {
 	clusters []*etcdv1alpha2.EtcdCluster
 	members  []*etcdv1alpha2.EtcdMember
 }
 
-// born watches a cluster of three grow. One birth is enough for all facts about it.
-func (l *lab) born(ctx context.Context) (*birth, error) {
-	if l.birth != nil {
-		return l.birth, nil
+// recordBootstrap records the bootstrap of a three-member cluster. The result is cached for all facts about it.
+func (l *fixture) recordBootstrap(ctx context.Context) (*bootstrapHistory, error) {
+	if l.history != nil {
+		return l.history, nil
 	}
-	if err := errors.Join(l.gone(ctx), l.certificates(ctx)); err != nil {
+	if err := errors.Join(l.deleteCluster(ctx), l.writeCertificates(ctx)); err != nil {
 		return nil, err
 	}
-	b := &birth{}
+	b := &bootstrapHistory{}
 	watching, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
-		ended <- l.follow(watching, &etcdv1alpha2.EtcdMemberList{}, func() error { return nil }, func(o client.Object) (bool, error) {
+		ended <- l.watchUntil(watching, &etcdv1alpha2.EtcdMemberList{}, func() error { return nil }, func(o client.Object) (bool, error) {
 			if m, ok := o.(*etcdv1alpha2.EtcdMember); ok {
 				b.members = append(b.members, m)
 			}
@@ -50,23 +70,23 @@ func (l *lab) born(ctx context.Context) (*birth, error) {
 		})
 	}()
 	create := func() error { return l.Client.Create(ctx, l.cluster(3)) }
-	err := l.follow(ctx, &etcdv1alpha2.EtcdClusterList{}, create, func(o client.Object) (bool, error) {
+	err := l.watchUntil(ctx, &etcdv1alpha2.EtcdClusterList{}, create, func(o client.Object) (bool, error) {
 		c, ok := o.(*etcdv1alpha2.EtcdCluster)
 		if ok {
 			b.clusters = append(b.clusters, c)
 		}
-		return ok && unsettled(c) == nil, nil
+		return ok && checkReconciled(c) == nil, nil
 	})
 	stop()
 	<-ended
 	if err == nil {
-		l.birth = b
+		l.history = b
 	}
 	return b, err
 }
 
-func learnersOneAtATime(ctx context.Context, l *lab) error {
-	b, err := l.born(ctx)
+func learnersOneAtATime(ctx context.Context, l *fixture) error {
+	b, err := l.recordBootstrap(ctx)
 	if err != nil {
 		return err
 	}
@@ -82,7 +102,7 @@ func learnersOneAtATime(ctx context.Context, l *lab) error {
 		if len(voters) > 1 && m.Spec.Bootstrap && !m.Status.IsVoter {
 			return errors.New("the seed does not vote")
 		}
-		// A promotion is written to the member after the next one may have been made, so two may look unfinished.
+		// The next member may be created before a promotion is written to the status, so two may appear to be joining.
 		if joining > 2 {
 			return fmt.Errorf("%d members join at once", joining)
 		}
@@ -100,8 +120,8 @@ func learnersOneAtATime(ctx context.Context, l *lab) error {
 	return nil
 }
 
-func availableBeforeReady(ctx context.Context, l *lab) error {
-	b, err := l.born(ctx)
+func availableBeforeReady(ctx context.Context, l *fixture) error {
+	b, err := l.recordBootstrap(ctx)
 	if err != nil {
 		return err
 	}
@@ -120,8 +140,8 @@ func availableBeforeReady(ctx context.Context, l *lab) error {
 	return errors.New("it was never Available")
 }
 
-func readyCountIsStale(ctx context.Context, l *lab) error {
-	b, err := l.born(ctx)
+func readyCountIsStale(ctx context.Context, l *fixture) error {
+	b, err := l.recordBootstrap(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,9 +153,9 @@ func readyCountIsStale(ctx context.Context, l *lab) error {
 	return nil
 }
 
-// three is a whole cluster of that many, with its members.
-func (l *lab) three(ctx context.Context) (*etcdv1alpha2.EtcdCluster, []etcdv1alpha2.EtcdMember, error) {
-	c, err := l.standing(ctx, 3)
+// threeMembers provides a healthy three-member cluster and returns it with its members.
+func (l *fixture) threeMembers(ctx context.Context) (*etcdv1alpha2.EtcdCluster, []etcdv1alpha2.EtcdMember, error) {
+	c, err := l.ensureCluster(ctx, 3)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -143,14 +163,14 @@ func (l *lab) three(ctx context.Context) (*etcdv1alpha2.EtcdCluster, []etcdv1alp
 	return c, ms, err
 }
 
-func crashingMemberIsReplaced(ctx context.Context, l *lab) error {
-	c, ms, err := l.three(ctx)
+func crashingMemberIsReplaced(ctx context.Context, l *fixture) error {
+	c, ms, err := l.threeMembers(ctx)
 	if err != nil {
 		return err
 	}
 	m := &ms[2]
 	old := m.DeepCopy()
-	// The schema lets a duration pass that etcd cannot hold: it ends at once.
+	// The schema accepts a duration that overflows in etcd, which then exits immediately.
 	m.Spec.Options.AutoCompactionMode, m.Spec.Options.AutoCompactionRetention = "periodic", "9999999999h"
 	if err := l.Client.Patch(ctx, m, client.MergeFrom(old)); err != nil {
 		return err
@@ -167,28 +187,30 @@ func crashingMemberIsReplaced(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	return l.replaced(ctx, c, m.Name, m.Status.MemberID)
+	return l.waitReplaced(ctx, c, m.Name, m.Status.MemberID)
 }
 
-func memberDeletionReplaces(ctx context.Context, l *lab) error {
-	c, ms, err := l.three(ctx)
+func memberDeletionReplaces(ctx context.Context, l *fixture) error {
+	c, ms, err := l.threeMembers(ctx)
 	if err != nil {
 		return err
 	}
 	if err := l.Client.Delete(ctx, &ms[2]); err != nil {
 		return err
 	}
-	return l.replaced(ctx, c, ms[2].Name, ms[2].Status.MemberID)
+	return l.waitReplaced(ctx, c, ms[2].Name, ms[2].Status.MemberID)
 }
 
-// replaced waits until a member is gone, from etcd too, and the cluster is whole without it.
-func (l *lab) replaced(ctx context.Context, c *etcdv1alpha2.EtcdCluster, name, id string) error {
+// waitReplaced waits until a member is removed, also from etcd, and the cluster is healthy again.
+func (l *fixture) waitReplaced(ctx context.Context, c *etcdv1alpha2.EtcdCluster, name, id string) error {
 	err := l.within(ctx, 3*l.Patience, "another member in place of "+name, func() error {
 		ms, err := l.members(ctx)
 		if err != nil {
 			return err
 		}
-		if len(ms) != 3 || slices.ContainsFunc(ms, func(m etcdv1alpha2.EtcdMember) bool { return m.Name == name || !m.Status.IsVoter || !memberReady(&m) }) {
+		if len(ms) != 3 || slices.ContainsFunc(ms, func(m etcdv1alpha2.EtcdMember) bool {
+			return m.Name == name || !m.Status.IsVoter || !memberReady(&m)
+		}) {
 			return fmt.Errorf("%d members, not all ready and new", len(ms))
 		}
 		return nil
@@ -196,10 +218,10 @@ func (l *lab) replaced(ctx context.Context, c *etcdv1alpha2.EtcdCluster, name, i
 	if err != nil {
 		return err
 	}
-	if err := l.whole(ctx, c); err != nil {
+	if err := l.waitHealthy(ctx, c); err != nil {
 		return err
 	}
-	return l.ask(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
+	return l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 		list, err := e.MemberList(ctx)
 		if err != nil {
 			return err

@@ -23,7 +23,7 @@ type event struct {
 	Object unstructured.Unstructured `json:"object"`
 }
 
-// recordedKinds are those that a history tells about.
+// recordedKinds are the kinds that a history covers.
 var recordedKinds = []schema.GroupVersionKind{
 	{Group: "etcd-operator.cozystack.io", Version: "v1alpha2", Kind: "EtcdCluster"},
 	{Group: "etcd-operator.cozystack.io", Version: "v1alpha2", Kind: "EtcdMember"},
@@ -32,7 +32,7 @@ var recordedKinds = []schema.GroupVersionKind{
 	{Group: "policy", Version: "v1", Kind: "PodDisruptionBudget"}, {Group: "batch", Version: "v1", Kind: "Job"},
 }
 
-// recorder collects what happens in a namespace from now on.
+// recorder collects the watch events of a namespace.
 type recorder struct {
 	began  time.Time
 	mu     sync.Mutex
@@ -68,7 +68,7 @@ func (r *recorder) collect(w watch.Interface) {
 	}
 }
 
-// since is what has come so far. Of what the API server had at a resource version already, the time is before zero, however late it was told.
+// since returns the events so far. Those at or before the resource version get a negative time, however late they arrived.
 func (r *recorder) since(version string) []event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,8 +93,8 @@ func (r *recorder) end() {
 	r.wg.Wait()
 }
 
-// life is what one object went through: distinct states in order, and when each began.
-type life struct {
+// timeline holds the distinct states of one object in order, and when each began.
+type timeline struct {
 	key     string
 	states  []string
 	at      []moment
@@ -106,10 +106,10 @@ type moment struct {
 	revision int64 // of the API server's store, one order for all kinds
 }
 
-// lives sorts events by object. Members are called m1, m2, … by age and everything of theirs after them, as their real names are random.
-func lives(events []event, begun float64) map[string]*life {
+// timelines groups events by object. Member names are random, so members and their objects are renamed m1, m2, … by age.
+func timelines(events []event, begun float64) map[string]*timeline {
 	names := aliases(events)
-	out := map[string]*life{}
+	out := map[string]*timeline{}
 	for _, e := range events {
 		o := e.Object
 		if o.GetKind() == "Event" || o.GetName() == "etcd-headless" {
@@ -118,7 +118,7 @@ func lives(events []event, begun float64) map[string]*life {
 		key := o.GetKind() + "/" + names(o.GetName())
 		l := out[key]
 		if l == nil {
-			l = &life{key: key, existed: e.Event == "ADDED" && e.T < begun && stateOf(&o) != ""}
+			l = &timeline{key: key, existed: e.Event == "ADDED" && e.T < begun && stateOf(&o) != ""}
 			out[key] = l
 		}
 		state := stateOf(&o)
@@ -164,7 +164,7 @@ func aliases(events []event) func(string) string {
 	}
 }
 
-// stateOf is what counts of an object: what a controller could decide on, nothing that depends on the machine.
+// stateOf summarizes the fields that a controller could act on, without those that depend on the machine.
 func stateOf(o *unstructured.Unstructured) string {
 	var parts []string
 	add := func(path ...string) {

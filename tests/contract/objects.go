@@ -18,25 +18,34 @@ import (
 
 func objectFacts() []Fact {
 	return []Fact{
-		{"objects", "Names, owners, finalizer, labels, ports, image and requests of what the operator makes for a cluster.", objectsOfACluster},
-		{"services", "Services etcd (headless, 2379 and 2380) and etcd-client (ClusterIP, 2379), and a budget for voters only.", servicesOfACluster},
+		{
+			"objects",
+			"Names, owners, finalizer, labels, ports, image and requests of the objects that the operator creates for a cluster.",
+			objectsOfACluster,
+		},
+		{
+			"services",
+			"Services etcd (headless, 2379 and 2380) and etcd-client (ClusterIP, 2379), and a PodDisruptionBudget for voters only.",
+			servicesOfACluster,
+		},
 	}
 }
 
 func childLists() []client.ObjectList {
 	return []client.ObjectList{
-		&etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}, &corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{},
+		&etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}, &corev1.ServiceList{},
+		&policyv1.PodDisruptionBudgetList{},
 	}
 }
 
 var memberName = regexp.MustCompile(`^etcd-[a-z0-9]{5}$`)
 
-func objectsOfACluster(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func objectsOfACluster(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
-	m, err := l.theMember(ctx)
+	m, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,8 +60,10 @@ func objectsOfACluster(ctx context.Context, l *lab) error {
 }
 
 func checkStatus(c *etcdv1alpha2.EtcdCluster) error {
-	if s := c.Status; s.ClusterToken == "" || s.Selector != etcdv1alpha2.LabelCluster+"="+clusterName || s.ProgressDeadline != nil || s.AuthEnabled {
-		return fmt.Errorf("status of a cluster at rest: token %q, selector %q, deadline %v, authentication %v", s.ClusterToken, s.Selector, s.ProgressDeadline, s.AuthEnabled)
+	if s := c.Status; s.ClusterToken == "" || s.Selector != etcdv1alpha2.LabelCluster+"="+clusterName || s.ProgressDeadline != nil ||
+		s.AuthEnabled {
+		return fmt.Errorf("status of an idle cluster: token %q, selector %q, deadline %v, authentication %v", s.ClusterToken, s.Selector,
+			s.ProgressDeadline, s.AuthEnabled)
 	}
 	return nil
 }
@@ -64,7 +75,7 @@ func checkMember(m *etcdv1alpha2.EtcdMember) error {
 	case !slices.Contains(m.Finalizers, etcdv1alpha2.MemberCleanupFinalizer):
 		return fmt.Errorf("finalizers %v", m.Finalizers)
 	case !m.Spec.Bootstrap || !m.Status.IsVoter:
-		return errors.New("the first member is no voting seed")
+		return errors.New("the first member is not a voting seed")
 	case m.Status.MemberID == "" || m.Status.Version == "":
 		return fmt.Errorf("member ID %q, version %q", m.Status.MemberID, m.Status.Version)
 	}
@@ -108,7 +119,7 @@ func checkPod(pod *corev1.Pod, m *etcdv1alpha2.EtcdMember, version string) error
 	case pod.Labels[etcdv1alpha2.LabelRole] != etcdv1alpha2.RoleVoter:
 		return errors.New("the voter's Pod has no role label")
 	case c.Resources.Requests.Cpu().String() != "100m" || c.Resources.Requests.Memory().String() != "128Mi" || len(c.Resources.Limits) > 0:
-		return fmt.Errorf("resources of a cluster that names none: %s", describe(c.Resources))
+		return fmt.Errorf("default resources: %s", describe(c.Resources))
 	case !slices.Contains(c.Command, "--advertise-client-urls=https://"+m.Name+"."+clusterName+"."+m.Namespace+".svc:2379"),
 		!slices.Contains(c.Command, "--initial-advertise-peer-urls=https://"+m.Name+"."+clusterName+"."+m.Namespace+".svc:2380"):
 		return fmt.Errorf("command %v", c.Command)
@@ -116,8 +127,8 @@ func checkPod(pod *corev1.Pod, m *etcdv1alpha2.EtcdMember, version string) error
 	return checkLabels(pod, m.Name)
 }
 
-func servicesOfACluster(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func servicesOfACluster(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	headless, clients, budget := &corev1.Service{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}
@@ -126,7 +137,9 @@ func servicesOfACluster(ctx context.Context, l *lab) error {
 			return err
 		}
 	}
-	if err := l.until(ctx, "the budget", func() error { return l.Client.Get(ctx, client.ObjectKey{Namespace: l.ns, Name: clusterName}, budget) }); err != nil {
+	if err := l.until(ctx, "the budget", func() error {
+		return l.Client.Get(ctx, client.ObjectKey{Namespace: l.ns, Name: clusterName}, budget)
+	}); err != nil {
 		return err
 	}
 	switch {
@@ -138,7 +151,8 @@ func servicesOfACluster(ctx context.Context, l *lab) error {
 		return fmt.Errorf("budget selects %v", budget.Spec.Selector.MatchLabels)
 	}
 	return errors.Join(checkLabels(headless, ""), checkLabels(clients, ""), checkLabels(budget, ""),
-		controlledBy(headless, "EtcdCluster", clusterName), controlledBy(clients, "EtcdCluster", clusterName), controlledBy(budget, "EtcdCluster", clusterName))
+		controlledBy(headless, "EtcdCluster", clusterName), controlledBy(clients, "EtcdCluster", clusterName),
+		controlledBy(budget, "EtcdCluster", clusterName))
 }
 
 func portsOf(s *corev1.Service) []int32 {

@@ -14,30 +14,50 @@ import (
 
 func peerFacts() []Fact {
 	return []Fact{
-		{"peers-need-full-name", "A peer certificate without the full form of the reverse name keeps a second member from joining.", peersNeedFullName},
-		{"bare-service-name-passes", "A bare Service name in the peer certificate passes instead of the full form, through a forward look-up.", bareServiceNamePasses},
-		{"peers-need-both-usages", "A peer certificate without the usage client auth, or without server auth, keeps a second member from joining.", peersNeedBothUsages},
+		{
+			"peers-need-full-name",
+			"A peer certificate without the fully qualified reverse DNS name prevents a second member from joining.",
+			peersNeedFullName,
+		},
+		{
+			"bare-service-name-passes",
+			"A bare Service name in the peer certificate can replace the fully qualified name, through a forward lookup.",
+			bareServiceNamePasses,
+		},
+		{
+			"peers-need-both-usages",
+			"A peer certificate without the client auth or server auth usage prevents a second member from joining.",
+			peersNeedBothUsages,
+		},
 	}
 }
 
 func shortNameFacts() []Fact {
 	return []Fact{
-		{"peers-need-short-name", "A peer certificate without the short form keeps a second member from joining.", peersNeedShortName},
-		{"crashing-member-of-two-stays", "A member that goes on crashing is not replaced where the others are no quorum, as in a cluster of two.", crashingMemberOfTwoStays},
+		{
+			"peers-need-short-name",
+			"A peer certificate without the short name prevents a second member from joining.",
+			peersNeedShortName,
+		},
+		{
+			"crashing-member-of-two-stays",
+			"A member that keeps crashing is not replaced if the others have no quorum, as in a two-member cluster.",
+			crashingMemberOfTwoStays,
+		},
 	}
 }
 
-func peersNeedFullName(ctx context.Context, l *lab) error {
+func peersNeedFullName(ctx context.Context, l *fixture) error {
 	l.peerNames = without(peerNames(l.ns, l.ClusterDomain), "*."+clusterName+"."+l.ns+".svc."+l.ClusterDomain)
 	return l.secondNeverJoins(ctx)
 }
 
-func peersNeedShortName(ctx context.Context, l *lab) error {
+func peersNeedShortName(ctx context.Context, l *fixture) error {
 	l.peerNames = without(peerNames(l.ns, l.ClusterDomain), "*."+clusterName+"."+l.ns+".svc")
 	return l.secondNeverJoins(ctx)
 }
 
-func peersNeedBothUsages(ctx context.Context, l *lab) error {
+func peersNeedBothUsages(ctx context.Context, l *fixture) error {
 	l.peerNames = peerNames(l.ns, l.ClusterDomain)
 	defer func() { l.peerUsages = bothUsages }()
 	for i := range bothUsages {
@@ -49,12 +69,12 @@ func peersNeedBothUsages(ctx context.Context, l *lab) error {
 	return nil
 }
 
-// secondNeverJoins lets a new cluster of one grow and sees that it does not.
-func (l *lab) secondNeverJoins(ctx context.Context) error {
-	if err := l.gone(ctx); err != nil {
+// secondNeverJoins scales a new cluster from one member to two, and checks that the second does not join.
+func (l *fixture) secondNeverJoins(ctx context.Context) error {
+	if err := l.deleteCluster(ctx); err != nil {
 		return err
 	}
-	c, err := l.running(ctx, 1)
+	c, err := l.startCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -72,27 +92,27 @@ func (l *lab) secondNeverJoins(ctx context.Context) error {
 			}
 		}
 		if l.podsReady(ctx, 2) == nil {
-			return hopeless{errors.New("both Pods are ready, none has crashed")}
+			return permanentError{errors.New("both Pods are ready, none has crashed")}
 		}
 		return fmt.Errorf("%d Pods, none has crashed", len(pods))
 	})
 	if err != nil {
 		return err
 	}
-	return l.stays(ctx, "a cluster of one", func() error { return l.podsReady(ctx, 1) })
+	return l.consistently(ctx, "a single-member cluster", func() error { return l.podsReady(ctx, 1) })
 }
 
-// bareServiceNamePasses also mends a second member that crashes for the want of a name.
-func bareServiceNamePasses(ctx context.Context, l *lab) error {
+// bareServiceNamePasses also repairs a second member that crashes because of a missing name.
+func bareServiceNamePasses(ctx context.Context, l *fixture) error {
 	l.peerNames = append(without(peerNames(l.ns, l.ClusterDomain), "*."+clusterName+"."+l.ns+".svc."+l.ClusterDomain), clusterName)
-	if err := l.certificates(ctx); err != nil {
+	if err := l.writeCertificates(ctx); err != nil {
 		return err
 	}
-	_, err := l.standing(ctx, 2)
+	_, err := l.ensureCluster(ctx, 2)
 	return err
 }
 
-func crashingMemberOfTwoStays(ctx context.Context, l *lab) error {
+func crashingMemberOfTwoStays(ctx context.Context, l *fixture) error {
 	ms, err := l.members(ctx)
 	if err == nil && len(ms) != 2 {
 		if err = peersNeedShortName(ctx, l); err == nil {
@@ -114,7 +134,7 @@ func crashingMemberOfTwoStays(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	return l.stays(ctx, "the crashing member", func() error {
+	return l.consistently(ctx, "the crashing member", func() error {
 		m := &etcdv1alpha2.EtcdMember{}
 		err := l.Client.Get(ctx, client.ObjectKeyFromObject(second), m)
 		if err == nil && !m.DeletionTimestamp.IsZero() {

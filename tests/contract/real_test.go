@@ -20,14 +20,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
 )
 
-// TestRealOperator runs the suite against the cluster of CONTRACT_KUBECONFIG, which must have the operator and reach the S3 server. It makes namespaces contract-… and
-// deletes them. Further variables: CONTRACT_S3_INSIDE and CONTRACT_S3_OUTSIDE (endpoints as Pods and as this process see them), CONTRACT_S3_BUCKET,
-// CONTRACT_S3_ACCESS_KEY, CONTRACT_S3_SECRET_KEY, and optionally CONTRACT_S3_REGION, CONTRACT_S3_DENYING, CONTRACT_CLUSTER_DOMAIN, CONTRACT_ETCD_VERSION,
-// CONTRACT_OTHER_MINOR, CONTRACT_AUTH_LATCH, CONTRACT_LATER_OPERATOR=true.
+// TestRealOperator runs the suite against the cluster in CONTRACT_KUBECONFIG, which must run the operator and reach the S3 server. It
+// creates and deletes namespaces named contract-*. Required variables: CONTRACT_S3_INSIDE and CONTRACT_S3_OUTSIDE (the endpoints for Pods
+// and for this process), CONTRACT_S3_BUCKET, CONTRACT_S3_ACCESS_KEY, CONTRACT_S3_SECRET_KEY. Optional: CONTRACT_S3_REGION,
+// CONTRACT_S3_DENYING, CONTRACT_CLUSTER_DOMAIN, CONTRACT_ETCD_VERSION, CONTRACT_OTHER_MINOR, CONTRACT_AUTH_LATCH,
+// CONTRACT_LATER_OPERATOR=true.
 func TestRealOperator(t *testing.T) {
 	kubeconfig := os.Getenv("CONTRACT_KUBECONFIG")
 	if kubeconfig == "" {
-		t.Skip("CONTRACT_KUBECONFIG names no cluster with a real operator; use make contract KUBECONFIG=…")
+		t.Skip("CONTRACT_KUBECONFIG is not set; use make contract KUBECONFIG=…")
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	require.NoError(t, err)
@@ -38,15 +39,17 @@ func TestRealOperator(t *testing.T) {
 	require.NoError(t, err)
 	bin, err := env.Bin()
 	require.NoError(t, err)
-	check(t, &Target{
+	checkAll(t, &Target{
 		Client: c, Dial: forwarder{config, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
-		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""), RestoresItsMinorOnly: setting("LATER_OPERATOR", "") != "true",
-		AuthLatch: latch, Bin: bin,
+		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""),
+		RestoresItsMinorOnly: setting("LATER_OPERATOR", "") != "true",
+		AuthLatch:            latch, Bin: bin,
 		Store: Store{
-			Inside: required(t, "S3_INSIDE"), Outside: required(t, "S3_OUTSIDE"), Bucket: required(t, "S3_BUCKET"), Region: setting("S3_REGION", "us-east-1"),
+			Inside: required(t, "S3_INSIDE"), Outside: required(t, "S3_OUTSIDE"), Bucket: required(t, "S3_BUCKET"),
+			Region:    setting("S3_REGION", "us-east-1"),
 			AccessKey: required(t, "S3_ACCESS_KEY"), SecretKey: required(t, "S3_SECRET_KEY"), Denying: setting("S3_DENYING", ""),
 		},
-		// Three members took 78 s on the machine of the recordings, a kubelet brings a changed Secret within 90 s, and five crashes take some minutes.
+		// Three members take about 80 s to start, the kubelet syncs a changed Secret within 90 s, and five crashes take several minutes.
 		Patience: 4 * time.Minute, Quiet: 20 * time.Second,
 	})
 }
@@ -95,7 +98,7 @@ func (f forwarder) pod(ctx context.Context, labels []string) (*corev1.Pod, error
 	}
 	for i := range pods.Items {
 		for _, c := range pods.Items[i].Status.Conditions {
-			// A snapshot's Pod carries the Service's labels too but is no server.
+			// A snapshot Pod also has the Service's labels, but is not a server.
 			if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && pods.Items[i].Spec.Containers[0].Name == "etcd" {
 				return &pods.Items[i], nil
 			}

@@ -20,39 +20,79 @@ import (
 
 func restoreFacts(t *Target) []Fact {
 	facts := []Fact{
-		{"restore-brings-keys-back", "A cluster recreated from a snapshot has its keys and its revision on each member, not one above it, and a new cluster ID; a watch resumed at a later revision hangs silently.", restoreBringsKeysBack},
-		{"prepared-copy-restores", "A copy with its revision bumped and the old ones marked compacted restores: each member has the keys at the bumped revision, and a resumed watch is cancelled at once.", preparedCopyRestores},
-		{"restore-takes-bare-database", "A database file without the trailing hash is accepted as a source.", restoreTakesBareDatabase},
-		{"restored-seed-needs-no-object", "The init container of a rebuilt seed leaves data alone that are there: as long as the volume is, the object in S3 is not read again.", restoredSeedNeedsNoObject},
-		{"restored-seed-needs-credentials", "EtcdMember.spec.restore is never cleared: a rebuilt seed Pod does not start without the credentials Secret, and the quorum is lost.", restoredSeedNeedsCredentials},
-		{"restored-seed-lets-go", "With spec.restore taken off the EtcdMember, a rebuilt seed Pod starts from its volume without the credentials Secret, and the operator does not put the field back.", restoredSeedLetsGo},
-		{"restore-from-missing-object", "A missing object lets the seed's init container fail again and again; the cluster shows WaitingForSeed and ClusterUnreachable only.", restoreFromMissingObject},
-		{"restore-refuses-memory", "A restore onto memory storage is refused at creation.", restoreRefusesMemory},
+		{
+			"restore-recovers-keys",
+			"Each member of a restored cluster has the snapshot's keys at exactly its revision, and the cluster ID is new. " +
+				"A watch resumed at a later revision hangs silently.",
+			restoreRecoversKeys,
+		},
+		{
+			"staged-snapshot-restores",
+			"A staged snapshot with a bumped revision and older revisions marked compacted can be restored. " +
+				"Each member has the keys at the bumped revision, and a resumed watch is cancelled immediately.",
+			stagedSnapshotRestores,
+		},
+		{
+			"restore-takes-bare-database",
+			"A database file without the trailing hash is accepted as a source.",
+			restoreTakesBareDatabase,
+		},
+		{
+			"restored-seed-needs-no-object",
+			"The init container of a recreated seed Pod keeps existing data, so the S3 object is not read again while the volume exists.",
+			restoredSeedNeedsNoObject,
+		},
+		{
+			"restored-seed-needs-credentials",
+			"EtcdMember.spec.restore is never cleared: a recreated seed Pod does not start without the credentials Secret, and quorum is lost.",
+			restoredSeedNeedsCredentials,
+		},
+		{
+			"restored-seed-drops-source",
+			"After spec.restore is removed from the EtcdMember, " +
+				"a recreated seed Pod starts from its volume without the credentials Secret, and the operator does not set the field again.",
+			restoredSeedDropsSource,
+		},
+		{
+			"restore-from-missing-object",
+			"If the object is missing, the seed's init container fails repeatedly, " +
+				"and the cluster reports only WaitingForSeed and ClusterUnreachable.",
+			restoreFromMissingObject,
+		},
+		{
+			"restore-refuses-memory",
+			"A restore onto memory storage is rejected at creation.",
+			restoreRefusesMemory,
+		},
 	}
 	if t.RestoresItsMinorOnly && t.OtherMinor != "" {
-		facts = append(facts, Fact{"restore-refuses-other-minor", "Another minor version is refused in the init container.", restoreRefusesOtherMinor})
+		facts = append(facts, Fact{
+			"restore-refuses-other-minor",
+			"The init container rejects another minor version.",
+			restoreRefusesOtherMinor,
+		})
 	}
 	return facts
 }
 
-// save is a snapshot of a cluster with one key, which has changed since.
-type save struct {
+// savedSnapshot is a snapshot of a cluster with one key, which was changed afterwards.
+type savedSnapshot struct {
 	key, clusterID string
 	revision, last int64 // of the snapshot, and of the cluster after it
 }
 
-// saved takes the lab's one snapshot for restores.
-func (l *lab) saved(ctx context.Context) (*save, error) {
+// saved returns the snapshot that restores use, and takes it on the first call.
+func (l *fixture) saved(ctx context.Context) (*savedSnapshot, error) {
 	if l.save != nil {
 		return l.save, nil
 	}
-	c, err := l.standing(ctx, 1)
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
-	s := &save{key: l.ns + "/saved.db", clusterID: c.Status.ClusterID}
+	s := &savedSnapshot{key: l.ns + "/saved.db", clusterID: c.Status.ClusterID}
 	revision := func(to *int64) error {
-		return l.ask(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
+		return l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 			got, err := e.Get(ctx, "a")
 			if err == nil {
 				*to = got.Header.Revision
@@ -63,7 +103,7 @@ func (l *lab) saved(ctx context.Context) (*save, error) {
 	if err := errors.Join(l.put(ctx, "a", "kept"), revision(&s.revision)); err != nil {
 		return nil, err
 	}
-	if _, err := l.taken(ctx, "saved", l.ns); err != nil {
+	if _, err := l.takeSnapshot(ctx, "saved", l.ns); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(l.put(ctx, "a", "lost"), revision(&s.last)); err != nil {
@@ -73,26 +113,26 @@ func (l *lab) saved(ctx context.Context) (*save, error) {
 	return s, nil
 }
 
-// restored recreates the cluster from an object once everything of the old one is gone.
-func (l *lab) restored(ctx context.Context, key string, replicas int32) (*etcdv1alpha2.EtcdCluster, error) {
-	return l.recreated(ctx, l.fromObject(key, replicas))
+// restore deletes the cluster and recreates it from an S3 object.
+func (l *fixture) restore(ctx context.Context, key string, replicas int32) (*etcdv1alpha2.EtcdCluster, error) {
+	return l.recreate(ctx, l.fromObject(key, replicas))
 }
 
-func (l *lab) recreated(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (*etcdv1alpha2.EtcdCluster, error) {
-	if err := l.gone(ctx); err != nil {
+func (l *fixture) recreate(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (*etcdv1alpha2.EtcdCluster, error) {
+	if err := l.deleteCluster(ctx); err != nil {
 		return nil, err
 	}
 	return c, l.Client.Create(ctx, c)
 }
 
-func (l *lab) fromObject(key string, replicas int32) *etcdv1alpha2.EtcdCluster {
+func (l *fixture) fromObject(key string, replicas int32) *etcdv1alpha2.EtcdCluster {
 	c := l.cluster(replicas)
 	c.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: etcdv1alpha2.SnapshotLocation{S3: l.location(key)}}}
 	return c
 }
 
-// has checks each member for the saved key at a revision and for the same hash.
-func (l *lab) has(ctx context.Context, revision int64) error {
+// checkData checks that each member has the saved key at the revision, and the same hash.
+func (l *fixture) checkData(ctx context.Context, revision int64) error {
 	ms, err := l.members(ctx)
 	if err != nil {
 		return err
@@ -103,13 +143,13 @@ func (l *lab) has(ctx context.Context, revision int64) error {
 			return fmt.Errorf("member %s: bootstrap %v, restore %v", m.Name, m.Spec.Bootstrap, m.Spec.Restore != nil)
 		}
 		host := l.memberHost(m.Name)
-		err := l.ask(ctx, host, func(ctx context.Context, e *clientv3.Client) error {
+		err := l.retryCall(ctx, host, func(ctx context.Context, e *clientv3.Client) error {
 			got, err := e.Get(ctx, "\x00", clientv3.WithFromKey())
 			if err != nil {
 				return err
 			}
 			if len(got.Kvs) != 1 || string(got.Kvs[0].Key) != "a" || string(got.Kvs[0].Value) != "kept" || got.Header.Revision != revision {
-				return hopeless{fmt.Errorf("member %s has %v at revision %d, not %d", m.Name, got.Kvs, got.Header.Revision, revision)}
+				return permanentError{fmt.Errorf("member %s has %v at revision %d, not %d", m.Name, got.Kvs, got.Header.Revision, revision)}
 			}
 			hash, err := e.HashKV(ctx, "https://"+host+":2379", revision)
 			if err == nil {
@@ -127,9 +167,9 @@ func (l *lab) has(ctx context.Context, revision int64) error {
 	return nil
 }
 
-// resumes watches the key like a client that has seen everything up to a revision, while the key changes. The answer is zero if nothing comes in that time.
-func (l *lab) resumes(ctx context.Context, after int64, within time.Duration) (answer clientv3.WatchResponse, err error) {
-	e, err := l.etcd(ctx, l.serviceHost(), l.itself())
+// resumeWatch watches the key from after the given revision and then changes it. The response is zero if nothing arrives in time.
+func (l *fixture) resumeWatch(ctx context.Context, after int64, within time.Duration) (answer clientv3.WatchResponse, err error) {
+	e, err := l.etcd(ctx, l.serviceHost(), l.validCaller())
 	if err != nil {
 		return answer, err
 	}
@@ -141,29 +181,29 @@ func (l *lab) resumes(ctx context.Context, after int64, within time.Duration) (a
 	return <-answers, err
 }
 
-func restoreBringsKeysBack(ctx context.Context, l *lab) error {
+func restoreRecoversKeys(ctx context.Context, l *fixture) error {
 	s, err := l.saved(ctx)
 	if err != nil {
 		return err
 	}
-	c, err := l.restored(ctx, s.key, 2)
+	c, err := l.restore(ctx, s.key, 2)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.whole(ctx, c), l.has(ctx, s.revision)); err != nil {
+	if err := errors.Join(l.waitHealthy(ctx, c), l.checkData(ctx, s.revision)); err != nil {
 		return err
 	}
 	if c.Status.ClusterID == s.clusterID {
 		return fmt.Errorf("the cluster ID is still %s", c.Status.ClusterID)
 	}
-	answer, err := l.resumes(ctx, s.last, l.Quiet)
+	answer, err := l.resumeWatch(ctx, s.last, l.Quiet)
 	if err == nil && (len(answer.Events) > 0 || answer.Canceled) {
-		err = fmt.Errorf("the resumed watch says %+v", answer)
+		err = fmt.Errorf("the resumed watch returns %+v", answer)
 	}
 	return err
 }
 
-func restoreTakesBareDatabase(ctx context.Context, l *lab) error {
+func restoreTakesBareDatabase(ctx context.Context, l *fixture) error {
 	s, err := l.saved(ctx)
 	if err != nil {
 		return err
@@ -176,7 +216,7 @@ func restoreTakesBareDatabase(ctx context.Context, l *lab) error {
 	if err := l.store(ctx, bare, content[:len(content)-sha256.Size], nil); err != nil {
 		return err
 	}
-	c, err := l.restored(ctx, bare, 1)
+	c, err := l.restore(ctx, bare, 1)
 	if err != nil {
 		return err
 	}
@@ -186,7 +226,7 @@ func restoreTakesBareDatabase(ctx context.Context, l *lab) error {
 		case err != nil:
 			return err
 		case seed.RestartCount > 0 || seed.State.Terminated != nil && seed.State.Terminated.ExitCode != 0:
-			return hopeless{fmt.Errorf("the init container fails: %s", describe(seed.State))}
+			return permanentError{fmt.Errorf("the init container fails: %s", describe(seed.State))}
 		case seed.State.Terminated == nil:
 			return fmt.Errorf("the init container: %s", describe(seed.State))
 		}
@@ -195,11 +235,11 @@ func restoreTakesBareDatabase(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	return l.whole(ctx, c)
+	return l.waitHealthy(ctx, c)
 }
 
 // initState returns the state of the seed's init container.
-func (l *lab) initState(ctx context.Context) (corev1.ContainerStatus, error) {
+func (l *fixture) initState(ctx context.Context) (corev1.ContainerStatus, error) {
 	pods, err := l.memberPods(ctx)
 	if err != nil || len(pods) != 1 || len(pods[0].Status.InitContainerStatuses) != 1 {
 		return corev1.ContainerStatus{}, fmt.Errorf("%d member Pods or no init container yet: %w", len(pods), err)
@@ -207,7 +247,7 @@ func (l *lab) initState(ctx context.Context) (corev1.ContainerStatus, error) {
 	return pods[0].Status.InitContainerStatuses[0], nil
 }
 
-func (l *lab) initFails(ctx context.Context, c *etcdv1alpha2.EtcdCluster) error {
+func (l *fixture) initFails(ctx context.Context, c *etcdv1alpha2.EtcdCluster) error {
 	err := l.until(ctx, "the second failure of the init container", func() error {
 		s, err := l.initState(ctx)
 		if err != nil || s.RestartCount < 2 {
@@ -225,50 +265,50 @@ func (l *lab) initFails(ctx context.Context, c *etcdv1alpha2.EtcdCluster) error 
 	return nil
 }
 
-func restoreFromMissingObject(ctx context.Context, l *lab) error {
-	if err := l.certificates(ctx); err != nil {
+func restoreFromMissingObject(ctx context.Context, l *fixture) error {
+	if err := l.writeCertificates(ctx); err != nil {
 		return err
 	}
-	c, err := l.restored(ctx, l.ns+"/nothing.db", 1)
+	c, err := l.restore(ctx, l.ns+"/nothing.db", 1)
 	if err != nil {
 		return err
 	}
 	return l.initFails(ctx, c)
 }
 
-func restoreRefusesOtherMinor(ctx context.Context, l *lab) error {
+func restoreRefusesOtherMinor(ctx context.Context, l *fixture) error {
 	s, err := l.saved(ctx)
 	if err != nil {
 		return err
 	}
 	c := l.fromObject(s.key, 1)
 	c.Spec.Version = l.OtherMinor
-	if c, err = l.recreated(ctx, c); err != nil {
+	if c, err = l.recreate(ctx, c); err != nil {
 		return err
 	}
 	return l.initFails(ctx, c)
 }
 
-// restoredSeed is the Pod of a restored cluster of one.
-func (l *lab) restoredSeed(ctx context.Context) (*etcdv1alpha2.EtcdCluster, *corev1.Pod, error) {
+// restoredSeed provides a restored single-member cluster and returns it with its Pod.
+func (l *fixture) restoredSeed(ctx context.Context) (*etcdv1alpha2.EtcdCluster, *corev1.Pod, error) {
 	s, err := l.saved(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	c := l.cluster(1)
 	if err := l.Client.Get(ctx, client.ObjectKeyFromObject(c), c); err != nil || c.Spec.Bootstrap == nil || *c.Spec.Replicas != 1 {
-		if c, err = l.restored(ctx, s.key, 1); err != nil {
+		if c, err = l.restore(ctx, s.key, 1); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := l.whole(ctx, c); err != nil {
+	if err := l.waitHealthy(ctx, c); err != nil {
 		return nil, nil, err
 	}
 	pod, _, err := l.onlyPod(ctx)
 	return c, pod, err
 }
 
-func restoredSeedNeedsNoObject(ctx context.Context, l *lab) error {
+func restoredSeedNeedsNoObject(ctx context.Context, l *fixture) error {
 	c, pod, err := l.restoredSeed(ctx)
 	if err != nil {
 		return err
@@ -278,15 +318,16 @@ func restoredSeedNeedsNoObject(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	if _, err := l.Store.Client().DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: aws.String(l.Store.Bucket), Key: aws.String(key)}); err != nil {
+	input := &s3.DeleteObjectInput{Bucket: aws.String(l.Store.Bucket), Key: aws.String(key)}
+	if _, err := l.Store.Client().DeleteObject(ctx, input); err != nil {
 		return err
 	}
-	err = l.rebuilt(ctx, pod.Name)
+	err = l.recreatePod(ctx, pod.Name)
 	if err == nil {
-		err = l.ask(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
+		err = l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 			got, err := e.Get(ctx, "a")
 			if err == nil && len(got.Kvs) != 1 {
-				err = hopeless{errors.New("the key is gone")}
+				err = permanentError{errors.New("the key is gone")}
 			}
 			return err
 		})
@@ -294,11 +335,11 @@ func restoredSeedNeedsNoObject(ctx context.Context, l *lab) error {
 	return errors.Join(err, l.store(ctx, key, content, metadata))
 }
 
-// allowDeletion is the way past the policy of charts/etcd-controller, which keeps such a Secret where that chart is installed.
+// allowDeletion is the annotation that exempts a Secret from the deletion policy of charts/etcd-controller.
 const allowDeletion = "cozy-etcd.io/allow-deletion"
 
-// withoutCredentials deletes the Secret of the snapshots' credentials, and returns what it held.
-func (l *lab) withoutCredentials(ctx context.Context) (map[string][]byte, error) {
+// deleteCredentials deletes the S3 credentials Secret and returns its data.
+func (l *fixture) deleteCredentials(ctx context.Context) (map[string][]byte, error) {
 	secret := &corev1.Secret{}
 	if err := l.Client.Get(ctx, client.ObjectKey{Namespace: l.ns, Name: credsSecret}, secret); err != nil {
 		return nil, err
@@ -308,12 +349,12 @@ func (l *lab) withoutCredentials(ctx context.Context) (map[string][]byte, error)
 	return kept.Data, errors.Join(l.Client.Patch(ctx, secret, client.MergeFrom(kept)), l.Client.Delete(ctx, secret))
 }
 
-func restoredSeedNeedsCredentials(ctx context.Context, l *lab) error {
+func restoredSeedNeedsCredentials(ctx context.Context, l *fixture) error {
 	c, pod, err := l.restoredSeed(ctx)
 	if err != nil {
 		return err
 	}
-	credentials, err := l.withoutCredentials(ctx)
+	credentials, err := l.deleteCredentials(ctx)
 	if err != nil {
 		return err
 	}
@@ -330,10 +371,10 @@ func restoredSeedNeedsCredentials(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	if err := l.secret(ctx, credsSecret, credentials); err != nil {
+	if err := l.writeSecret(ctx, credsSecret, credentials); err != nil {
 		return err
 	}
-	return l.until(ctx, "a whole cluster", func() error {
+	return l.until(ctx, "a healthy cluster", func() error {
 		if err := l.podsReady(ctx, 1); err != nil {
 			return err
 		}
@@ -341,7 +382,7 @@ func restoredSeedNeedsCredentials(ctx context.Context, l *lab) error {
 	})
 }
 
-func restoreRefusesMemory(ctx context.Context, l *lab) error {
+func restoreRefusesMemory(ctx context.Context, l *fixture) error {
 	c := l.fromObject("x.db", 1)
 	c.Name, c.Spec.Storage.Medium = "in-memory", etcdv1alpha2.StorageMediumMemory
 	if err := l.Client.Create(ctx, c); !apierrors.IsInvalid(err) {

@@ -5,29 +5,29 @@ import (
 	"slices"
 )
 
-// Fact is one statement and the way to see it.
+// Fact is a statement about the operator and its check.
 type Fact struct {
 	Name      string
 	Statement string
-	// see returns nil if the statement holds. It brings about what it needs and lacks, so it also holds alone.
-	see func(ctx context.Context, l *lab) error
+	// check returns nil if the statement holds. It sets up its own preconditions, so it can also run alone.
+	check func(ctx context.Context, l *fixture) error
 }
 
-// Scene is a row of facts that are seen one after the other in one namespace, most of them on one cluster.
+// Scene is a sequence of facts that are checked in one namespace, mostly on one cluster.
 type Scene struct {
 	Name  string
 	Facts []Fact
 }
 
-// Scenes lists all facts that apply to the target. Scenes do not know of each other and may be played side by side.
+// Scenes lists all facts that apply to the target. Scenes are independent and may run in parallel.
 func Scenes(t *Target) []Scene {
 	return []Scene{
 		{"three-members", growthFacts()},
 		{"restored", restoreFacts(t)},
 		{"changed", changeFacts()},
 		{"snapshots", snapshotFacts(t)},
-		{"at-rest", slices.Concat(objectFacts(), certificateFacts())},
-		{"locked", authFacts(t)},
+		{"idle", slices.Concat(objectFacts(), certificateFacts())},
+		{"auth", authFacts(t)},
 		{"seeds", seedFacts()},
 		{"peers", peerFacts()},
 		{"peers-without-short-name", shortNameFacts()},
@@ -44,29 +44,29 @@ func Find(t *Target, name string) (Fact, bool) {
 	return Fact{}, false
 }
 
-// Stage is where the facts of one scene are seen.
+// Stage checks the facts of one scene.
 type Stage struct {
-	Target *Target
-	lab    *lab
+	Target  *Target
+	fixture *fixture
 }
 
-// See returns nil if the fact holds. One that does not leaves the next a namespace of its own.
+// See returns nil if the fact holds. After a failure, the next fact gets a new namespace.
 func (s *Stage) See(ctx context.Context, f Fact) (err error) {
-	if s.lab == nil {
-		if s.lab, err = newLab(ctx, s.Target); err != nil {
+	if s.fixture == nil {
+		if s.fixture, err = newFixture(ctx, s.Target); err != nil {
 			return err
 		}
 	}
-	if err = f.see(ctx, s.lab); err != nil {
+	if err = f.check(ctx, s.fixture); err != nil {
 		s.Close(ctx)
 	}
 	return err
 }
 
-// Close deletes what the facts made.
+// Close deletes the objects that the facts created.
 func (s *Stage) Close(ctx context.Context) {
-	if s.lab != nil {
-		s.lab.close(ctx)
-		s.lab = nil
+	if s.fixture != nil {
+		s.fixture.close(ctx)
+		s.fixture = nil
 	}
 }

@@ -15,29 +15,46 @@ import (
 
 func seedFacts() []Fact {
 	return []Fact{
-		{"pod-waits-for-secrets", "A member Pod starts as soon as the Secrets that it mounts exist, whatever is in them.", podWaitsForSecrets},
-		{"bootstrap-failed-is-final", "A seed not discovered within progressDeadlineSeconds is never adopted, and no edit helps.", bootstrapFailedIsFinal},
-		{"image-of-version", "A version without an image leaves the Pod Pending with an image pull error.", imageOfVersion},
-		{"parked-never-bootstraps", "A cluster created with replicas 0 is never bootstrapped.", parkedNeverBootstraps},
+		{
+			"pod-waits-for-secrets",
+			"A member Pod starts as soon as the Secrets that it mounts exist, regardless of their content.",
+			podWaitsForSecrets,
+		},
+		{
+			"bootstrap-failed-is-final",
+			"A seed that is not discovered within progressDeadlineSeconds is never adopted, even after an edit.",
+			bootstrapFailedIsFinal,
+		},
+		{
+			"image-of-version",
+			"A version without an image leaves the Pod Pending with an image pull error.",
+			imageOfVersion,
+		},
+		{
+			"zero-replicas-never-bootstraps",
+			"A cluster created with replicas 0 is never bootstrapped.",
+			zeroReplicasNeverBootstraps,
+		},
 	}
 }
 
-// bare leaves the namespace without a cluster and without certificates.
-func (l *lab) bare(ctx context.Context) error {
-	if err := l.gone(ctx); err != nil {
+// reset deletes the cluster and its certificates.
+func (l *fixture) reset(ctx context.Context) error {
+	if err := l.deleteCluster(ctx); err != nil {
 		return err
 	}
 	for _, name := range []string{serverSecret, peerSecret, clientSecret} {
-		if err := l.Client.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}}); client.IgnoreNotFound(err) != nil {
+		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}}
+		if err := l.Client.Delete(ctx, secret); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func podWaitsForSecrets(ctx context.Context, l *lab) error {
+func podWaitsForSecrets(ctx context.Context, l *fixture) error {
 	c := l.cluster(1)
-	if err := errors.Join(l.bare(ctx), l.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(l.reset(ctx), l.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	waiting := func() error {
@@ -46,11 +63,11 @@ func podWaitsForSecrets(ctx context.Context, l *lab) error {
 	if err := l.until(ctx, "WaitingForSeed", waiting); err != nil {
 		return err
 	}
-	if err := l.stays(ctx, "a seed without a Pod", func() error { return l.none(ctx, &corev1.PodList{}) }); err != nil {
+	if err := l.consistently(ctx, "a seed without a Pod", func() error { return l.checkEmpty(ctx, &corev1.PodList{}) }); err != nil {
 		return err
 	}
 	empty := map[string][]byte{"tls.crt": nil, "tls.key": nil, "ca.crt": nil}
-	if err := errors.Join(l.secret(ctx, serverSecret, empty), l.secret(ctx, peerSecret, empty)); err != nil {
+	if err := errors.Join(l.writeSecret(ctx, serverSecret, empty), l.writeSecret(ctx, peerSecret, empty)); err != nil {
 		return err
 	}
 	return l.until(ctx, "a Pod on empty Secrets", func() error {
@@ -62,10 +79,10 @@ func podWaitsForSecrets(ctx context.Context, l *lab) error {
 	})
 }
 
-func imageOfVersion(ctx context.Context, l *lab) error {
+func imageOfVersion(ctx context.Context, l *fixture) error {
 	c := l.cluster(1)
 	c.Spec.Version = "3.6.999"
-	if err := errors.Join(l.gone(ctx), l.certificates(ctx), l.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(l.deleteCluster(ctx), l.writeCertificates(ctx), l.Client.Create(ctx, c)); err != nil {
 		return err
 	}
 	return l.until(ctx, "an image pull error", func() error {
@@ -81,12 +98,13 @@ func imageOfVersion(ctx context.Context, l *lab) error {
 	})
 }
 
-// overdue is a cluster whose seed could not start before the deadline. A slow operator needs a later one to have made the seed at all.
-func (l *lab) overdue(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error) {
+// missDeadline creates a cluster whose seed cannot start before the deadline. It doubles the deadline until a slow operator has time to
+// create the seed.
+func (l *fixture) missDeadline(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error) {
 	for deadline := int32(2); ; deadline *= 2 {
 		c := l.cluster(1)
 		c.Spec.ProgressDeadlineSeconds = &deadline
-		if err := errors.Join(l.bare(ctx), l.Client.Create(ctx, c)); err != nil {
+		if err := errors.Join(l.reset(ctx), l.Client.Create(ctx, c)); err != nil {
 			return nil, err
 		}
 		err := l.until(ctx, "BootstrapFailed", func() error {
@@ -95,22 +113,22 @@ func (l *lab) overdue(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error) {
 		if err != nil {
 			return nil, err
 		}
-		if seed, err := l.theMember(ctx); err == nil && seed.Spec.InitialCluster != "" {
+		if seed, err := l.onlyMember(ctx); err == nil && seed.Spec.InitialCluster != "" {
 			return c, nil
 		}
 	}
 }
 
-func bootstrapFailedIsFinal(ctx context.Context, l *lab) error {
-	c, err := l.overdue(ctx)
+func bootstrapFailedIsFinal(ctx context.Context, l *fixture) error {
+	c, err := l.missDeadline(ctx)
 	if err != nil {
 		return err
 	}
 	if err := l.condition(ctx, c, etcdv1alpha2.ConditionProgressing, etcdv1alpha2.ReasonBootstrapFailed); err != nil {
 		return err
 	}
-	// Now the seed can start, and does.
-	if err := l.certificates(ctx); err != nil {
+	// With certificates, the seed can start.
+	if err := l.writeCertificates(ctx); err != nil {
 		return err
 	}
 	before := c.DeepCopy()
@@ -122,7 +140,7 @@ func bootstrapFailedIsFinal(ctx context.Context, l *lab) error {
 	if err := l.until(ctx, "the late seed's Pod", func() error { return l.podsReady(ctx, 1) }); err != nil {
 		return err
 	}
-	return l.stays(ctx, "BootstrapFailed", func() error {
+	return l.consistently(ctx, "BootstrapFailed", func() error {
 		if err := l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonBootstrapFailed); err != nil {
 			return err
 		}
@@ -133,13 +151,15 @@ func bootstrapFailedIsFinal(ctx context.Context, l *lab) error {
 	})
 }
 
-func parkedNeverBootstraps(ctx context.Context, l *lab) error {
+func zeroReplicasNeverBootstraps(ctx context.Context, l *fixture) error {
 	c := l.cluster(0)
-	if err := errors.Join(l.gone(ctx), l.certificates(ctx), l.Client.Create(ctx, c)); err != nil {
+	if err := errors.Join(l.deleteCluster(ctx), l.writeCertificates(ctx), l.Client.Create(ctx, c)); err != nil {
 		return err
 	}
-	if err := l.until(ctx, "Paused", func() error { return l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonPaused) }); err != nil {
+	if err := l.until(ctx, "Paused", func() error {
+		return l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonPaused)
+	}); err != nil {
 		return err
 	}
-	return l.stays(ctx, "a cluster without members", func() error { return l.none(ctx, &etcdv1alpha2.EtcdMemberList{}) })
+	return l.consistently(ctx, "a cluster without members", func() error { return l.checkEmpty(ctx, &etcdv1alpha2.EtcdMemberList{}) })
 }

@@ -25,56 +25,94 @@ import (
 
 func snapshotFacts(t *Target) []Fact {
 	facts := []Fact{
-		{"snapshot-stores", "Pending, Started, Complete with the reasons JobCreated and SnapshotStored; the artifact record fits the object; the stream ends with etcd's own hash.", snapshotStores},
-		{"snapshot-pods-carry-label", "The Job, which has 3 retries and 30 minutes, and its Pods carry the cluster's label and stay after the end.", snapshotPodsCarryLabel},
-		{"snapshot-key-is-prefix", "The destination's key is a prefix: one slash unless it ends in one, nothing trimmed.", snapshotKeyIsPrefix},
-		{"snapshot-never-overwrites", "An object of another snapshot is not overwritten: the Job fails.", snapshotNeverOverwrites},
-		{"snapshot-wrong-credentials", "Wrong credentials end as Failed/JobFailed after the back-off, with a message that does not say why.", snapshotWrongCredentials},
-		{"snapshot-without-cluster", "A snapshot of no cluster fails at once with ClusterNotFound.", snapshotWithoutCluster},
+		{
+			"snapshot-stores",
+			"A snapshot goes through Pending, Started and Complete with the reasons JobCreated and SnapshotStored. " +
+				"status.artifact matches the object, which ends with etcd's hash.",
+			snapshotStores,
+		},
+		{
+			"snapshot-pods-carry-label",
+			"The Job has 3 retries and 30 minutes. It and its Pods have the cluster label and remain after completion.",
+			snapshotPodsCarryLabel,
+		},
+		{
+			"snapshot-key-is-prefix",
+			"The destination key is a prefix: a slash is appended unless it ends in one, and nothing is trimmed.",
+			snapshotKeyIsPrefix,
+		},
+		{
+			"snapshot-never-overwrites",
+			"An object of another snapshot is not overwritten: the Job fails.",
+			snapshotNeverOverwrites,
+		},
+		{
+			"snapshot-wrong-credentials",
+			"Wrong credentials result in Failed/JobFailed after the backoff, with a message that omits the cause.",
+			snapshotWrongCredentials,
+		},
+		{
+			"snapshot-without-cluster",
+			"A snapshot of a missing cluster fails immediately with ClusterNotFound.",
+			snapshotWithoutCluster,
+		},
 	}
 	if t.Store.Denying != "" {
-		facts = append(facts, Fact{"snapshot-needs-list", "The agent looks for the object first, so credentials without the right to list fail on a new key.", snapshotNeedsList})
+		facts = append(facts, Fact{
+			"snapshot-needs-list",
+			"The agent first checks whether the object exists, so credentials without permission to list fail on a new key.",
+			snapshotNeedsList,
+		})
 	}
-	// These come last, as they leave a certificate that others cannot work with.
+	// These run last, because they leave a certificate that breaks the other facts.
 	return append(facts,
-		Fact{"snapshot-hangs-without-name", "A server certificate without etcd-client.<ns>.svc lets the snapshot hang in Started.", snapshotHangsWithoutName},
-		Fact{"snapshot-job-lost", "A Job that is deleted before its end is not made again: the snapshot fails with SnapshotJobLost.", snapshotJobLost},
+		Fact{
+			"snapshot-hangs-without-name",
+			"A server certificate without etcd-client.<ns>.svc makes the snapshot hang in Started.",
+			snapshotHangsWithoutName,
+		},
+		Fact{
+			"snapshot-job-lost",
+			"A Job that is deleted before it finishes is not recreated: the snapshot fails with SnapshotJobLost.",
+			snapshotJobLost,
+		},
 	)
 }
 
-// location is a place in the target's bucket below a folder of the lab's own.
-func (l *lab) location(key string) *etcdv1alpha2.S3Location {
+// location returns the S3 location of a key in the target's bucket.
+func (l *fixture) location(key string) *etcdv1alpha2.S3Location {
 	return &etcdv1alpha2.S3Location{
 		Endpoint: l.Store.Inside, Bucket: l.Store.Bucket, Key: key, Region: l.Store.Region, ForcePathStyle: true,
 		CredentialsSecretRef: corev1.LocalObjectReference{Name: credsSecret},
 	}
 }
 
-func (l *lab) snapshot(ctx context.Context, name, cluster, key string) (*etcdv1alpha2.EtcdSnapshot, error) {
+func (l *fixture) snapshot(ctx context.Context, name, cluster, key string) (*etcdv1alpha2.EtcdSnapshot, error) {
 	return l.snapshotTo(ctx, name, cluster, l.location(key))
 }
 
-func (l *lab) snapshotTo(ctx context.Context, name, cluster string, to *etcdv1alpha2.S3Location) (*etcdv1alpha2.EtcdSnapshot, error) {
+func (l *fixture) snapshotTo(ctx context.Context, name, cluster string, to *etcdv1alpha2.S3Location) (*etcdv1alpha2.EtcdSnapshot, error) {
 	s := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}}
 	s.Spec.ClusterRef.Name = cluster
 	s.Spec.Destination.S3 = to
 	return s, l.Client.Create(ctx, s)
 }
 
-// taken takes a snapshot and waits for it.
-func (l *lab) taken(ctx context.Context, name, key string) (*etcdv1alpha2.EtcdSnapshot, error) {
+// takeSnapshot creates a snapshot and waits until it is complete.
+func (l *fixture) takeSnapshot(ctx context.Context, name, key string) (*etcdv1alpha2.EtcdSnapshot, error) {
 	s, err := l.snapshot(ctx, name, clusterName, key)
 	if err != nil {
 		return nil, err
 	}
-	return s, l.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored)
+	return s, l.waitPhase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored)
 }
 
-func (l *lab) phase(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, phase etcdv1alpha2.EtcdSnapshotPhase, reason string) error {
-	return l.phaseWithin(ctx, 2*l.Patience, s, phase, reason)
+func (l *fixture) waitPhase(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, phase etcdv1alpha2.EtcdSnapshotPhase, reason string) error {
+	return l.waitPhaseWithin(ctx, 2*l.Patience, s, phase, reason)
 }
 
-func (l *lab) phaseWithin(ctx context.Context, limit time.Duration, s *etcdv1alpha2.EtcdSnapshot, phase etcdv1alpha2.EtcdSnapshotPhase, reason string) error {
+func (l *fixture) waitPhaseWithin(ctx context.Context, limit time.Duration, s *etcdv1alpha2.EtcdSnapshot,
+	phase etcdv1alpha2.EtcdSnapshotPhase, reason string) error {
 	return l.within(ctx, limit, "snapshot "+string(phase), func() error {
 		if err := l.Client.Get(ctx, client.ObjectKeyFromObject(s), s); err != nil {
 			return err
@@ -83,7 +121,7 @@ func (l *lab) phaseWithin(ctx context.Context, limit time.Duration, s *etcdv1alp
 		if s.Status.Phase != phase || cond == nil || cond.Reason != reason {
 			err := fmt.Errorf("phase %s, %s", s.Status.Phase, describe(cond))
 			if s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed {
-				return hopeless{err}
+				return permanentError{err}
 			}
 			return err
 		}
@@ -91,7 +129,7 @@ func (l *lab) phaseWithin(ctx context.Context, limit time.Duration, s *etcdv1alp
 	})
 }
 
-func (l *lab) object(ctx context.Context, key string) ([]byte, map[string]string, error) {
+func (l *fixture) object(ctx context.Context, key string) ([]byte, map[string]string, error) {
 	o, err := l.Store.Client().GetObject(ctx, &s3.GetObjectInput{Bucket: aws.String(l.Store.Bucket), Key: aws.String(key)})
 	if err != nil {
 		return nil, nil, err
@@ -101,15 +139,15 @@ func (l *lab) object(ctx context.Context, key string) ([]byte, map[string]string
 	return b, o.Metadata, err
 }
 
-func (l *lab) store(ctx context.Context, key string, content []byte, metadata map[string]string) error {
+func (l *fixture) store(ctx context.Context, key string, content []byte, metadata map[string]string) error {
 	_, err := l.Store.Client().PutObject(ctx, &s3.PutObjectInput{
 		Bucket: aws.String(l.Store.Bucket), Key: aws.String(key), Body: bytes.NewReader(content), Metadata: metadata,
 	})
 	return err
 }
 
-func snapshotStores(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotStores(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	if err := l.put(ctx, "a", "1"); err != nil {
@@ -118,7 +156,7 @@ func snapshotStores(ctx context.Context, l *lab) error {
 	var seen []string
 	s := &etcdv1alpha2.EtcdSnapshot{}
 	create := func() error { _, err := l.snapshot(ctx, "plain", clusterName, l.ns); return err }
-	err := l.follow(ctx, &etcdv1alpha2.EtcdSnapshotList{}, create, func(o client.Object) (bool, error) {
+	err := l.watchUntil(ctx, &etcdv1alpha2.EtcdSnapshotList{}, create, func(o client.Object) (bool, error) {
 		now, ok := o.(*etcdv1alpha2.EtcdSnapshot)
 		if !ok || now.Name != "plain" {
 			return false, nil
@@ -143,7 +181,7 @@ func snapshotStores(ctx context.Context, l *lab) error {
 	return l.checkArtifact(ctx, s, l.ns+"/plain.db")
 }
 
-func (l *lab) checkArtifact(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, key string) error {
+func (l *fixture) checkArtifact(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, key string) error {
 	content, metadata, err := l.object(ctx, key)
 	if err != nil {
 		return err
@@ -158,7 +196,7 @@ func (l *lab) checkArtifact(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, k
 	case a.URI != "s3://"+l.Store.Bucket+"/"+key:
 		return fmt.Errorf("uri %q", a.URI)
 	case a.SizeBytes != int64(len(content)) || a.Checksum != "sha256:"+hex.EncodeToString(sum[:]):
-		return fmt.Errorf("record %+v of %d bytes with sha256 %x", *a, len(content), sum)
+		return fmt.Errorf("artifact %+v of %d bytes with sha256 %x", *a, len(content), sum)
 	case len(content)%512 != sha256.Size || !bytes.Equal(hash, inner[:]):
 		return fmt.Errorf("%d bytes do not end with the hash of the rest", len(content))
 	case metadata["etcd-snapshot-uid"] != string(s.UID):
@@ -167,14 +205,14 @@ func (l *lab) checkArtifact(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, k
 	return nil
 }
 
-func snapshotPodsCarryLabel(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotPodsCarryLabel(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	if _, err := l.taken(ctx, "labelled", l.ns); err != nil {
+	if _, err := l.takeSnapshot(ctx, "labelled", l.ns); err != nil {
 		return err
 	}
-	return l.stays(ctx, "the finished Job and its Pod", func() error {
+	return l.consistently(ctx, "the finished Job and its Pod", func() error {
 		job, pods := &batchv1.Job{}, &corev1.PodList{}
 		if err := l.Client.Get(ctx, client.ObjectKey{Namespace: l.ns, Name: "labelled-snapshot"}, job); err != nil {
 			return err
@@ -187,29 +225,32 @@ func snapshotPodsCarryLabel(ctx context.Context, l *lab) error {
 		if err != nil {
 			return err
 		}
-		if len(pods.Items) != 1 || len(members) != 1 || job.Labels[etcdv1alpha2.LabelCluster] != clusterName || *job.Spec.TTLSecondsAfterFinished != 600 {
+		if len(pods.Items) != 1 || len(members) != 1 || job.Labels[etcdv1alpha2.LabelCluster] != clusterName ||
+			*job.Spec.TTLSecondsAfterFinished != 600 {
 			return fmt.Errorf("%d Pods of the Job with the label, %d of members, Job labels %v", len(pods.Items), len(members), job.Labels)
 		}
-		if retries, deadline := job.Spec.BackoffLimit, job.Spec.ActiveDeadlineSeconds; retries == nil || *retries != 3 || deadline == nil || *deadline != 1800 {
+		if retries, deadline := job.Spec.BackoffLimit, job.Spec.ActiveDeadlineSeconds; retries == nil || *retries != 3 || deadline == nil ||
+			*deadline != 1800 {
 			return fmt.Errorf("the Job's limits are %v retries and %v s, not 3 and 1800", retries, deadline)
 		}
 		return nil
 	})
 }
 
-func snapshotKeyIsPrefix(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotKeyIsPrefix(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	for i, c := range []struct{ prefix, want string }{
-		{l.ns, l.ns + "/s0.db"}, {l.ns + "/", l.ns + "/s1.db"}, {l.ns + "//", l.ns + "//s2.db"}, {"/" + l.ns, "/" + l.ns + "/s3.db"}, {"", "s4.db"},
+		{l.ns, l.ns + "/s0.db"}, {l.ns + "/", l.ns + "/s1.db"}, {l.ns + "//", l.ns + "//s2.db"}, {"/" + l.ns, "/" + l.ns + "/s3.db"},
+		{"", "s4.db"},
 	} {
 		name := fmt.Sprintf("s%d", i)
 		if c.prefix == "" {
 			name = "s4-" + l.ns
 			c.want = name + ".db"
 		}
-		s, err := l.taken(ctx, name, c.prefix)
+		s, err := l.takeSnapshot(ctx, name, c.prefix)
 		if err != nil {
 			return fmt.Errorf("prefix %q: %w", c.prefix, err)
 		}
@@ -220,19 +261,19 @@ func snapshotKeyIsPrefix(ctx context.Context, l *lab) error {
 	return nil
 }
 
-func snapshotNeverOverwrites(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotNeverOverwrites(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	key := l.ns + "/taken.db"
-	if err := l.store(ctx, key, []byte("other"), map[string]string{"etcd-snapshot-uid": "somebody-else"}); err != nil {
+	if err := l.store(ctx, key, []byte("other"), map[string]string{"etcd-snapshot-uid": "another-snapshot"}); err != nil {
 		return err
 	}
 	s, err := l.snapshot(ctx, "taken", clusterName, l.ns)
 	if err != nil {
 		return err
 	}
-	if err := l.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed); err != nil {
+	if err := l.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed); err != nil {
 		return err
 	}
 	if content, _, err := l.object(ctx, key); err != nil || string(content) != "other" {
@@ -241,25 +282,25 @@ func snapshotNeverOverwrites(ctx context.Context, l *lab) error {
 	return nil
 }
 
-func snapshotWrongCredentials(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotWrongCredentials(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	wrong := map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte(l.Store.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte("wrong")}
 	to := l.location(l.ns)
 	to.CredentialsSecretRef.Name = "wrong-creds"
-	if err := l.secret(ctx, to.CredentialsSecretRef.Name, wrong); err != nil {
+	if err := l.writeSecret(ctx, to.CredentialsSecretRef.Name, wrong); err != nil {
 		return err
 	}
 	return l.failsQuietly(ctx, "wrong-credentials", to)
 }
 
-func (l *lab) failsQuietly(ctx context.Context, name string, to *etcdv1alpha2.S3Location) error {
+func (l *fixture) failsQuietly(ctx context.Context, name string, to *etcdv1alpha2.S3Location) error {
 	s, err := l.snapshotTo(ctx, name, clusterName, to)
 	if err != nil {
 		return err
 	}
-	if err := l.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed); err != nil {
+	if err := l.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed); err != nil {
 		return err
 	}
 	job := &batchv1.Job{}
@@ -273,8 +314,8 @@ func (l *lab) failsQuietly(ctx context.Context, name string, to *etcdv1alpha2.S3
 	return nil
 }
 
-func snapshotNeedsList(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func snapshotNeedsList(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	to := l.location(l.ns)
@@ -282,17 +323,17 @@ func snapshotNeedsList(ctx context.Context, l *lab) error {
 	return l.failsQuietly(ctx, "no-list", to)
 }
 
-func snapshotWithoutCluster(ctx context.Context, l *lab) error {
-	s, err := l.snapshot(ctx, "of-nobody", "nobody", l.ns)
+func snapshotWithoutCluster(ctx context.Context, l *fixture) error {
+	s, err := l.snapshot(ctx, "no-cluster", "missing", l.ns)
 	if err != nil {
 		return err
 	}
-	return l.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonClusterNotFound)
+	return l.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonClusterNotFound)
 }
 
-// nameless takes the name that the Jobs of snapshots dial out of the cluster's server certificate.
-func (l *lab) nameless(ctx context.Context) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+// dropServiceName removes the name that snapshot Jobs dial from the server certificate.
+func (l *fixture) dropServiceName(ctx context.Context) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
 	dialled := l.serviceHost()
@@ -300,12 +341,12 @@ func (l *lab) nameless(ctx context.Context) error {
 		return nil
 	}
 	l.serverNames = without(l.serverNames, dialled)
-	return l.show(ctx)
+	return l.rotateServerCert(ctx)
 }
 
-// hanging is a snapshot of a cluster whose server certificate lacks the name that the Job dials.
-func (l *lab) hanging(ctx context.Context, name string) (*etcdv1alpha2.EtcdSnapshot, func() error, error) {
-	if err := l.nameless(ctx); err != nil {
+// hangingSnapshot creates a snapshot of a cluster whose server certificate lacks the name that the Job dials.
+func (l *fixture) hangingSnapshot(ctx context.Context, name string) (*etcdv1alpha2.EtcdSnapshot, func() error, error) {
+	if err := l.dropServiceName(ctx); err != nil {
 		return nil, nil, err
 	}
 	s, err := l.snapshot(ctx, name, clusterName, l.ns)
@@ -316,7 +357,7 @@ func (l *lab) hanging(ctx context.Context, name string) (*etcdv1alpha2.EtcdSnaps
 		err := fmt.Errorf("phase %s, %s", s.Status.Phase, describe(s.Status.Conditions))
 		switch {
 		case s.Status.Phase == etcdv1alpha2.SnapshotComplete:
-			return hopeless{err}
+			return permanentError{err}
 		case s.Status.Phase != etcdv1alpha2.SnapshotStarted || s.Status.Conditions[0].Reason != etcdv1alpha2.ReasonJobCreated:
 			return err
 		}
@@ -328,16 +369,16 @@ func (l *lab) hanging(ctx context.Context, name string) (*etcdv1alpha2.EtcdSnaps
 	return s, started, err
 }
 
-func snapshotHangsWithoutName(ctx context.Context, l *lab) error {
-	_, started, err := l.hanging(ctx, "hanging")
+func snapshotHangsWithoutName(ctx context.Context, l *fixture) error {
+	_, started, err := l.hangingSnapshot(ctx, "hanging")
 	if err != nil {
 		return err
 	}
-	return l.stays(ctx, "Started", started)
+	return l.consistently(ctx, "Started", started)
 }
 
-func snapshotJobLost(ctx context.Context, l *lab) error {
-	s, _, err := l.hanging(ctx, "lost")
+func snapshotJobLost(ctx context.Context, l *fixture) error {
+	s, _, err := l.hangingSnapshot(ctx, "lost")
 	if err != nil {
 		return err
 	}
@@ -345,5 +386,5 @@ func snapshotJobLost(ctx context.Context, l *lab) error {
 	if err := l.Client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)); err != nil {
 		return err
 	}
-	return l.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonSnapshotJobLost)
+	return l.waitPhase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonSnapshotJobLost)
 }

@@ -1,5 +1,5 @@
-// Package contract states what the cozystack etcd-operator (v1alpha2) does, one fact at a time. A fact speaks to the Kubernetes API and to two ports only, so the same
-// facts are checked against the double of the local environment and against the real operator on a real cluster.
+// Package contract describes the behaviour of the cozystack etcd-operator (v1alpha2) as a list of facts. A fact uses only the Kubernetes
+// API, etcd and S3, so the same facts run against the fake operator and against the real one.
 package contract
 
 import (
@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Dialer reaches a member or a Service of a namespace by its host name (<member>.<cluster>.<namespace>.svc or <service>.<namespace>.svc) on the client port.
+// Dialer connects to the client port of <member>.<cluster>.<namespace>.svc or <service>.<namespace>.svc.
 type Dialer func(ctx context.Context, host string) (net.Conn, error)
 
 // Store is an S3 bucket and the two addresses of its server.
@@ -21,11 +21,12 @@ type Store struct {
 	Inside, Outside      string // endpoints as Pods and as this process see the server
 	Bucket, Region       string
 	AccessKey, SecretKey string
-	// Denying is an endpoint, as Pods see it, where looking for an object that does not exist gives 403, as without the right to list. Empty: such facts are left out.
+	// Denying is an endpoint for Pods that answers 403 for missing objects, as S3 does without permission to list. If it is empty, the
+	// facts that need it are skipped.
 	Denying string
 }
 
-// Client talks to the server from outside.
+// Client returns an S3 client for the Outside endpoint.
 func (s Store) Client() *s3.Client {
 	return s3.New(s3.Options{
 		Region: s.Region, BaseEndpoint: aws.String(s.Outside), UsePathStyle: true,
@@ -35,23 +36,23 @@ func (s Store) Client() *s3.Client {
 	})
 }
 
-// Target is an operator under observation.
+// Target is the operator under test.
 type Target struct {
 	Client client.WithWatch
 	Dial   Dialer
 	Store  Store
-	// ClusterDomain is what reverse DNS answers with.
+	// ClusterDomain is the domain in reverse DNS answers.
 	ClusterDomain string
-	// Version of etcd that the target can run, and OtherMinor one of another minor version; empty OtherMinor leaves the fact out.
+	// Version is an etcd version that the target can run. OtherMinor is one of another minor version; if empty, its fact is skipped.
 	Version, OtherMinor string
 	// RestoresItsMinorOnly is true for v0.5.4.
 	RestoresItsMinorOnly bool
-	// AuthLatch is how long a snapshot waits for a cluster's authentication before it fails: 15 minutes on a real operator. Zero leaves the fact out.
+	// AuthLatch is how long a snapshot waits for authentication to be enabled: 15 minutes on a real operator. Zero skips its fact.
 	AuthLatch time.Duration
-	// Bin is a folder with etcdutl-<version>.
+	// Bin is a directory that contains etcdutl-<version>.
 	Bin string
-	// Patience is how long a step may take that takes a second on the double: a real node needs minutes for some.
+	// Patience is the timeout of one step. Steps that take a second with the fake can take minutes on a real node.
 	Patience time.Duration
-	// Quiet is how long nothing must happen before a fact says that nothing happens.
+	// Quiet is how long a state must persist to count as stable.
 	Quiet time.Duration
 }

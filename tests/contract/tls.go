@@ -17,46 +17,67 @@ import (
 
 func certificateFacts() []Fact {
 	return []Fact{
-		{"members-advertise-names", "Members advertise https://<member>.etcd.<ns>.svc:2379; clients need a certificate of the client authority if the cluster names one for the operator.", membersAdvertiseNames},
-		{"leaf-is-reread", "tls.crt is re-read on each handshake.", leafIsReread},
-		{"gateway-needs-client-usage", "etcd's JSON gateway dials etcd with the server certificate, and is refused if that lacks the usage client auth.", gatewayNeedsClientUsage},
-		{"authority-is-read-once", "ca.crt is read once at start: a client of a new authority gets in only after a roll of the member.", authorityIsReadOnce},
-		{"tls-is-immutable", "spec.tls, auth, bootstrap and the storage class cannot be changed, neither added nor removed; the size never shrinks.", tlsIsImmutable},
+		{
+			"members-advertise-names",
+			"Members advertise https://<member>.etcd.<ns>.svc:2379. If the cluster sets a client certificate for the operator, " +
+				"all clients need one from the same CA.",
+			membersAdvertiseNames,
+		},
+		{
+			"leaf-is-reread",
+			"tls.crt is re-read on each handshake.",
+			leafIsReread,
+		},
+		{
+			"gateway-needs-client-usage",
+			"etcd's JSON gateway connects to etcd with the server certificate, and is rejected if that lacks the client auth usage.",
+			gatewayNeedsClientUsage,
+		},
+		{
+			"ca-is-read-once",
+			"ca.crt is read only at startup: a client of a new CA is accepted only after the member restarts.",
+			caIsReadOnce,
+		},
+		{
+			"tls-is-immutable",
+			"spec.tls, auth, bootstrap and the storage class cannot be changed, added or removed, and the size cannot shrink.",
+			tlsIsImmutable,
+		},
 	}
 }
 
-func membersAdvertiseNames(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func membersAdvertiseNames(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	m, err := l.theMember(ctx)
+	m, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
-	err = l.ask(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
+	err = l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, c *clientv3.Client) error {
 		list, err := c.MemberList(ctx)
 		if err == nil && (len(list.Members) != 1 || !slices.Contains(list.Members[0].ClientURLs, "https://"+l.memberHost(m.Name)+":2379")) {
 			err = fmt.Errorf("etcd lists %v", list.Members)
 		}
 		return err
 	})
-	if err == nil && l.getsIn(ctx, caller{}) == nil {
-		err = errors.New("a client without a certificate gets in")
+	if err == nil && l.tryRead(ctx, caller{}) == nil {
+		err = errors.New("a client without a certificate is accepted")
 	}
 	return err
 }
 
-// show replaces the server certificate and waits until etcd shows the new one.
-func (l *lab) show(ctx context.Context) error {
+// rotateServerCert replaces the server certificate and waits until etcd presents the new one.
+func (l *fixture) rotateServerCert(ctx context.Context) error {
 	before, err := l.serial(ctx)
 	if err != nil {
 		return err
 	}
-	next, err := l.clients.issue("etcd-server", l.serverUsages, l.serverNames...)
+	next, err := l.clientCA.issue("etcd-server", l.serverUsages, l.serverNames...)
 	if err != nil {
 		return err
 	}
-	if err := l.secret(ctx, serverSecret, next); err != nil {
+	if err := l.writeSecret(ctx, serverSecret, next); err != nil {
 		return err
 	}
 	return l.until(ctx, "the new certificate", func() error {
@@ -67,64 +88,64 @@ func (l *lab) show(ctx context.Context) error {
 	})
 }
 
-func leafIsReread(ctx context.Context, l *lab) error {
-	_, err := l.standing(ctx, 1)
+func leafIsReread(ctx context.Context, l *fixture) error {
+	_, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
-	return l.show(ctx)
+	return l.rotateServerCert(ctx)
 }
 
-func gatewayNeedsClientUsage(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func gatewayNeedsClientUsage(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	m, err := l.theMember(ctx)
+	m, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
 	l.serverUsages = bothUsages[:1]
 	defer func() { l.serverUsages = bothUsages }()
-	// The gateway keeps the connection that it has, so it must begin with the certificate.
-	if err := errors.Join(l.show(ctx), l.rebuilt(ctx, m.Name)); err != nil {
+	// The gateway reuses its connection, so etcd must start with the new certificate.
+	if err := errors.Join(l.rotateServerCert(ctx), l.recreatePod(ctx, m.Name)); err != nil {
 		return err
 	}
 	err = l.until(ctx, "a refusal", func() error {
 		if err := l.gateway(ctx); err == nil || !strings.Contains(err.Error(), "bad certificate") {
 			return fmt.Errorf("the gateway is not refused for its certificate: %v", err) //nolint:errorlint // nil is possible
 		}
-		return l.getsIn(ctx, l.itself()) // others are let in
+		return l.tryRead(ctx, l.validCaller()) // other clients are accepted
 	})
 	if err != nil {
 		return err
 	}
 	l.serverUsages = bothUsages
-	return errors.Join(l.show(ctx), l.until(ctx, "the gateway with both usages", func() error { return l.gateway(ctx) }))
+	return errors.Join(l.rotateServerCert(ctx), l.until(ctx, "the gateway with both usages", func() error { return l.gateway(ctx) }))
 }
 
-func authorityIsReadOnce(ctx context.Context, l *lab) error {
-	if _, err := l.standing(ctx, 1); err != nil {
+func caIsReadOnce(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
 		return err
 	}
-	newcomer, err := newAuthority("new clients")
+	newCA, err := newCertAuthority("new clients")
 	if err != nil {
 		return err
 	}
-	theirs, err := newcomer.issue("root", bothUsages[1:])
+	theirs, err := newCA.issue("root", bothUsages[1:])
 	if err != nil {
 		return err
 	}
-	server, err := l.clients.issue("etcd-server", bothUsages, l.serverNames...)
+	server, err := l.clientCA.issue("etcd-server", bothUsages, l.serverNames...)
 	if err != nil {
 		return err
 	}
-	server["ca.crt"] = append(append([]byte{}, l.clients.pem...), newcomer.pem...)
-	if err := l.secret(ctx, serverSecret, server); err != nil {
+	server["ca.crt"] = append(append([]byte{}, l.clientCA.pem...), newCA.pem...)
+	if err := l.writeSecret(ctx, serverSecret, server); err != nil {
 		return err
 	}
-	err = l.stays(ctx, "the refusal of the new authority", func() error {
-		if l.getsIn(ctx, caller{certificate: theirs}) == nil {
-			return errors.New("a client of the new authority gets in without a roll")
+	err = l.consistently(ctx, "the refusal of the new CA", func() error {
+		if l.tryRead(ctx, caller{certificate: theirs}) == nil {
+			return errors.New("a client of the new CA is accepted without a restart")
 		}
 		return nil
 	})
@@ -138,14 +159,14 @@ func authorityIsReadOnce(ctx context.Context, l *lab) error {
 	if err := l.Client.Delete(ctx, pod); err != nil {
 		return err
 	}
-	return l.until(ctx, "the new authority to be trusted after a roll", func() error { return l.getsIn(ctx, caller{certificate: theirs}) })
+	return l.until(ctx, "the new CA to be trusted after a restart", func() error { return l.tryRead(ctx, caller{certificate: theirs}) })
 }
 
-func tlsIsImmutable(ctx context.Context, l *lab) error {
+func tlsIsImmutable(ctx context.Context, l *fixture) error {
 	plain := l.cluster(0)
-	plain.Name = "parked"
+	plain.Name = "minimal"
 	full := l.fromObject("x", 0)
-	full.Name, full.Spec.Auth = "parked-with-all", l.rootAuth()
+	full.Name, full.Spec.Auth = "full", l.rootAuth()
 	class := "other"
 	full.Spec.Storage.StorageClassName = &class
 	if err := errors.Join(l.Client.Create(ctx, plain), l.Client.Create(ctx, full)); err != nil {

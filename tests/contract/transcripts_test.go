@@ -21,53 +21,54 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// story repeats on the double what was done to the real operator while the transcripts were recorded, one chapter a transcript. Each begins where the last ended.
-type story struct {
-	*lab
+// replay repeats on the fake what was done to the real operator in the transcripts. Each scenario starts from the result of the previous
+// one.
+type replay struct {
+	*fixture
 	cluster *etcdv1alpha2.EtcdCluster
 }
 
-type chapter struct {
+type scenario struct {
 	transcript string
-	act        func(*story, context.Context) error
-	before     func(*story, context.Context) error // while nobody records
+	act        func(*replay, context.Context) error
+	before     func(*replay, context.Context) error // runs before the recording starts
 }
 
-var chapters = []chapter{
-	{transcript: "01-bootstrap-3", act: (*story).bootstrap},
-	{transcript: "02-snapshot-ok", act: (*story).snapshotOK},
-	{transcript: "03-edit-reaches-nobody-then-member-roll", act: (*story).editAndRoll},
-	{transcript: "04-snapshot-bad-credentials", act: (*story).badCredentials},
-	{transcript: "05-scale-3-1", act: func(s *story, ctx context.Context) error { return s.scaleTo(ctx, 1) }},
-	{transcript: "06-park-and-wake", act: (*story).parkAndWake},
-	{transcript: "07-delete-and-restore-prepared", act: (*story).deleteAndRestore},
-	{transcript: "08-restore-from-missing-object", act: (*story).restoreFromNothing},
-	{transcript: "09-snapshot-hangs-without-client-service-san", act: (*story).hang, before: (*story).prepareHang},
+var scenarios = []scenario{
+	{transcript: "01-bootstrap-3", act: (*replay).bootstrap},
+	{transcript: "02-snapshot-ok", act: (*replay).snapshotOK},
+	{transcript: "03-edit-reaches-nobody-then-member-roll", act: (*replay).editAndRoll},
+	{transcript: "04-snapshot-bad-credentials", act: (*replay).badCredentials},
+	{transcript: "05-scale-3-1", act: func(s *replay, ctx context.Context) error { return s.scaleTo(ctx, 1) }},
+	{transcript: "06-park-and-wake", act: (*replay).scaleToZeroAndBack},
+	{transcript: "07-delete-and-restore-prepared", act: (*replay).deleteAndRestore},
+	{transcript: "08-restore-from-missing-object", act: (*replay).restoreMissingObject},
+	{transcript: "09-snapshot-hangs-without-client-service-san", act: (*replay).hang, before: (*replay).prepareHang},
 }
 
-// TestTranscripts compares the double's order of events with recordings of the real operator. It needs TRANSCRIPTS, the folder of the recordings.
+// TestTranscripts compares the fake's order of events with recordings of the real operator in the directory TRANSCRIPTS.
 func TestTranscripts(t *testing.T) {
 	dir := os.Getenv("TRANSCRIPTS")
 	if dir == "" {
-		t.Skip("TRANSCRIPTS names no folder with recordings of the real operator")
+		t.Skip("TRANSCRIPTS is not set to a directory with recordings of the real operator")
 	}
 	t.Parallel()
-	_, err := wellBehaved()
+	_, err := sharedOperator()
 	require.NoError(t, err)
 	target := targetOf(t)
-	require.NoError(t, withLab(t.Context(), target, func(ctx context.Context, l *lab) error {
-		s := &story{lab: l}
-		for _, c := range chapters {
-			if s.cluster == nil && c.transcript != chapters[0].transcript {
-				return errors.New("the first chapter failed, so the others have no cluster")
+	require.NoError(t, withFixture(t.Context(), target, func(ctx context.Context, l *fixture) error {
+		s := &replay{fixture: l}
+		for _, c := range scenarios {
+			if s.cluster == nil && c.transcript != scenarios[0].transcript {
+				return errors.New("the first scenario failed, so the others have no cluster")
 			}
-			t.Run(c.transcript, func(t *testing.T) { s.tell(ctx, t, c, filepath.Join(dir, c.transcript+".jsonl")) })
+			t.Run(c.transcript, func(t *testing.T) { s.run(ctx, t, c, filepath.Join(dir, c.transcript+".jsonl")) })
 		}
 		return nil
 	}))
 }
 
-func (s *story) tell(ctx context.Context, t *testing.T, c chapter, file string) {
+func (s *replay) run(ctx context.Context, t *testing.T, c scenario, file string) {
 	recorded, err := readHistory(file)
 	require.NoError(t, err)
 	if c.before != nil {
@@ -80,11 +81,11 @@ func (s *story) tell(ctx context.Context, t *testing.T, c chapter, file string) 
 	now := &etcdv1alpha2.EtcdClusterList{}
 	require.NoError(t, s.Client.List(ctx, now))
 	require.NoError(t, c.act(s, ctx))
-	// On a busy machine the last events may pause.
+	// On a busy machine, the last events may be delayed.
 	require.NoError(t, s.within(ctx, 20*time.Second, "the recorded history", func() error {
 		r.settle(ctx)
-		// In the recordings what existed before is listed within the first two seconds.
-		if found := differences(lives(recorded, 2), lives(r.since(now.ResourceVersion), 0)); len(found) > 0 {
+		// In the recordings, existing objects are listed within the first two seconds.
+		if found := differences(timelines(recorded, 2), timelines(r.since(now.ResourceVersion), 0)); len(found) > 0 {
 			return errors.New(strings.Join(found, "\n"))
 		}
 		return nil
@@ -116,27 +117,27 @@ func readHistory(file string) ([]event, error) {
 	return out, lines.Err()
 }
 
-func (s *story) bootstrap(ctx context.Context) error {
-	s.cluster = s.lab.cluster(3)
+func (s *replay) bootstrap(ctx context.Context) error {
+	s.cluster = s.fixture.cluster(3)
 	if err := s.Client.Create(ctx, s.cluster); err != nil {
 		return err
 	}
-	// The certificates come after the cluster, as cert-manager's do.
+	// The certificates are created after the cluster, as with cert-manager.
 	waiting := func() error {
 		return s.condition(ctx, s.cluster, etcdv1alpha2.ConditionProgressing, etcdv1alpha2.ReasonWaitingForSeed)
 	}
-	return errors.Join(s.until(ctx, "WaitingForSeed", waiting), s.certificates(ctx), s.whole(ctx, s.cluster))
+	return errors.Join(s.until(ctx, "WaitingForSeed", waiting), s.writeCertificates(ctx), s.waitHealthy(ctx, s.cluster))
 }
 
-func (s *story) snapshotOK(ctx context.Context) error {
-	_, err := s.taken(ctx, "ok1", s.ns)
+func (s *replay) snapshotOK(ctx context.Context) error {
+	_, err := s.takeSnapshot(ctx, "ok1", s.ns)
 	return err
 }
 
-func (s *story) editAndRoll(ctx context.Context) error {
+func (s *replay) editAndRoll(ctx context.Context) error {
 	old := s.cluster.DeepCopy()
 	s.cluster.Spec.Options.SnapshotCount = ptr.To[int64](12345)
-	if err := errors.Join(s.Client.Patch(ctx, s.cluster, client.MergeFrom(old)), s.whole(ctx, s.cluster)); err != nil {
+	if err := errors.Join(s.Client.Patch(ctx, s.cluster, client.MergeFrom(old)), s.waitHealthy(ctx, s.cluster)); err != nil {
 		return err
 	}
 	ms, err := s.members(ctx)
@@ -146,31 +147,34 @@ func (s *story) editAndRoll(ctx context.Context) error {
 	seed := &ms[slices.IndexFunc(ms, func(m etcdv1alpha2.EtcdMember) bool { return m.Spec.Bootstrap })]
 	before := seed.DeepCopy()
 	seed.Spec.Options.SnapshotCount = ptr.To[int64](12345)
-	return errors.Join(s.Client.Patch(ctx, seed, client.MergeFrom(before)), s.rebuilt(ctx, seed.Name), s.healthy(ctx))
+	return errors.Join(s.Client.Patch(ctx, seed, client.MergeFrom(before)), s.recreatePod(ctx, seed.Name), s.waitQuorumHealthy(ctx))
 }
 
-// healthy waits for the cluster's status to say again that every member is ready.
-func (s *story) healthy(ctx context.Context) error {
+// waitQuorumHealthy waits until the cluster's status reports every member as ready again.
+func (s *replay) waitQuorumHealthy(ctx context.Context) error {
 	return s.until(ctx, "QuorumHealthy", func() error {
 		return s.condition(ctx, s.cluster, etcdv1alpha2.ConditionDegraded, etcdv1alpha2.ReasonQuorumHealthy)
 	})
 }
 
-func (s *story) badCredentials(ctx context.Context) error {
+func (s *replay) badCredentials(ctx context.Context) error {
 	wrong := map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte(s.Store.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte("wrong")}
-	right := map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte(s.Store.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte(s.Store.SecretKey)}
-	if err := s.secret(ctx, credsSecret, wrong); err != nil {
+	right := map[string][]byte{
+		etcdv1alpha2.AccessKeyIDKey: []byte(s.Store.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte(s.Store.SecretKey),
+	}
+	if err := s.writeSecret(ctx, credsSecret, wrong); err != nil {
 		return err
 	}
 	bad, err := s.snapshot(ctx, "bad1", clusterName, s.ns)
-	return errors.Join(err, s.phase(ctx, bad, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed), s.secret(ctx, credsSecret, right))
+	return errors.Join(err, s.waitPhase(ctx, bad, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed),
+		s.writeSecret(ctx, credsSecret, right))
 }
 
-func (s *story) scaleTo(ctx context.Context, replicas int32) error {
-	if err := errors.Join(s.scale(ctx, s.cluster, replicas), s.whole(ctx, s.cluster)); err != nil {
+func (s *replay) scaleTo(ctx context.Context, replicas int32) error {
+	if err := errors.Join(s.scale(ctx, s.cluster, replicas), s.waitHealthy(ctx, s.cluster)); err != nil {
 		return err
 	}
-	return s.until(ctx, "the PVCs of those that left to go", func() error {
+	return s.until(ctx, "the PVCs of removed members to be deleted", func() error {
 		list := &corev1.PersistentVolumeClaimList{}
 		if err := s.Client.List(ctx, list, client.InNamespace(s.ns)); err != nil {
 			return err
@@ -182,7 +186,7 @@ func (s *story) scaleTo(ctx context.Context, replicas int32) error {
 	})
 }
 
-func (s *story) parkAndWake(ctx context.Context) error {
+func (s *replay) scaleToZeroAndBack(ctx context.Context) error {
 	paused := func() error {
 		pods, err := s.memberPods(ctx)
 		if err != nil || len(pods) > 0 {
@@ -193,17 +197,17 @@ func (s *story) parkAndWake(ctx context.Context) error {
 	return errors.Join(s.scale(ctx, s.cluster, 0), s.until(ctx, "Paused", paused), s.scaleTo(ctx, 1))
 }
 
-func (s *story) deleteAndRestore(ctx context.Context) error {
-	c, err := s.restored(ctx, s.ns+"/ok1.db", 3)
+func (s *replay) deleteAndRestore(ctx context.Context) error {
+	c, err := s.restore(ctx, s.ns+"/ok1.db", 3)
 	if err != nil {
 		return err
 	}
 	s.cluster = c
-	return s.whole(ctx, c)
+	return s.waitHealthy(ctx, c)
 }
 
-func (s *story) restoreFromNothing(ctx context.Context) error {
-	c, err := s.restored(ctx, s.ns+"/nothing.db", 3)
+func (s *replay) restoreMissingObject(ctx context.Context) error {
+	c, err := s.restore(ctx, s.ns+"/nothing.db", 3)
 	if err != nil {
 		return err
 	}
@@ -211,8 +215,8 @@ func (s *story) restoreFromNothing(ctx context.Context) error {
 	return s.initFails(ctx, c)
 }
 
-// hang begins with a healthy cluster of one whose certificate lacks the name, made while nobody records.
-func (s *story) hang(ctx context.Context) error {
+// hang takes a snapshot of the cluster from prepareHang, whose certificate lacks the client Service's name.
+func (s *replay) hang(ctx context.Context) error {
 	snapshot, err := s.snapshot(ctx, "hang1", clusterName, s.ns)
 	if err != nil {
 		return err
@@ -232,18 +236,18 @@ func (s *story) hang(ctx context.Context) error {
 	})
 }
 
-// prepareHang replaces the cluster before the last chapter's recording.
-func (s *story) prepareHang(ctx context.Context) error {
-	if err := s.gone(ctx); err != nil {
+// prepareHang replaces the cluster before the last scenario is recorded.
+func (s *replay) prepareHang(ctx context.Context) error {
+	if err := s.deleteCluster(ctx); err != nil {
 		return err
 	}
 	s.serverNames = without(s.serverNames, clusterName+"-client."+s.ns+".svc")
-	c, err := s.running(ctx, 1)
+	c, err := s.startCluster(ctx, 1)
 	s.cluster = c
 	return err
 }
 
-// settle waits until no event has come for a while.
+// settle waits until no event has arrived for a while.
 func (r *recorder) settle(ctx context.Context) {
 	for last := -1; ctx.Err() == nil; {
 		r.mu.Lock()

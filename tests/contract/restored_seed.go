@@ -11,8 +11,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// restoredSeedLetsGo takes spec.restore off the seed and rebuilds its Pod without the Secret.
-func restoredSeedLetsGo(ctx context.Context, l *lab) error {
+// restoredSeedDropsSource removes spec.restore from the seed and recreates its Pod without the Secret.
+func restoredSeedDropsSource(ctx context.Context, l *fixture) error {
 	_, pod, err := l.restoredSeed(ctx)
 	if err != nil {
 		return err
@@ -26,23 +26,23 @@ func restoredSeedLetsGo(ctx context.Context, l *lab) error {
 	if err := l.Client.Patch(ctx, seed, client.MergeFrom(before)); err != nil {
 		return err
 	}
-	credentials, err := l.withoutCredentials(ctx)
+	credentials, err := l.deleteCredentials(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.rebuilt(ctx, pod.Name), l.secret(ctx, credsSecret, credentials)); err != nil {
+	if err := errors.Join(l.recreatePod(ctx, pod.Name), l.writeSecret(ctx, credsSecret, credentials)); err != nil {
 		return err
 	}
 	if err := errors.Join(l.Client.Get(ctx, key, seed), l.Client.Get(ctx, key, pod)); err != nil {
 		return err
 	}
 	if seed.Spec.Restore != nil || len(pod.Spec.InitContainers) > 0 {
-		return fmt.Errorf("the seed has its source again, or its Pod one of %d init containers", len(pod.Spec.InitContainers))
+		return fmt.Errorf("spec.restore is set again, or the seed's Pod has init containers (%d)", len(pod.Spec.InitContainers))
 	}
-	return l.ask(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
+	return l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 		got, err := e.Get(ctx, "a")
 		if err == nil && got.Count != 1 {
-			err = hopeless{errors.New("the restored key is gone")}
+			err = permanentError{errors.New("the restored key is gone")}
 		}
 		return err
 	})

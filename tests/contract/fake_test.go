@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 )
 
-// platform is what all tests here share, and launched are the operators that have run on it, one at a time.
+// platform is the environment that all tests share. launched lists the operators that have run on it, one at a time.
 var (
 	platform *env.Env
 	launched []*etcdoperator.Operator
@@ -34,18 +34,20 @@ func run(m *testing.M) int {
 	if os.Getenv("CONTRACT_KUBECONFIG") != "" {
 		return m.Run()
 	}
-	// The scenes wait most of the time, so there may be more of them than cores.
+	// The scenes mostly wait, so more of them can run than there are cores.
 	if err := flag.Set("test.parallel", "5"); err != nil {
 		panic(err)
 	}
-	e, err := env.Start(context.Background(), env.Options{Name: "contract", NoFlux: true, NoKamaji: true, NoCertManager: true, NoOperator: true})
+	e, err := env.Start(context.Background(), env.Options{
+		Name: "contract", NoFlux: true, NoKamaji: true, NoCertManager: true, NoOperator: true,
+	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	defer e.Stop()
 	platform = e
-	if err := guard(e); err != nil {
+	if err := installController(e); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -57,8 +59,9 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// guard installs the product's chart, whose policies the facts must get along with: a real cluster may have them too. Its Deployment starts nothing here.
-func guard(e *env.Env) error {
+// installController installs the controller chart, because the facts must also hold on a cluster with its admission policies. Its
+// Deployment starts no Pods here.
+func installController(e *env.Env) error {
 	root, err := env.Root()
 	if err != nil {
 		return err
@@ -67,7 +70,10 @@ func guard(e *env.Env) error {
 	if err := e.Client.Create(context.Background(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}); err != nil {
 		return err
 	}
-	_, err = e.Helm.Install(context.Background(), namespace, "etcd-controller", filepath.Join(root, "charts", "etcd-controller"), map[string]any{"crds": map[string]any{"install": false, "ops": false}})
+	_, err = e.Helm.Install(context.Background(), namespace, "etcd-controller", filepath.Join(root, "charts", "etcd-controller"),
+		map[string]any{
+			"crds": map[string]any{"install": false, "ops": false},
+		})
 	return err
 }
 
@@ -75,24 +81,25 @@ func targetOf(t *testing.T) *Target {
 	t.Helper()
 	e := platform
 	return &Target{
-		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.35", RestoresItsMinorOnly: true,
-		Bin: e.Bin, AuthLatch: authLatch,
+		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.35",
+		RestoresItsMinorOnly: true,
+		Bin:                  e.Bin, AuthLatch: authLatch,
 		Store: Store{
 			Inside: e.S3.Endpoint, Outside: e.S3.Endpoint, Denying: denying(t, e.S3.Endpoint), Bucket: e.S3.Bucket, Region: e.S3.Region,
 			AccessKey: e.S3.AccessKey, SecretKey: e.S3.SecretKey,
 		},
-		// Seconds would do on an idle machine.
+		// An idle machine needs only seconds.
 		Patience: 2 * time.Minute, Quiet: 1500 * time.Millisecond,
 	}
 }
 
-// denying is an S3 address where an object that does not exist is forbidden, as it is for credentials without the right to list the bucket.
+// denying returns an S3 endpoint that answers 403 for missing objects, as S3 does without permission to list the bucket.
 func denying(t *testing.T, endpoint string) string {
 	t.Helper()
 	to, err := url.Parse(endpoint)
 	require.NoError(t, err)
 	proxy := &httputil.ReverseProxy{
-		// The signature covers the Host header, so that stays.
+		// Keep the Host header, which the signature covers.
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.Host = to.Scheme, to.Host, r.In.Host
 		},
@@ -108,7 +115,7 @@ func denying(t *testing.T, endpoint string) string {
 	return server.URL
 }
 
-func check(t *testing.T, target *Target) {
+func checkAll(t *testing.T, target *Target) {
 	t.Helper()
 	for _, scene := range Scenes(target) {
 		t.Run(scene.Name, func(t *testing.T) {
@@ -122,8 +129,8 @@ func check(t *testing.T, target *Target) {
 	}
 }
 
-// see checks one fact by itself.
-func see(t *testing.T, target *Target, name string) error {
+// checkFact checks a single fact in its own namespace.
+func checkFact(t *testing.T, target *Target, name string) error {
 	t.Helper()
 	f, ok := Find(target, name)
 	require.True(t, ok, name)
@@ -132,27 +139,27 @@ func see(t *testing.T, target *Target, name string) error {
 	return stage.See(t.Context(), f)
 }
 
-// authLatch is short enough to wait for, and long enough for a snapshot to be seen waiting on a busy machine.
+// authLatch is short enough to wait for, and long enough to observe a waiting snapshot on a busy machine.
 const authLatch = 20 * time.Second
 
-// wellBehaved is the operator of the parallel tests. They begin when those with operators of their own have ended.
-var wellBehaved = sync.OnceValues(func() (*etcdoperator.Operator, error) {
+// sharedOperator is the operator of the parallel tests, which start after the tests with their own operators have finished.
+var sharedOperator = sync.OnceValues(func() (*etcdoperator.Operator, error) {
 	return launch(etcdoperator.Options{Timing: etcdoperator.Timing{AuthLatch: authLatch}})
 })
 
-func TestDouble(t *testing.T) {
+func TestFakeOperator(t *testing.T) {
 	t.Parallel()
-	_, err := wellBehaved()
+	_, err := sharedOperator()
 	require.NoError(t, err)
-	check(t, targetOf(t))
+	checkAll(t, targetOf(t))
 }
 
-// TestLaterOperatorRestoresOlderMinor is the one fact in which the later generation differs.
+// TestLaterOperatorRestoresOlderMinor checks the only fact in which later operator versions differ.
 func TestLaterOperatorRestoresOlderMinor(t *testing.T) {
 	start(t, etcdoperator.Options{Mode: etcdoperator.Later})
 	target := targetOf(t)
 	target.RestoresItsMinorOnly, target.Version = false, "3.5.35"
-	require.NoError(t, see(t, target, "restore-brings-keys-back"))
+	require.NoError(t, checkFact(t, target, "restore-recovers-keys"))
 }
 
 // start runs an operator for one test.
@@ -177,8 +184,8 @@ func launch(o etcdoperator.Options) (*etcdoperator.Operator, error) {
 	return op, err
 }
 
-// TestMutantsAreSeen runs, against each deliberate fault of the double, the facts that it breaks: the suite is worth something only if they fail, and for that reason.
-func TestMutantsAreSeen(t *testing.T) {
+// TestMutantsAreDetected checks that each deliberate defect of the fake makes the matching facts fail, with the expected error.
+func TestMutantsAreDetected(t *testing.T) {
 	breaks := map[etcdoperator.Mutant]map[string]string{
 		etcdoperator.AvailableOnlyWhenWhole: {"available-before-ready": "the first reason of Available=True is QuorumHealthy"},
 		etcdoperator.NoClientService:        {"services": `services "etcd-client" not found`},
@@ -190,13 +197,13 @@ func TestMutantsAreSeen(t *testing.T) {
 			start(t, etcdoperator.Options{Mutant: mutant})
 			require.NotEmpty(t, breaks[mutant])
 			for name, message := range breaks[mutant] {
-				require.ErrorContains(t, see(t, targetOf(t), name), message, name)
+				require.ErrorContains(t, checkFact(t, targetOf(t), name), message, name)
 			}
 		})
 	}
 }
 
-func TestFactsHaveNamesOfTheirOwn(t *testing.T) {
+func TestFactNamesAreUnique(t *testing.T) {
 	var names []string
 	for _, s := range Scenes(&Target{RestoresItsMinorOnly: true, OtherMinor: "x", Store: Store{Denying: "x"}, AuthLatch: 1}) {
 		for _, f := range s.Facts {

@@ -11,11 +11,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 )
 
-// bump is what the prepared copy's revision is above the snapshot's: more than any client of these facts has seen.
+// bump is added to the revision of the staged snapshot. It exceeds any revision that the clients here have seen.
 const bump = 1_000_000
 
-// prepared stores a copy of a snapshot as the product makes it for a restore, and returns its key.
-func (l *lab) prepared(ctx context.Context, s *save) (key string, err error) {
+// stageSnapshot stores a staged snapshot as the product does for a restore, and returns its key.
+func (l *fixture) stageSnapshot(ctx context.Context, s *savedSnapshot) (key string, err error) {
 	dir, err := os.MkdirTemp("", "prepared-")
 	if err != nil {
 		return "", err
@@ -56,25 +56,25 @@ func (l *lab) prepared(ctx context.Context, s *save) (key string, err error) {
 	return key, l.store(ctx, key, content, nil)
 }
 
-func preparedCopyRestores(ctx context.Context, l *lab) error {
+func stagedSnapshotRestores(ctx context.Context, l *fixture) error {
 	s, err := l.saved(ctx)
 	if err != nil {
 		return err
 	}
-	key, err := l.prepared(ctx, s)
+	key, err := l.stageSnapshot(ctx, s)
 	if err != nil {
 		return err
 	}
-	c, err := l.restored(ctx, key, 2)
+	c, err := l.restore(ctx, key, 2)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.whole(ctx, c), l.has(ctx, s.revision+bump)); err != nil {
+	if err := errors.Join(l.waitHealthy(ctx, c), l.checkData(ctx, s.revision+bump)); err != nil {
 		return err
 	}
-	answer, err := l.resumes(ctx, s.last, l.Patience)
+	answer, err := l.resumeWatch(ctx, s.last, l.Patience)
 	if err == nil && !errors.Is(answer.Err(), rpctypes.ErrCompacted) {
-		err = fmt.Errorf("the resumed watch is not cancelled for compaction but says %+v", answer)
+		err = fmt.Errorf("the resumed watch is not cancelled for compaction but returns %+v", answer)
 	}
 	return err
 }

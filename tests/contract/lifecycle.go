@@ -13,8 +13,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-func deadlineWaitsForEdit(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func deadlineWaitsForEdit(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func deadlineWaitsForEdit(ctx context.Context, l *lab) error {
 	if err := l.until(ctx, "DeadlineExceeded", exceeded); err != nil {
 		return err
 	}
-	if err := l.stays(ctx, "DeadlineExceeded", exceeded); err != nil {
+	if err := l.consistently(ctx, "DeadlineExceeded", exceeded); err != nil {
 		return err
 	}
 	before = c.DeepCopy()
@@ -37,11 +37,11 @@ func deadlineWaitsForEdit(ctx context.Context, l *lab) error {
 	if err := l.Client.Patch(ctx, c, client.MergeFrom(before)); err != nil {
 		return err
 	}
-	return l.whole(ctx, c)
+	return l.waitHealthy(ctx, c)
 }
 
-func scaleDownTakesNewest(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 2)
+func scaleDownTakesNewest(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 2)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func scaleDownTakesNewest(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.scale(ctx, c, 1), l.whole(ctx, c)); err != nil {
+	if err := errors.Join(l.scale(ctx, c, 1), l.waitHealthy(ctx, c)); err != nil {
 		return err
 	}
 	left, err := l.members(ctx)
@@ -59,7 +59,7 @@ func scaleDownTakesNewest(ctx context.Context, l *lab) error {
 	if len(left) != 1 || left[0].Name != ms[0].Name {
 		return fmt.Errorf("%d members are left, and the oldest was %s", len(left), ms[0].Name)
 	}
-	return l.until(ctx, "the removed member's PVC to go", func() error {
+	return l.until(ctx, "the removed member's PVC to be deleted", func() error {
 		list := &corev1.PersistentVolumeClaimList{}
 		if err := l.Client.List(ctx, list, client.InNamespace(l.ns)); err != nil {
 			return err
@@ -71,12 +71,12 @@ func scaleDownTakesNewest(ctx context.Context, l *lab) error {
 	})
 }
 
-func parkKeepsVolume(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func scaleToZeroKeepsVolume(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
-	m, err := l.theMember(ctx)
+	m, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
@@ -95,22 +95,23 @@ func parkKeepsVolume(ctx context.Context, l *lab) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.scale(ctx, c, 1), l.whole(ctx, c)); err != nil {
+	if err := errors.Join(l.scale(ctx, c, 1), l.waitHealthy(ctx, c)); err != nil {
 		return err
 	}
-	woken, err := l.theMember(ctx)
+	resumed, err := l.onlyMember(ctx)
 	if err != nil {
 		return err
 	}
 	_, now, err := l.onlyPod(ctx)
-	if err == nil && (woken.Status.MemberID != m.Status.MemberID || c.Status.ClusterID != id || now.UID != claim.UID) {
-		err = fmt.Errorf("woke with member ID %s for %s, cluster ID %s for %s, PVC %s for %s", woken.Status.MemberID, m.Status.MemberID, c.Status.ClusterID, id, now.UID, claim.UID)
+	if err == nil && (resumed.Status.MemberID != m.Status.MemberID || c.Status.ClusterID != id || now.UID != claim.UID) {
+		err = fmt.Errorf("resumed with member ID %s for %s, cluster ID %s for %s, PVC %s for %s", resumed.Status.MemberID, m.Status.MemberID,
+			c.Status.ClusterID, id, now.UID, claim.UID)
 	}
 	return err
 }
 
-func deleteCascades(ctx context.Context, l *lab) error {
-	c, err := l.standing(ctx, 1)
+func deleteCascades(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func deleteCascades(ctx context.Context, l *lab) error {
 		return err
 	}
 	for _, list := range childLists() {
-		if err := l.until(ctx, "children to go", func() error { return l.none(ctx, list) }); err != nil {
+		if err := l.until(ctx, "children to be deleted", func() error { return l.checkEmpty(ctx, list) }); err != nil {
 			return fmt.Errorf("%s after the deletion: %w", time.Since(began).Round(time.Millisecond), err)
 		}
 	}

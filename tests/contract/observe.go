@@ -15,7 +15,7 @@ import (
 )
 
 // members lists the cluster's members, the oldest first.
-func (l *lab) members(ctx context.Context) ([]etcdv1alpha2.EtcdMember, error) {
+func (l *fixture) members(ctx context.Context) ([]etcdv1alpha2.EtcdMember, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	err := l.Client.List(ctx, list, client.InNamespace(l.ns))
 	items := list.Items
@@ -27,8 +27,8 @@ func (l *lab) members(ctx context.Context) ([]etcdv1alpha2.EtcdMember, error) {
 	return items, err
 }
 
-// memberPods are the Pods controlled by an EtcdMember, nothing else.
-func (l *lab) memberPods(ctx context.Context) ([]corev1.Pod, error) {
+// memberPods returns the Pods that an EtcdMember controls.
+func (l *fixture) memberPods(ctx context.Context) ([]corev1.Pod, error) {
 	list := &corev1.PodList{}
 	if err := l.Client.List(ctx, list, client.InNamespace(l.ns)); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (l *lab) memberPods(ctx context.Context) ([]corev1.Pod, error) {
 	return out, nil
 }
 
-func (l *lab) theMember(ctx context.Context) (*etcdv1alpha2.EtcdMember, error) {
+func (l *fixture) onlyMember(ctx context.Context) (*etcdv1alpha2.EtcdMember, error) {
 	ms, err := l.members(ctx)
 	if err != nil || len(ms) != 1 {
 		return nil, fmt.Errorf("%d members: %w", len(ms), err)
@@ -50,7 +50,7 @@ func (l *lab) theMember(ctx context.Context) (*etcdv1alpha2.EtcdMember, error) {
 	return &ms[0], nil
 }
 
-func (l *lab) podsReady(ctx context.Context, want int) error {
+func (l *fixture) podsReady(ctx context.Context, want int) error {
 	pods, err := l.memberPods(ctx)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func memberReady(m *etcdv1alpha2.EtcdMember) bool {
 	return meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 }
 
-func (l *lab) condition(ctx context.Context, c *etcdv1alpha2.EtcdCluster, kind, reason string) error {
+func (l *fixture) condition(ctx context.Context, c *etcdv1alpha2.EtcdCluster, kind, reason string) error {
 	if err := l.Client.Get(ctx, client.ObjectKeyFromObject(c), c); err != nil {
 		return err
 	}
@@ -84,8 +84,9 @@ func (l *lab) condition(ctx context.Context, c *etcdv1alpha2.EtcdCluster, kind, 
 	return nil
 }
 
-// follow watches one kind in the namespace from before something is begun, and hands each state to see until it says stop or the lab's patience ends.
-func (l *lab) follow(ctx context.Context, list client.ObjectList, begin func() error, see func(client.Object) (stop bool, err error)) error {
+// watchUntil starts a watch in the namespace, calls begin, and passes each state to visit until it returns stop or Patience expires.
+func (l *fixture) watchUntil(ctx context.Context, list client.ObjectList, begin func() error,
+	visit func(client.Object) (stop bool, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, l.Patience)
 	defer cancel()
 	w, err := l.Client.Watch(ctx, list, client.InNamespace(l.ns))
@@ -101,9 +102,9 @@ func (l *lab) follow(ctx context.Context, list client.ObjectList, begin func() e
 		if !ok {
 			return apierrors.FromObject(e.Object)
 		}
-		if stop, err := see(obj); stop || err != nil {
+		if stop, err := visit(obj); stop || err != nil {
 			return err
 		}
 	}
-	return errors.New("nothing more happened within the patience")
+	return errors.New("the watch ended before the expected state")
 }
