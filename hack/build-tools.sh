@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Brings the named tools into bin/, at the versions that their modules in hack/tools pin; what is there and current stays.
-# With PREBUILT=1 those that Kubernetes and etcd publish are downloaded, the others are built.
+# Installs the named tools into bin/, at the versions pinned by their modules in hack/tools. Up-to-date tools are skipped.
+# With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
 # usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|chart|all]...   (demo: only what the demo runs)
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,14 +8,14 @@ BIN=${BIN:-$PWD/bin}
 mkdir -p "$BIN"
 export CGO_ENABLED=0
 
-# What is missing: to build by module, with the programs, their packages and the minutes; to download as "OUT MODULE NAME@VERSION=FILE".
+# Missing tools: binaries, packages and minutes to build, by module; and downloads, as "OUT MODULE NAME@VERSION=FILE".
 modules=() download=() published=0
 declare -A outs=() packages=() minutes=()
 
-# A stamp beside the binary tells whether it is current.
+# A stamp file next to each binary records the sources it was built from.
 stamp() { cat "hack/tools/$1"/* | sha256sum | cut -c1-16; }
 
-# want OUT MODULE PACKAGE MINUTES [NAME@VERSION]: the minutes are those of two cores with empty caches, the last is the release that has this binary.
+# want OUT MODULE PACKAGE MINUTES [NAME@VERSION]: MINUTES is the cold build time on two cores; NAME@VERSION is the published binary.
 want() {
   [ -x "$BIN/$1" ] && [ "$(cat "$BIN/$1.stamp" 2>/dev/null)" = "$(stamp "$2")" ] && return
   if [ -n "${5:-}" ] && [ "${PREBUILT:-0}" != 0 ]; then download+=("$1 $2 $5=$BIN/$1"); return; fi
@@ -44,7 +44,7 @@ kube_part() { # kube_part NAME MINUTES
 }
 kube() { kube_part kube-apiserver 7; kube_part kube-controller-manager 2; }
 s3() { want versitygw s3 github.com/cozy-etcd/cozy-etcd/hack/tools/s3 1; }
-# The etcd of etcd3611 is the one that the chart installs; the API server takes it too while there is no newer one.
+# etcd3611 is the version that the chart installs. The API server also uses it unless a newer one is built.
 demo() { etcd_of etcd3611; kube; s3; }
 gen() { want controller-gen gen sigs.k8s.io/controller-tools/cmd/controller-gen 1; }
 lint() { want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4; }
@@ -62,7 +62,7 @@ fetch_all() {
   done
 }
 
-# download_ahead MODULE...: fetches the modules that later builds need, and the product, while the first one compiles.
+# download_ahead MODULE...: downloads the dependencies of later builds and of the product while the first build runs.
 download_ahead() {
   local module
   for module in "$@"; do go list -C "hack/tools/$module" -deps tool ./...; done
@@ -78,7 +78,8 @@ build_all() {
     n=$((n + 1)) took=${minutes[$module]} ld="-s -w"
     echo "$n of ${#modules[@]}: building ${out[*]}, $([ "$took" = 0 ] && echo "less than a minute" || echo "about $took min")" >&2
     [ "$module" != kube ] || ld+=" -X k8s.io/component-base/version.gitVersion=$(version_of kube k8s.io/kubernetes) -X k8s.io/component-base/version.gitTreeState=clean"
-    # All of a module at once, as one is compiled while another is linked. Without -trimpath, as the product is built: what both link is compiled once.
+    # One build per module, so that compiling and linking overlap. No -trimpath, so that the build cache is shared with the
+    # product.
     go build -C "hack/tools/$module" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
     for i in "${!out[@]}"; do
       mv "$BIN/$module.new/$(basename "${package[i]%/v3}")" "$BIN/${out[i]}"

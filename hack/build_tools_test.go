@@ -1,4 +1,4 @@
-// Package hack has only the tests of its scripts.
+// Package hack contains only the tests of the scripts in this directory.
 package hack
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// goDouble notes what it is to build or run, and leaves an empty program where one is expected.
-const goDouble = `#!/usr/bin/env bash
+// fakeGo records its arguments and creates an empty executable for each expected output.
+const fakeGo = `#!/usr/bin/env bash
 echo "$*" >>"$GO_CALLS"
 while [ $# -gt 0 ]; do
   case $1 in
@@ -26,32 +26,32 @@ while [ $# -gt 0 ]; do
 done
 `
 
-// tools runs the script with a double of go and gives the calls of that and what was said.
-func tools(t *testing.T, bin string, env []string, families ...string) (calls []string, said string) {
+// tools runs the script with a fake go command, and returns the calls of that command and the script's output.
+func tools(t *testing.T, bin string, env []string, families ...string) (calls []string, output string) {
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), []byte(goDouble), 0o700)) //nolint:gosec // it is to be run
-	noted := filepath.Join(dir, "calls")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), []byte(fakeGo), 0o700)) //nolint:gosec // must be executable
+	callLog := filepath.Join(dir, "calls")
 	script := exec.CommandContext(t.Context(), "./build-tools.sh", families...)
-	script.Env = append(os.Environ(), "BIN="+bin, "PATH="+dir+":"+os.Getenv("PATH"), "GO_CALLS="+noted, "PREBUILT=", "KUBEBUILDER_ASSETS=")
+	script.Env = append(os.Environ(), "BIN="+bin, "PATH="+dir+":"+os.Getenv("PATH"), "GO_CALLS="+callLog, "PREBUILT=", "KUBEBUILDER_ASSETS=")
 	script.Env = append(script.Env, env...)
 	out, err := script.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	content, err := os.ReadFile(noted)
+	content, err := os.ReadFile(callLog)
 	if !os.IsNotExist(err) {
 		require.NoError(t, err)
 	}
 	return strings.Split(strings.TrimSpace(string(content)), "\n"), string(out)
 }
 
-// built are the programs that the script said it builds; it fails where go did not leave one.
-func built(said string) (names []string) {
-	for _, m := range regexp.MustCompile(`(?m)^\d of \d: building (.+), (?:less|about) `).FindAllStringSubmatch(said, -1) {
+// built returns the programs that the script reported building. The script fails if go did not produce one.
+func built(output string) (names []string) {
+	for _, m := range regexp.MustCompile(`(?m)^\d of \d: building (.+), (?:less|about) `).FindAllStringSubmatch(output, -1) {
 		names = append(names, strings.Fields(m[1])...)
 	}
 	return names
 }
 
-// chartEtcd is the version that the tenant chart installs, which is what the demo runs.
+// chartEtcd returns the etcd version that the tenant chart installs and the demo runs.
 func chartEtcd(t *testing.T) string {
 	values, err := os.ReadFile("../charts/etcd/values.yaml")
 	require.NoError(t, err)
@@ -62,40 +62,43 @@ func chartEtcd(t *testing.T) string {
 
 func TestTheDemoBuildsOnlyWhatItRuns(t *testing.T) {
 	bin, version := t.TempDir(), chartEtcd(t)
-	_, said := tools(t, bin, nil, "demo")
-	require.Equal(t, []string{"etcd-" + version, "etcdutl-" + version, "kube-apiserver", "kube-controller-manager", "versitygw"}, built(said))
-	first, rest, _ := strings.Cut(said, "\n")
+	_, output := tools(t, bin, nil, "demo")
+	require.Equal(t, []string{"etcd-" + version, "etcdutl-" + version, "kube-apiserver", "kube-controller-manager", "versitygw"},
+		built(output))
+	first, rest, _ := strings.Cut(output, "\n")
 	require.Contains(t, first, "make demo PREBUILT=1")
 	require.Contains(t, rest, "2 of 3: building kube-apiserver kube-controller-manager, about")
 
-	_, said = tools(t, bin, nil, "etcd", "kube", "s3")
-	require.Len(t, built(said), 5, "the tests build the two other etcd and etcdctl: %s", said)
-	_, said = tools(t, bin, nil, "etcd", "kube", "s3")
-	require.Empty(t, built(said))
-	require.Empty(t, said, "all is there")
+	_, output = tools(t, bin, nil, "etcd", "kube", "s3")
+	require.Len(t, built(output), 5, "the tests build the two other etcd versions and etcdctl: %s", output)
+	_, output = tools(t, bin, nil, "etcd", "kube", "s3")
+	require.Empty(t, built(output))
+	require.Empty(t, output, "all tools are up to date")
 }
 
 func TestPublishedToolsAreNotBuilt(t *testing.T) {
-	calls, said := tools(t, t.TempDir(), []string{"PREBUILT=1"}, "demo")
-	require.Equal(t, []string{"versitygw"}, built(said))
+	calls, output := tools(t, t.TempDir(), []string{"PREBUILT=1"}, "demo")
+	require.Equal(t, []string{"versitygw"}, built(output))
 	require.Regexp(t, `^run ./hack/prebuilt etcd@v\S+ etcdutl@v\S+ kube-apiserver@v\S+ kube-controller-manager@v\S+$`, calls[0])
-	require.NotContains(t, said, "PREBUILT")
+	require.NotContains(t, output, "PREBUILT")
 }
 
-func TestToolsInKubebuilderAssetsAreTaken(t *testing.T) {
+func TestToolsInKubebuilderAssetsAreUsed(t *testing.T) {
 	assets := t.TempDir()
 	for _, name := range []string{"kube-apiserver", "kube-controller-manager"} {
-		require.NoError(t, os.WriteFile(filepath.Join(assets, name), nil, 0o700)) //nolint:gosec // it is to be run
+		require.NoError(t, os.WriteFile(filepath.Join(assets, name), nil, 0o700)) //nolint:gosec // must be executable
 	}
-	_, said := tools(t, t.TempDir(), []string{"KUBEBUILDER_ASSETS=" + assets}, "kube", "s3")
-	require.Equal(t, []string{"versitygw"}, built(said))
+	_, output := tools(t, t.TempDir(), []string{"KUBEBUILDER_ASSETS=" + assets}, "kube", "s3")
+	require.Equal(t, []string{"versitygw"}, built(output))
 }
 
-// What the product and the servers of the demo both link is compiled once, but only at the same version; a single package that differs makes everything above it
-// differ. CEL stays as Kubernetes has it, since admission policies are judged by it.
-func TestTheDemosModulesAgreeWithTheProducts(t *testing.T) {
-	shared := regexp.MustCompile(`^(k8s\.io/(api|apimachinery|client-go|klog/v2|kube-openapi|utils)|sigs\.k8s\.io/structured-merge-diff/v6|golang\.org/x/(crypto|net|oauth2|sys|term|text|time)` +
-		`|google\.golang\.org/.*|github\.com/(prometheus/.*|aws/smithy-go|aws/aws-sdk-go-v2(/service/s3|/credentials)?|google/gnostic-models)|go\.opentelemetry\.io/otel(/.*)?)$`)
+// Packages that both the product and the demo's servers link are compiled once only if their versions match; one differing package
+// recompiles all that import it. CEL keeps Kubernetes' version, because it evaluates admission policies.
+func TestDemoModulesMatchProductVersions(t *testing.T) {
+	shared := regexp.MustCompile(`^(k8s\.io/(api|apimachinery|client-go|klog/v2|kube-openapi|utils)` +
+		`|sigs\.k8s\.io/structured-merge-diff/v6|golang\.org/x/(crypto|net|oauth2|sys|term|text|time)` +
+		`|google\.golang\.org/.*|github\.com/(prometheus/.*|aws/smithy-go|aws/aws-sdk-go-v2(/service/s3|/credentials)?|google/gnostic-models)` +
+		`|go\.opentelemetry\.io/otel(/.*)?)$`)
 	product := requirements(t, "..")
 	for _, module := range []string{"kube", "etcd3611", "s3"} {
 		for path, version := range requirements(t, "tools/"+module) {

@@ -58,7 +58,8 @@ func TestSchema(t *testing.T) {
 	require.Equal(t, map[string]any{"^x-": map[string]any{"description": "Yours; ignored."}}, schema["patternProperties"])
 	properties := schema["properties"].(map[string]any)
 	require.Equal(t, map[string]any{"description": "An old block; ignored."}, properties["legacy"])
-	require.Equal(t, map[string]any{"type": "integer", "minimum": 1.0, "default": 3.0, "description": "How many of them."}, properties["count"])
+	require.Equal(t, map[string]any{"type": "integer", "minimum": 1.0, "default": 3.0, "description": "How many of them."},
+		properties["count"])
 	require.Equal(t, []any{"string", "number", "null"}, properties["size"].(map[string]any)["type"])
 	nested := properties["nested"].(map[string]any)
 	require.Equal(t, false, nested["additionalProperties"])
@@ -69,7 +70,7 @@ func TestSchema(t *testing.T) {
 	require.NotContains(t, properties["free"], "additionalProperties")
 }
 
-// Where a template checks the types, the schema lets any type come so far; the one that is meant stands first.
+// If a template checks the types, the schema accepts any type and lists the intended one first.
 func TestCheckedSchema(t *testing.T) {
 	dir := write(t, strings.Replace(sample, "\n# @accept", "\n# @checked\n# @accept", 1)+"# Several.\nmany: []\n", "# T\n")
 	require.NoError(t, run(dir, false))
@@ -109,7 +110,7 @@ func TestTable(t *testing.T) {
 | `+"`nested.wait` | May be empty \\| or not. | quantity | `\"\"`"+` |
 | `+"`free` | Free. | map | `{}`"+` |
 
-### Accepted besides
+### Other accepted keys
 
 | Name | Meaning |
 |---|---|
@@ -138,7 +139,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	require.ErrorContains(t, run(dir, false), "README.md: no line <!-- values: end -->")
 }
 
-// What is in the tree is what the tool writes.
+// The committed files match the generator's output.
 func TestChartsAreCurrent(t *testing.T) {
 	for _, chart := range []string{"../..", "../../charts/etcd", "../../charts/etcd-controller"} {
 		require.NoError(t, run(chart, true))

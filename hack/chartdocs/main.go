@@ -1,18 +1,19 @@
-// Command chartdocs writes a chart's values.schema.json and, between two marker lines, the parameter table of its README from the annotated comments of its values.yaml, so that
-// the three cannot disagree.
+// Command chartdocs generates a chart's values.schema.json, and the parameter table between two marker lines of its README, from the
+// annotated comments in its values.yaml.
 //
 //	chartdocs [-check] CHART...
 //
-// A comment above a key is its description. Lines that start with @ say more:
+// The comment above a key is its description. Lines that start with @ are annotations:
 //
 //	@section TITLE      starts a table in the README
-//	@type NAME          string, integer, boolean, quantity, duration, list, map (free-form), affinity or object; default: read from the value
+//	@type NAME          string, integer, boolean, quantity, duration, list, map (free-form), affinity or object;
+//	                    inferred from the value by default
 //	@schema {JSON}      keywords merged into the generated property
 //	@required           the key can neither be removed with null nor left out
-//	@optional           the empty string stands for "not given" besides what the type allows
-//	@accept KEY TEXT    at the head of the file: a key that is allowed without being a parameter; with a * at its end, all that begin so
-//	@checked            at the head of the file: a template of the chart checks every type, form, range and name, and says what stands there
-//	                    and what may be meant, which a schema cannot; so the schema names the type that is meant first, lets the others through, and has no patterns
+//	@optional           the empty string is also allowed, and means unset
+//	@accept KEY TEXT    at the top of the file: allows a key that is not a parameter; a trailing * matches any suffix
+//	@checked            at the top of the file: a chart template validates types, formats, ranges and names, with better errors
+//	                    than a schema can give. The schema then accepts any type, lists the intended one first, and has no patterns
 package main
 
 import (
@@ -57,7 +58,7 @@ func run(chart string, check bool) error {
 	return nil
 }
 
-// generate gives the files by path with the content that they ought to have.
+// generate returns the expected content of the generated files, by path.
 func generate(chart string) (map[string][]byte, error) {
 	source, err := os.ReadFile(filepath.Join(chart, "values.yaml"))
 	if err != nil {

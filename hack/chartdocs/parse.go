@@ -20,14 +20,14 @@ type document struct {
 // accepted is a key that users may set although the chart has no parameter of that name.
 type accepted struct{ name, description string }
 
-// param is one key with what its comment says.
+// param is a key with the description and annotations from its comment.
 type param struct {
 	name, path, section   string
 	description, typeName string
 	keywords              map[string]any // from @schema
 	required, optional    bool
 	value                 *yaml.Node
-	children              []*param // of a mapping with keys of its own
+	children              []*param // for type object
 }
 
 func parse(source []byte) (*document, error) {
@@ -73,7 +73,7 @@ func parseMapping(node *yaml.Node, parent string) ([]*param, error) {
 	return params, nil
 }
 
-// annotate reads a key's comment. Above the first key stand the file's own comments too: only the last paragraph and @section belong to the key.
+// annotate parses a key's comment. The first key's comment includes the file header, so only the last paragraph is the description.
 func (p *param) annotate(comment string) error {
 	for _, line := range strings.Split(comment, "\n") {
 		line = strings.TrimSpace(strings.TrimPrefix(line, "#"))

@@ -21,7 +21,7 @@ func renderTable(doc *document) string {
 		p.row(&out)
 	}
 	if len(doc.accepted) > 0 {
-		out.WriteString("\n### Accepted besides\n\n| Name | Meaning |\n|---|---|\n")
+		out.WriteString("\n### Other accepted keys\n\n| Name | Meaning |\n|---|---|\n")
 		for _, a := range doc.accepted {
 			fmt.Fprintf(&out, "| `%s` | %s |\n", a.name, cell(a.description))
 		}
@@ -38,7 +38,7 @@ func (p *param) row(out *strings.Builder) {
 
 func cell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }
 
-// insertTable replaces what stands between the two markers.
+// insertTable replaces the text between the two markers.
 func insertTable(readme []byte, table string) ([]byte, error) {
 	head, rest, _ := bytes.Cut(readme, []byte(tableBegin))
 	_, tail, ok := bytes.Cut(rest, []byte(tableEnd))

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// types are the keywords of each type that a comment can name. Quantities arrive as numbers where YAML reads them so. Helm answers a wrong value with the pattern that
-// refuses it, so each is what a person can read.
+// types holds the schema keywords for each @type. YAML may parse a quantity as a number. Helm quotes the pattern in its errors, so patterns
+// must be readable.
 var types = map[string]map[string]any{
 	"string":  {"type": []string{"string"}},
 	"integer": {"type": []string{"integer"}},
@@ -22,13 +22,13 @@ var types = map[string]map[string]any{
 	"quantity": {"type": []string{"string", "number"}, "exclusiveMinimum": 0,
 		"pattern": `^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)(Ki|Mi|Gi|Ti|Pi|Ei|k|M|G|T|P|E|m|u|n|[eE][+-]?[0-9]+)?$`},
 	"affinity": affinity(),
-	"duration": {"type": []string{"string"}}, // a template of the chart says what to write in place of days, which a pattern cannot
+	"duration": {"type": []string{"string"}}, // no pattern: a chart template validates it and suggests a replacement for days
 }
 
 //go:embed affinity.json
 var affinityShape []byte
 
-// affinity are the keywords for the affinity of a Pod, in a parameter of that name at the top: its parts refer to each other by their place in the schema.
+// affinity returns the keywords for a Pod affinity. Its references are absolute, so the parameter must be the top-level key "affinity".
 func affinity() map[string]any {
 	keywords := map[string]any{}
 	if err := json.Unmarshal(affinityShape, &keywords); err != nil {
@@ -83,7 +83,7 @@ func renderProperties(params []*param, checked bool) (properties map[string]any,
 	return properties, required, nil
 }
 
-// property is the JSON schema of one parameter. Whatever is not required may be null, which is how Helm users take a default away.
+// property returns the JSON schema of a parameter. Optional ones may be null, which is how Helm users remove a default.
 func (p *param) property(checked bool) (map[string]any, error) {
 	property := maps.Clone(types[p.typeName])
 	property["description"] = p.description
@@ -125,7 +125,7 @@ func (p *param) property(checked bool) (map[string]any, error) {
 	return property, nil
 }
 
-// withoutPatterns leaves forms to the template that checks them, at any depth.
+// withoutPatterns removes the pattern keywords at any depth.
 func withoutPatterns(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -146,7 +146,7 @@ func withoutPatterns(value any) any {
 	return value
 }
 
-// withAll adds the types that are not among the given ones, but for null. An integer is a number to JSON schema.
+// withAll appends all missing JSON types except null. The type number includes integers.
 func withAll(names []string) []string {
 	all := slices.Clone(names)
 	for _, name := range []string{"string", "number", "boolean", "array", "object"} {
@@ -157,7 +157,7 @@ func withAll(names []string) []string {
 	return all
 }
 
-// defaultText is the default as a cell of the README table.
+// defaultText formats the default for the README table.
 func (p *param) defaultText() string {
 	var value any
 	if err := p.value.Decode(&value); err != nil || p.typeName == "object" {

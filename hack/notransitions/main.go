@@ -1,7 +1,8 @@
-// Command notransitions takes the rules out of a CRD that compare an object with its former self.
+// Command notransitions removes the transition rules (those that use oldSelf) from a CRD.
 //
-// The Etcd in Git shares its Go type with the EtcdCluster, and with it rules such as "tls cannot be changed". They are right for what runs, and wrong for a wish: they
-// would refuse a commit that a request can bring, and the revert of one that was refused. The controller's dry run applies them against the running EtcdCluster.
+// The GitOps Etcd shares its Go type with the EtcdCluster, including rules such as "tls cannot be changed". For a desired state they are
+// wrong: they would reject a commit that an EtcdOpsRequest can apply, and the revert of a refused one. The controller's dry run still
+// applies them to the running EtcdCluster.
 package main
 
 import (

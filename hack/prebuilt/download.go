@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// silence is how long a site may send nothing. A download may take as long as it likes while it moves.
-var silence = time.Minute
+// idleTimeout is how long a server may send nothing. There is no limit on the total time of a download.
+var idleTimeout = time.Minute
 
-// download fetches the checksum, then the file, and is content only if they fit.
+// download fetches the checksum and the file, and verifies the file.
 func (r *release) download(ctx context.Context, file string) error {
 	var list strings.Builder
 	if err := get(ctx, r.sums, func(body io.Reader) error {
@@ -34,19 +34,21 @@ func (r *release) download(ctx context.Context, file string) error {
 		return r.unreachable(err)
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != want {
-		return fmt.Errorf("%s has the checksum %s, and its release says %s: nothing of it was kept. Try again; if it stays so, something on the way changes the file", r.url, got, want)
+		return fmt.Errorf("%s has the checksum %s, but the release lists %s; the file was discarded. Try again; if the error persists, "+
+			"a proxy or mirror is changing the file", r.url, got, want)
 	}
 	return nil
 }
 
 func (r *release) unreachable(err error) error {
 	if errors.Is(err, context.Canceled) {
-		return errors.New("interrupted; nothing unfinished was kept")
+		return errors.New("interrupted; partial downloads were removed")
 	}
-	return fmt.Errorf("%w\nLet this machine reach the site (HTTPS_PROXY is used), or name a mirror in %s, or leave PREBUILT out to build from source", err, r.mirror)
+	return fmt.Errorf("%w\nCheck network access (HTTPS_PROXY is honored), set a mirror in %s, or unset PREBUILT to build from source",
+		err, r.mirror)
 }
 
-// checksum finds a file's sum in a list of "SUM  FILE", or takes the only one of a list without names.
+// checksum returns a file's sum from a list of "SUM  FILE" lines, or from a line with only a sum.
 func checksum(list, file string) (string, error) {
 	for line := range strings.Lines(list) {
 		fields := strings.Fields(line)
@@ -57,50 +59,50 @@ func checksum(list, file string) (string, error) {
 			return strings.ToLower(fields[0]), nil
 		}
 	}
-	return "", fmt.Errorf("has no sha256 checksum of %s; a login page of a proxy looks like that too", file)
+	return "", fmt.Errorf("has no sha256 checksum of %s; it may be a proxy's login page", file)
 }
 
-// get hands over the body of an answer and gives up on a site that falls silent.
+// get passes the response body to use. It fails if the server sends nothing for idleTimeout.
 func get(ctx context.Context, url string, use func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silent := fmt.Errorf("GET %s: nothing came for %s", url, silence)
-	alarm := time.AfterFunc(silence, func() { cancel(silent) })
-	defer alarm.Stop()
+	errIdle := fmt.Errorf("GET %s: no data received for %s", url, idleTimeout)
+	timer := time.AfterFunc(idleTimeout, func() { cancel(errIdle) })
+	defer timer.Stop()
 	err := func() error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			return err
 		}
-		answer, err := http.DefaultClient.Do(request)
+		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = answer.Body.Close() }()
-		if answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("GET %s: %s", url, answer.Status)
+		defer func() { _ = response.Body.Close() }()
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("GET %s: %s", url, response.Status)
 		}
-		if err := use(watched{answer.Body, alarm}); err != nil {
+		if err := use(idleReader{response.Body, timer}); err != nil {
 			return fmt.Errorf("GET %s: %w", url, err)
 		}
 		return nil
 	}()
-	if err != nil && errors.Is(context.Cause(ctx), silent) {
-		return silent
+	if err != nil && errors.Is(context.Cause(ctx), errIdle) {
+		return errIdle
 	}
 	return err
 }
 
-// watched puts the alarm off with each piece that arrives.
-type watched struct {
+// idleReader resets the idle timer whenever data arrives.
+type idleReader struct {
 	io.Reader
-	alarm *time.Timer
+	timer *time.Timer
 }
 
-func (w watched) Read(p []byte) (int, error) {
+func (w idleReader) Read(p []byte) (int, error) {
 	n, err := w.Reader.Read(p)
 	if n > 0 {
-		w.alarm.Reset(silence)
+		w.timer.Reset(idleTimeout)
 	}
 	return n, err
 }

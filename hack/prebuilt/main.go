@@ -1,8 +1,8 @@
-// Command prebuilt downloads binaries that Kubernetes and etcd publish, compares their checksums and puts them where they are wanted. It needs nothing but Go.
+// Command prebuilt downloads the binaries that Kubernetes and etcd publish, verifies their checksums and installs them. It needs only Go.
 //
 //	go run ./hack/prebuilt kube-apiserver@v1.37.2=bin/kube-apiserver etcd@v3.6.11=bin/etcd-3.6.11
 //
-// KUBERNETES_RELEASES and ETCD_RELEASES name mirrors with the folders of the release sites.
+// KUBERNETES_RELEASES and ETCD_RELEASES select mirrors with the same layout as the release sites.
 package main
 
 import (
@@ -30,14 +30,14 @@ func main() {
 	}
 }
 
-func address(variable, usual string) string {
+func address(variable, fallback string) string {
 	if mirror := os.Getenv(variable); mirror != "" {
 		return strings.TrimSuffix(mirror, "/")
 	}
-	return usual
+	return fallback
 }
 
-// run downloads each release once, however many of its binaries are wanted.
+// run downloads each release once, even if several of its binaries are requested.
 func run(ctx context.Context, s sites, args []string) error {
 	var releases []*release
 	byURL := map[string]*release{}
@@ -64,27 +64,27 @@ func run(ctx context.Context, s sites, args []string) error {
 	return nil
 }
 
-// install puts the binaries in place only when all of the release is there and its checksum is right. Until then everything lies in a folder that goes with the end.
+// install downloads and verifies the release in a temporary directory, and only then moves the binaries into place.
 func (r *release) install(ctx context.Context) error {
 	scratch, err := os.MkdirTemp(r.folder, ".download-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
-	whole := filepath.Join(scratch, "release")
-	if err := r.download(ctx, whole); err != nil {
+	downloaded := filepath.Join(scratch, "release")
+	if err := r.download(ctx, downloaded); err != nil {
 		return err
 	}
 	found := map[string]string{}
 	if !r.archive {
 		for name := range r.files {
-			found[name] = whole
+			found[name] = downloaded
 		}
-	} else if found, err = r.unpack(whole, scratch); err != nil {
+	} else if found, err = r.unpack(downloaded, scratch); err != nil {
 		return err
 	}
 	for name, file := range r.files {
-		if err := os.Chmod(found[name], 0o755); err != nil { //nolint:gosec // it is to be run
+		if err := os.Chmod(found[name], 0o755); err != nil { //nolint:gosec // must be executable
 			return err
 		}
 		if err := os.Rename(found[name], file); err != nil {

@@ -21,12 +21,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// site plays the release sites on loopback: files by path. It counts what was asked for.
+// site is a fake release server on loopback. It serves files by path and records the requests.
 type site struct {
 	*httptest.Server
-	files map[string]string
-	mu    sync.Mutex
-	asked []string
+	files    map[string]string
+	mu       sync.Mutex
+	requests []string
 }
 
 func newSite(t *testing.T) *site {
@@ -34,7 +34,7 @@ func newSite(t *testing.T) *site {
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.asked = append(s.asked, r.URL.Path)
+		s.requests = append(s.requests, r.URL.Path)
 		content, ok := s.files[r.URL.Path]
 		if !ok {
 			http.NotFound(w, r)
@@ -71,17 +71,20 @@ func (s *site) publishEtcd(t *testing.T, arch, version string) {
 	require.NoError(t, files.Close())
 	require.NoError(t, zipped.Close())
 	s.files["/download/"+version+"/"+name+".tar.gz"] = archive.String()
-	s.files["/download/"+version+"/SHA256SUMS"] = sum("other") + "  etcd-" + version + "-darwin-" + arch + ".zip\n" + sum(archive.String()) + "  " + name + ".tar.gz\n"
+	s.files["/download/"+version+"/SHA256SUMS"] = sum("other") + "  etcd-" + version + "-darwin-" + arch + ".zip\n" + sum(archive.String()) +
+		"  " + name + ".tar.gz\n"
 }
 
-func TestBinariesOfAReleaseArriveWithOneDownload(t *testing.T) {
+func TestEachReleaseIsDownloadedOnce(t *testing.T) {
 	s, bin := newSite(t), t.TempDir()
 	s.publishKube("amd64", "kube-apiserver", "v1.2.3")
 	s.publishEtcd(t, "amd64", "v3.6.1")
 	require.NoError(t, run(t.Context(), s.sites(), []string{
 		"etcd@v3.6.1=" + bin + "/etcd-3.6.1", "kube-apiserver@v1.2.3=" + bin + "/kube-apiserver", "etcdutl@v3.6.1=" + bin + "/etcdutl-3.6.1",
 	}))
-	for file, want := range map[string]string{"etcd-3.6.1": "etcd v3.6.1", "etcdutl-3.6.1": "etcdutl v3.6.1", "kube-apiserver": "kube-apiserver"} {
+	for file, want := range map[string]string{
+		"etcd-3.6.1": "etcd v3.6.1", "etcdutl-3.6.1": "etcdutl v3.6.1", "kube-apiserver": "kube-apiserver",
+	} {
 		content, err := os.ReadFile(filepath.Join(bin, file))
 		require.NoError(t, err)
 		require.Equal(t, "the published "+want, string(content))
@@ -92,32 +95,41 @@ func TestBinariesOfAReleaseArriveWithOneDownload(t *testing.T) {
 	entries, err := os.ReadDir(bin)
 	require.NoError(t, err)
 	require.Len(t, entries, 3, "and nothing else")
-	require.Len(t, s.asked, 4, "each release once, each with its checksums: %v", s.asked)
+	require.Len(t, s.requests, 4, "each release once, each with its checksums: %v", s.requests)
 }
 
-func TestWhatIsNotAsPublishedLeavesNothing(t *testing.T) {
+func TestFailedDownloadLeavesNoFiles(t *testing.T) {
 	const apiserver = "/release/v1.2.3/bin/linux/amd64/kube-apiserver"
 	const etcd = "/download/v3.6.1/etcd-v3.6.1-linux-amd64.tar.gz"
 	for name, c := range map[string]struct {
-		spoil func(*site)
-		what  string
-		says  []string
+		tamper func(*site)
+		what   string
+		want   []string
 	}{
-		"changed binary":  {func(s *site) { s.files[apiserver] += "!" }, "kube-apiserver@v1.2.3", []string{apiserver + " has the checksum", "nothing of it was kept"}},
+		"changed binary": {
+			func(s *site) { s.files[apiserver] += "!" },
+			"kube-apiserver@v1.2.3", []string{apiserver + " has the checksum", "the file was discarded"},
+		},
 		"changed archive": {func(s *site) { s.files[etcd] += "!" }, "etcd@v3.6.1", []string{etcd + " has the checksum"}},
-		"not published":   {func(s *site) { delete(s.files, apiserver) }, "kube-apiserver@v1.2.3", []string{apiserver + ": 404", "KUBERNETES_RELEASES", "leave PREBUILT out"}},
-		"login page":      {func(s *site) { s.files[apiserver+".sha256"] = "<html>Log in" }, "kube-apiserver@v1.2.3", []string{"no sha256 checksum of kube-apiserver"}},
+		"not published": {
+			func(s *site) { delete(s.files, apiserver) },
+			"kube-apiserver@v1.2.3", []string{apiserver + ": 404", "KUBERNETES_RELEASES", "unset PREBUILT"},
+		},
+		"login page": {
+			func(s *site) { s.files[apiserver+".sha256"] = "<html>Log in" },
+			"kube-apiserver@v1.2.3", []string{"no sha256 checksum of kube-apiserver"},
+		},
 		"no such version": {func(*site) {}, "etcdutl@v3.6.9", []string{"/download/v3.6.9/SHA256SUMS: 404", "ETCD_RELEASES"}},
 		"no site":         {func(s *site) { s.Close() }, "etcd@v3.6.1", []string{"connection refused", "HTTPS_PROXY", "ETCD_RELEASES"}},
-		"not in there":    {func(*site) {}, "etcd-gone@v3.6.1", []string{etcd + " holds no etcd-gone"}},
+		"not in archive":  {func(*site) {}, "etcd-gone@v3.6.1", []string{etcd + " does not contain etcd-gone"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, bin := newSite(t), t.TempDir()
 			s.publishKube("amd64", "kube-apiserver", "v1.2.3")
 			s.publishEtcd(t, "amd64", "v3.6.1")
-			c.spoil(s)
+			c.tamper(s)
 			err := run(t.Context(), s.sites(), []string{c.what + "=" + bin + "/tool"})
-			for _, part := range c.says {
+			for _, part := range c.want {
 				require.ErrorContains(t, err, part)
 			}
 			requireEmpty(t, bin)
@@ -131,8 +143,8 @@ func requireEmpty(t *testing.T, folder string) {
 	require.Empty(t, entries)
 }
 
-func TestASilentSiteIsGivenUpAndAnInterruptionKeepsNothing(t *testing.T) {
-	begun := make(chan struct{}, 2)
+func TestInterruptedOrIdleDownloadLeavesNoFiles(t *testing.T) {
+	started := make(chan struct{}, 2)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".sha256") {
 			_, _ = w.Write([]byte(sum("whole")))
@@ -140,7 +152,7 @@ func TestASilentSiteIsGivenUpAndAnInterruptionKeepsNothing(t *testing.T) {
 		}
 		_, _ = w.Write([]byte("who"))
 		_ = http.NewResponseController(w).Flush()
-		begun <- struct{}{}
+		started <- struct{}{}
 		<-r.Context().Done()
 	}))
 	defer s.Close()
@@ -148,18 +160,18 @@ func TestASilentSiteIsGivenUpAndAnInterruptionKeepsNothing(t *testing.T) {
 	args := []string{"kube-apiserver@v1.2.3=" + bin + "/kube-apiserver"}
 
 	ctx, cancel := context.WithCancel(t.Context())
-	go func() { <-begun; cancel() }()
+	go func() { <-started; cancel() }()
 	require.ErrorContains(t, run(ctx, sites{kubernetes: s.URL}, args), "interrupted")
 	requireEmpty(t, bin)
 
-	defer func(usual time.Duration) { silence = usual }(silence)
-	silence = 100 * time.Millisecond
-	require.ErrorContains(t, run(t.Context(), sites{kubernetes: s.URL}, args), "nothing came for 100ms")
+	defer func(fallback time.Duration) { idleTimeout = fallback }(idleTimeout)
+	idleTimeout = 100 * time.Millisecond
+	require.ErrorContains(t, run(t.Context(), sites{kubernetes: s.URL}, args), "no data received for 100ms")
 	requireEmpty(t, bin)
 }
 
-// The script with the real program: the versions are those of the go.mod files, and a second run finds everything current.
-func TestPrebuiltToolsOfTheModulesVersions(t *testing.T) {
+// Runs build-tools.sh with this command. The versions come from the go.mod files, and a second run has nothing to do.
+func TestPrebuiltToolsUsePinnedVersions(t *testing.T) {
 	s, bin := newSite(t), t.TempDir()
 	kube, etcds := pinned(t, "kube", "k8s.io/kubernetes"), map[string]string{}
 	for _, module := range []string{"etcd3611", "etcd36", "etcd35"} {
@@ -170,7 +182,8 @@ func TestPrebuiltToolsOfTheModulesVersions(t *testing.T) {
 	s.publishKube(runtime.GOARCH, "kube-controller-manager", kube)
 	tools := func() string {
 		script := exec.CommandContext(t.Context(), "../build-tools.sh", "etcd", "kube")
-		script.Env = append(os.Environ(), "BIN="+bin, "PREBUILT=1", "KUBEBUILDER_ASSETS=", "KUBERNETES_RELEASES="+s.URL+"/release/", "ETCD_RELEASES="+s.URL+"/download")
+		script.Env = append(os.Environ(), "BIN="+bin, "PREBUILT=1", "KUBEBUILDER_ASSETS=", "KUBERNETES_RELEASES="+s.URL+"/release/",
+			"ETCD_RELEASES="+s.URL+"/download")
 		out, err := script.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)
@@ -183,7 +196,7 @@ func TestPrebuiltToolsOfTheModulesVersions(t *testing.T) {
 	for _, name := range wanted {
 		require.FileExists(t, filepath.Join(bin, name))
 	}
-	require.Empty(t, tools(), "all is there")
+	require.Empty(t, tools(), "all tools are up to date")
 }
 
 func pinned(t *testing.T, module, path string) string {

@@ -12,17 +12,17 @@ import (
 	"strings"
 )
 
-// sites are the addresses below which releases lie.
+// sites holds the base URLs of the release sites and the architecture to download.
 type sites struct{ kubernetes, etcd, arch string }
 
 // release is one file of a release site.
 type release struct {
 	url     string
-	sums    string            // address of its checksum, alone or in a list
+	sums    string            // URL of its checksum or checksum list
 	archive bool              // a tar.gz with the binaries in it
-	files   map[string]string // where each binary is to lie, by its name
-	folder  string            // where unfinished things lie: a file can only be moved within a disk
-	mirror  string            // the variable that names another site
+	files   map[string]string // destination of each binary, by name
+	folder  string            // parent of the temporary directory; a rename cannot cross file systems
+	mirror  string            // the environment variable that selects a mirror
 }
 
 func (s sites) release(name, version string) *release {
@@ -37,7 +37,7 @@ func (s sites) release(name, version string) *release {
 	return &release{url: url, sums: url + ".sha256", files: map[string]string{}, mirror: "KUBERNETES_RELEASES"}
 }
 
-// unpack writes the wanted binaries of an archive into a folder and tells where.
+// unpack extracts the requested binaries into folder and returns their paths by name.
 func (r *release) unpack(archive, folder string) (map[string]string, error) {
 	f, err := os.Open(archive)
 	if err != nil {
@@ -68,7 +68,7 @@ func (r *release) unpack(archive, folder string) (map[string]string, error) {
 	}
 	for name := range r.files {
 		if found[name] == "" {
-			return nil, fmt.Errorf("%s holds no %s", r.url, name)
+			return nil, fmt.Errorf("%s does not contain %s", r.url, name)
 		}
 	}
 	return found, nil
