@@ -78,8 +78,7 @@ build_all() {
     n=$((n + 1)) took=${minutes[$module]} ld="-s -w"
     echo "$n of ${#modules[@]}: building ${out[*]}, $([ "$took" = 0 ] && echo "less than a minute" || echo "about $took min")" >&2
     [ "$module" != kube ] || ld+=" -X k8s.io/component-base/version.gitVersion=$(version_of kube k8s.io/kubernetes) -X k8s.io/component-base/version.gitTreeState=clean"
-    # One build per module, so that compiling and linking overlap. No -trimpath, so that the build cache is shared with the
-    # product.
+    # One build per module, so that compiling and linking overlap. No -trimpath, to share the build cache with the product.
     go build -C "hack/tools/$module" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
     for i in "${!out[@]}"; do
       mv "$BIN/$module.new/$(basename "${package[i]%/v3}")" "$BIN/${out[i]}"

@@ -127,7 +127,8 @@ func (l *fixture) recreate(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (*e
 
 func (l *fixture) fromObject(key string, replicas int32) *etcdv1alpha2.EtcdCluster {
 	c := l.cluster(replicas)
-	c.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: etcdv1alpha2.SnapshotLocation{S3: l.location(key)}}}
+	source := etcdv1alpha2.SnapshotLocation{S3: l.location(key)}
+	c.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: source}}
 	return c
 }
 
