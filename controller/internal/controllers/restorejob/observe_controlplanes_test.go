@@ -9,30 +9,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// Of a control plane that was made since the snapshot nothing is written back: it runs on, and one that another restore has left asleep sleeps on.
-func TestALaterControlPlaneIsLeftAlone(t *testing.T) {
-	plane := &kamajiv1alpha1.TenantControlPlane{}
-	plane.Status.Storage.Setup.Schema = "b"
+// A control plane that was created after the snapshot is not restored. It keeps running, or stays scaled to zero if another restore left it
+// so.
+func TestControlPlaneCreatedAfterTheSnapshotIsNotInTheRestore(t *testing.T) {
+	controlPlane := &kamajiv1alpha1.TenantControlPlane{}
+	controlPlane.Status.Storage.Setup.Schema = "b"
 	for _, c := range []struct {
 		found *checkpoint.Findings
 		late  bool
-	}{{nil, false}, {&checkpoint.Findings{Roots: []string{"a", "b"}}, false}, {&checkpoint.Findings{Roots: []string{"a", "c"}}, true}, {&checkpoint.Findings{MoreRoots: true}, false}} {
-		require.Equal(t, c.late, notInRestore(&checkpoint.Checkpoint{Findings: c.found}, plane))
+	}{
+		{nil, false}, {&checkpoint.Findings{Roots: []string{"a", "b"}}, false}, {&checkpoint.Findings{Roots: []string{"a", "c"}}, true},
+		{&checkpoint.Findings{MoreRoots: true}, false},
+	} {
+		require.Equal(t, c.late, notInRestore(&checkpoint.Checkpoint{Findings: c.found}, controlPlane))
 	}
 }
 
-func TestWhoseKeysAreRestored(t *testing.T) {
-	plane := func(name, store, schema string) kamajiv1alpha1.TenantControlPlane {
+func TestResolveScope(t *testing.T) {
+	controlPlane := func(name, store, schema string) kamajiv1alpha1.TenantControlPlane {
 		p := kamajiv1alpha1.TenantControlPlane{}
 		p.Namespace, p.Name = "a", name
 		p.Status.Storage.DataStoreName, p.Status.Storage.Setup.Schema = store, schema
 		return p
 	}
-	planes := []kamajiv1alpha1.TenantControlPlane{plane("kube", "here", "a_kube"), plane("moved", "there", "a_moved"), plane("young", "", ""), plane("kube.b", "here", "a_kube.b"), plane("twin", "here", "a_twin"), plane("twin", "here", "b_twin")}
-	planes[5].Namespace = "b"
+	controlPlanes := []kamajiv1alpha1.TenantControlPlane{
+		controlPlane("kube", "here", "a_kube"), controlPlane("moved", "there", "a_moved"), controlPlane("young", "", ""),
+		controlPlane("kube.b", "here", "a_kube.b"), controlPlane("twin", "here", "a_twin"), controlPlane("twin", "here", "b_twin"),
+	}
+	controlPlanes[5].Namespace = "b"
 	for _, c := range []struct {
-		ask, want checkpoint.Options
-		say       string
+		ask, want   checkpoint.Options
+		wantMessage string
 	}{
 		{checkpoint.Options{ControlPlane: "a/kube"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
 		{checkpoint.Options{ControlPlane: "kube"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
@@ -41,17 +48,20 @@ func TestWhoseKeysAreRestored(t *testing.T) {
 		{checkpoint.Options{Prefix: "/a_kube/"}, checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}, ""},
 		{checkpoint.Options{Prefix: "/apps/config/"}, checkpoint.Options{Prefix: "/apps/config/"}, ""},
 		{checkpoint.Options{Prefix: "/a/"}, checkpoint.Options{Prefix: "/a/"}, ""},
-		{ask: checkpoint.Options{ControlPlane: "a/moved"}, say: "available: a/kube, a/kube.b, a/twin, b/twin"},
-		{ask: checkpoint.Options{ControlPlane: "twin"}, say: "more than one control plane on this etcd is named twin: give one of a/twin, b/twin"},
-		{ask: checkpoint.Options{ControlPlane: "a/kub"}, say: "spec.options.controlPlane: a/kub is not a TenantControlPlane"},
-		{ask: checkpoint.Options{Prefix: "/a_kube/configmaps/"}, say: "Give controlPlane: a/kube instead"},
-		{ask: checkpoint.Options{Prefix: "/a_young/"}, say: "TenantControlPlane a/young has its keys below /a_young/"},
+		{ask: checkpoint.Options{ControlPlane: "a/moved"}, wantMessage: "available: a/kube, a/kube.b, a/twin, b/twin"},
+		{
+			ask:         checkpoint.Options{ControlPlane: "twin"},
+			wantMessage: "more than one control plane on this etcd is named twin: give one of a/twin, b/twin",
+		},
+		{ask: checkpoint.Options{ControlPlane: "a/kub"}, wantMessage: "spec.options.controlPlane: a/kub is not a TenantControlPlane"},
+		{ask: checkpoint.Options{Prefix: "/a_kube/configmaps/"}, wantMessage: "Give controlPlane: a/kube instead"},
+		{ask: checkpoint.Options{Prefix: "/a_young/"}, wantMessage: "TenantControlPlane a/young has its keys below /a_young/"},
 	} {
 		o := c.ask
-		problem := resolveScope(&o, []string{"here"}, planes)
-		if c.say != "" {
+		problem := resolveScope(&o, []string{"here"}, controlPlanes)
+		if c.wantMessage != "" {
 			require.NotNil(t, problem, "%+v", c.ask)
-			require.Contains(t, problem.Message, c.say)
+			require.Contains(t, problem.Message, c.wantMessage)
 			continue
 		}
 		require.Nil(t, problem)

@@ -5,24 +5,24 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 func TestOptions(t *testing.T) {
 	for in, want := range map[string]time.Duration{
-		``: state.DefaultTimeout, `{}`: state.DefaultTimeout, `{"restoreTimeoutSeconds":10}`: 10 * time.Second, `{"restoreTimeoutSeconds":604800}`: 7 * 24 * time.Hour,
+		``: state.DefaultTimeout, `{}`: state.DefaultTimeout, `{"restoreTimeoutSeconds":10}`: 10 * time.Second,
+		`{"restoreTimeoutSeconds":604800}`: 7 * 24 * time.Hour,
 	} {
 		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.Nil(t, problem, in)
 		require.Equal(t, want, seconds(o.TimeoutSeconds), in)
 	}
-	for in, say := range map[string]string{
+	for in, wantMessage := range map[string]string{
 		`{"restoreTimeoutSecond":60}`:                        "spec.options.restoreTimeoutSecond is unknown",
 		`{"restoreTimeoutSeconds":9}`:                        "is 9: give a whole number",
 		`{"restoreTimeoutSeconds":604801}`:                   "is 604801",
@@ -39,7 +39,7 @@ func TestOptions(t *testing.T) {
 		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.NotNil(t, problem, in)
 		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason)
-		require.Contains(t, problem.Message, say)
+		require.Contains(t, problem.Message, wantMessage)
 	}
 	allowed, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":true}`)}, "")
 	require.Nil(t, problem)
@@ -91,77 +91,83 @@ func TestStorageSizeMustFitInt64(t *testing.T) {
 	}
 }
 
-func TestBusyRelease(t *testing.T) {
-	busy := func(reason string, age time.Duration, timeout *metav1.Duration) bool {
-		hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Timeout: timeout}}
-		hr.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReconciling, Status: metav1.ConditionTrue, Reason: reason, LastTransitionTime: metav1.NewTime(now.Add(-age))}}
-		return flux.IsBusy(hr, time.Time{}, now)
+func TestLiveRestoreOptions(t *testing.T) {
+	parse := func(raw string) (checkpoint.Options, *observed.Problem) {
+		return state.ParseOptions(&runtime.RawExtension{Raw: []byte(raw)}, "")
 	}
-	require.False(t, flux.IsBusy(&fluxv2.HelmRelease{}, time.Time{}, now))
-	require.True(t, busy("Progressing", 5*time.Minute, nil))
-	require.False(t, busy("Progressing", 7*time.Minute, nil), "left behind by a controller that died")
-	require.True(t, busy("Progressing", 7*time.Minute, &metav1.Duration{Duration: 10 * time.Minute}))
-	require.False(t, busy("ProgressingWithRetry", time.Second, nil), "it waits for its next try")
-}
-
-func TestC57UnsafeRelease(t *testing.T) {
-	yes, no, uninstall := true, false, fluxv2.RemediationUninstall
-	for _, c := range []struct {
-		name    string
-		up      *fluxv2.Upgrade
-		applied bool
-		unsafe  string
-	}{
-		{"nothing said", nil, false, ""},
-		{"force", &fluxv2.Upgrade{Force: true}, false, "spec.upgrade.force"},
-		{"force, apply method unknown", &fluxv2.Upgrade{Force: true, ServerSideApply: "auto"}, false, "spec.upgrade.force"},
-		{"force, applied server-side so far", &fluxv2.Upgrade{Force: true, ServerSideApply: "auto"}, true, ""},
-		{"force, no longer server-side", &fluxv2.Upgrade{Force: true, ServerSideApply: "disabled"}, true, "spec.upgrade.force"},
-		{"force with server-side apply", &fluxv2.Upgrade{Force: true, ServerSideApply: "enabled"}, false, ""},
-		{"uninstalls", &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{Retries: 3, Strategy: uninstall}}, false, "spec.upgrade.remediation"},
-		{"uninstalls after the last failure", &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{RemediateLastFailure: &yes, Strategy: uninstall}}, false, "spec.upgrade.remediation"},
-		{"never uninstalls", &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{RemediateLastFailure: &no, Strategy: uninstall}}, false, ""},
-		{"rolls back, as Cozystack 1.4 to 1.6 makes them", &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}, false, ""},
-		{"as later ones make them", &fluxv2.Upgrade{Strategy: &fluxv2.ActionStrategy{Name: fluxv2.StrategyRetryOnFailure}, Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}, false, ""},
+	for in, want := range map[string]checkpoint.Options{
+		`{"method":"Replace"}`:                                {},
+		`{"controlPlane":"a/kube"}`:                           {ControlPlane: "a/kube"},
+		`{"method":"live","controlPlane":" a/kube "}`:         {ControlPlane: "a/kube"},
+		`{"controlPlane":"kube"}`:                             {ControlPlane: "kube"},
+		`{"controlPlane":"/a/kube/"}`:                         {ControlPlane: "a/kube"},
+		`{"controlPlane":"a/kube","pauseControlPlane":false}`: {ControlPlane: "a/kube", KeepRunning: true},
+		`{"prefix":"/a_kube/"}`:                               {Prefix: "/a_kube/"},
+		`{"prefix":"a_kube","safetySnapshot":false}`:          {Prefix: "/a_kube/", SkipSafetySnapshot: true},
+		`{"prefix":"apps//config"}`:                           {Prefix: "/apps/config/"},
+		`{"prefix":"tenant.a_kube"}`:                          {Prefix: "/tenant.a_kube/"},
+		`{"prefix":"/a/../b"}`:                                {Prefix: "/a/../b/"}, // keys are not paths
+		`{"prefix":"."}`:                                      {Prefix: "/./"},
+		`{"prefix":"/apps/config/"}`:                          {Prefix: "/apps/config/"},
+		`{"method":"Live"}`:                                   {Prefix: "/"},
+		`{"prefix":"/","pauseControlPlane":true}`:             {Prefix: "/"},
 	} {
-		got := flux.UnsafeReason(&fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Upgrade: c.up}}, c.applied)
-		if c.unsafe == "" {
-			require.Empty(t, got, c.name)
-		} else {
-			require.Contains(t, got, c.unsafe, c.name)
-		}
+		o, problem := parse(in)
+		require.Nil(t, problem, in)
+		o.TimeoutSeconds = 0
+		require.Equal(t, want, o, in)
+		require.Equal(t, want.ControlPlane+want.Prefix != "", o.Live(), in)
 	}
-}
-
-func TestC57ForcedRollback(t *testing.T) {
-	hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Rollback: &fluxv2.Rollback{Force: true}, Upgrade: &fluxv2.Upgrade{Remediation: &fluxv2.UpgradeRemediation{Retries: -1}}}}
-	require.Contains(t, flux.UnsafeReason(hr, false), "spec.rollback.force")
-	require.Empty(t, flux.UnsafeReason(hr, true))
-}
-
-func TestC57UnsafeInstall(t *testing.T) {
-	yes := true
-	retries := &fluxv2.Remediation{Retries: 3}
-	for _, c := range []struct {
-		name    string
-		in      *fluxv2.Install
-		history []string
-		unsafe  bool
-	}{
-		{"nothing said", nil, nil, false},
-		{"nothing about failures", &fluxv2.Install{}, nil, false},
-		{"no retries", &fluxv2.Install{Remediation: &fluxv2.Remediation{}}, []string{"failed"}, false},
-		{"retries, never installed", &fluxv2.Install{Remediation: retries}, nil, true},
-		{"retries, the installation failed", &fluxv2.Install{Remediation: retries}, []string{"failed"}, true},
-		{"the last failure", &fluxv2.Install{Remediation: &fluxv2.Remediation{RemediateLastFailure: &yes}}, []string{"failed"}, true},
-		{"retries, installed", &fluxv2.Install{Remediation: retries}, []string{"deployed"}, false},
-		{"retries, an upgrade failed", &fluxv2.Install{Remediation: retries}, []string{"failed", "superseded"}, false},
-		{"as Cozystack makes them", &fluxv2.Install{Strategy: &fluxv2.ActionStrategy{Name: fluxv2.StrategyRetryOnFailure}, Remediation: &fluxv2.Remediation{Retries: -1}}, nil, false},
+	for in, prefix := range map[string]string{``: "/", `{"dryRun":true}`: "/", `{"method":"Replace"}`: "", `{"prefix":"x"}`: "/x/"} {
+		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "live")
+		require.Nil(t, problem)
+		require.Equal(t, prefix, o.Prefix, "default method Live, options %s", in)
+	}
+	_, problem := state.ParseOptions(nil, "Lvie")
+	require.Contains(t, problem.Message, `that of the BackupClass is "Lvie": give Replace or Live`)
+	for in, wantMessage := range map[string]string{
+		`{"method":"Live","pauseControlPlane":false}`:        "all control planes are restored: name one in spec.options.controlPlane",
+		`{"method":"Both"}`:                                  `is "Both": give Replace or Live`,
+		`{"method":null}`:                                    "spec.options.method is null",
+		`{"controlPlane":"a/b/c"}`:                           "give namespace/name",
+		`{"controlPlane":""}`:                                "give a string",
+		`{"controlPlane":"a/kube","prefix":"/a/"}`:           "give one of them",
+		`{"method":"Replace","controlPlane":"a/kube"}`:       "leave it out to restore only one of them",
+		`{"controlPlane":"a/kube","keepOldVolumes":"1h"}`:    "spec.options.keepOldVolumes applies only to a cluster that is replaced",
+		`{"controlPlane":"a/kube","restartConsumers":true}`:  "spec.options.restartConsumers applies only to a cluster that is replaced",
+		`{"controlPlane":"a/kube","pauseControlPlane":"na"}`: `is "na": give true or false`,
+		`{"pauseControlPlane":false}`:                        "spec.options.pauseControlPlane applies only to a single control plane",
 	} {
-		hr := &fluxv2.HelmRelease{Spec: fluxv2.HelmReleaseSpec{Install: c.in}}
-		for _, status := range c.history {
-			hr.Status.History = append(hr.Status.History, fluxv2.Snapshot{Status: status})
-		}
-		require.Equal(t, c.unsafe, flux.UnsafeReason(hr, false) != "", c.name)
+		_, problem := parse(in)
+		require.NotNil(t, problem, in)
+		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason)
+		require.Contains(t, problem.Message, wantMessage)
 	}
+}
+
+func TestSafetySnapshotAndKeepOldVolumesOptions(t *testing.T) {
+	o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,"keepOldVolumes":"1h30m"}`)}, "")
+	require.Nil(t, problem)
+	require.True(t, o.SkipSafetySnapshot)
+	require.Equal(t, int64(5400), o.KeepVolumesSeconds)
+	o, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":true}`)}, "")
+	require.Nil(t, problem)
+	require.Equal(t, [2]any{false, int64(0)}, [2]any{o.SkipSafetySnapshot, o.KeepVolumesSeconds}, "as without options")
+	for _, bad := range []string{
+		`{"safetySnapshot":"never"}`, `{"safetySnapshot":null}`, `{"keepOldVolumes":72}`, `{"keepOldVolumes":"91d"}`,
+		`{"keepOldVolumes":"59m"}`, `{"keepOldVolumes":"2161h"}`,
+	} {
+		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(bad)}, "")
+		require.NotNil(t, problem, bad)
+		require.Contains(t, problem.Message, ": give ")
+	}
+}
+
+func TestUnknownOptionIsRefused(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	job := newJob("again")
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"restoreTimeout":60}`)}
+	f.create(newBackup(), job)
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonOptionsInvalid, condition(f.finish("again"), "Stalled"))
 }

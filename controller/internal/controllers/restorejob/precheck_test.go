@@ -22,33 +22,33 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 	for _, c := range []struct {
 		name, options, reason string
 		scratchLimit          int64
-		prepare               func(*rig)
+		prepare               func(*fixture)
 	}{
 		{name: "nothing"},
-		{name: "version", reason: "VersionUnsupported", prepare: func(g *rig) { g.patchCluster(`{"spec":{"version":"3.5.21"}}`) }},
-		{name: "release", reason: "ReleaseUnsafe", prepare: func(g *rig) {
-			g.patchRelease(`{"spec":{"upgrade":{"remediation":{"retries":3,"strategy":"uninstall"}}}}`)
+		{name: "version", reason: "VersionUnsupported", prepare: func(f *fixture) { f.patchCluster(`{"spec":{"version":"3.5.21"}}`) }},
+		{name: "release", reason: "ReleaseUnsafe", prepare: func(f *fixture) {
+			f.patchRelease(`{"spec":{"upgrade":{"remediation":{"retries":3,"strategy":"uninstall"}}}}`)
 		}},
-		{name: "dead node", reason: "MemberPodStuck", prepare: func(g *rig) { g.killNode() }},
+		{name: "dead node", reason: "MemberPodStuck", prepare: func(f *fixture) { f.killNode() }},
 		{name: "volume", reason: "VolumeTooSmall", options: `{"storageSize":"64Mi"}`},
 		{name: "class", reason: "StorageClassNotFound", options: `{"storageClassName":"none"}`},
 		{name: "scratch", reason: "ScratchTooSmall", scratchLimit: 1 << 20},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			g := newRig(t)
-			g.small("unused")
+			f := newFixture(t)
+			f.setupSingleMember("unused")
 			if c.prepare != nil {
-				c.prepare(g)
+				c.prepare(f)
 			}
 			folder, err := scratch.New(t.TempDir(), c.scratchLimit, 1)
 			require.NoError(t, err)
 			tools := artifact.Tools{Dir: t.TempDir()}
 			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
-			p := &Planner{Tools: g.reconciler().Tools, Verifier: &verifier.Verifier{Scratch: folder, Tools: tools}}
-			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(g.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, g.source,
+			p := &Planner{Tools: f.reconciler().Tools, Verifier: &verifier.Verifier{Scratch: folder, Tools: tools}}
+			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(f.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, f.source,
 				verifier.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
-			require.Empty(t, g.writes)
+			require.Empty(t, f.writes)
 			if c.reason == "" {
 				require.NoError(t, err)
 				return

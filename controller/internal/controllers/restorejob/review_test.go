@@ -29,37 +29,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// reviewRig is a rig whose snapshot and live keys are those of a real etcd.
-type reviewRig struct {
-	*kamajiRig
-	keys *keysOf
+// reviewFixture is a fixture whose snapshot and live keys come from a real etcd.
+type reviewFixture struct {
+	*fakeKamaji
+	keys *realEtcd
 	jobs int
 }
 
-func newReviewRig(t *testing.T) *reviewRig {
+func newReviewFixture(t *testing.T) *reviewFixture {
 	t.Helper()
-	g := newRig(t)
-	keys := &keysOf{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
-	g.writeBacks = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
-	return &reviewRig{kamajiRig: g.running(), keys: keys}
+	f := newFixture(t)
+	keys := &realEtcd{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
+	f.keySync = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
+	return &reviewFixture{fakeKamaji: f.setupLive(), keys: keys}
 }
 
 // Examine implements Artifacts on the real snapshot.
-func (r *reviewRig) Examine(ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error]) (
+func (r *reviewFixture) Examine(ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error]) (
 	verifier.Verified, artifact.Facts, error,
 ) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
-	return r.proven, facts, err
+	return r.verified, facts, err
 }
 
-func (r *reviewRig) put(value string, keys ...string) {
+func (r *reviewFixture) put(value string, keys ...string) {
 	for _, key := range keys {
 		_, err := r.keys.Put(r.t.Context(), key, value)
 		require.NoError(r.t, err)
 	}
 }
 
-func (r *reviewRig) values() map[string]string {
+func (r *reviewFixture) values() map[string]string {
 	all, err := r.keys.Get(r.t.Context(), "/", clientv3.WithPrefix())
 	require.NoError(r.t, err)
 	values := map[string]string{}
@@ -70,32 +70,32 @@ func (r *reviewRig) values() map[string]string {
 }
 
 // backUp takes the snapshot, and records the control planes of these namespaces in the Backup. Extra is added to each entry.
-func (r *reviewRig) backUp(extra map[string]any, namespaces ...string) {
+func (r *reviewFixture) backUp(extra map[string]any, namespaces ...string) {
 	r.keys.snapshot = snapshots.Of(r.t, r.keys.Server)
-	planes := []map[string]any{}
+	controlPlanes := []map[string]any{}
 	for _, ns := range namespaces {
-		p := r.read(ns)
+		p := r.controlPlane(ns)
 		entry := map[string]any{
 			"namespace": ns, "name": p.Name, "uid": p.UID, "dataStore": r.ns, "dataStoreSchema": p.Status.Storage.Setup.Schema,
 			"kubernetesVersion": p.Spec.Kubernetes.Version,
 		}
 		maps.Copy(entry, extra)
-		planes = append(planes, entry)
+		controlPlanes = append(controlPlanes, entry)
 	}
-	raw, err := json.Marshal(planes)
+	raw, err := json.Marshal(controlPlanes)
 	require.NoError(r.t, err)
-	r.record("cozy-etcd.io/control-planes", string(raw))
-	r.record(backupsv1alpha1.MetadataClusterUID, string(r.cluster().GetUID()))
+	r.setMetadata("cozy-etcd.io/control-planes", string(raw))
+	r.setMetadata(backupsv1alpha1.MetadataClusterUID, string(r.cluster().GetUID()))
 }
 
-func (r *reviewRig) record(key, value string) {
+func (r *reviewFixture) setMetadata(key, value string) {
 	b := r.backup("good")
 	b.Spec.DriverMetadata[key] = value
 	require.NoError(r.t, r.admin.Update(r.t.Context(), b))
 }
 
 // start creates a RestoreJob without a safety snapshot.
-func (r *reviewRig) start(options string) string {
+func (r *reviewFixture) start(options string) string {
 	r.jobs++
 	job := newJob(fmt.Sprintf("job-%d", r.jobs))
 	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,` + options + `}`)}
@@ -105,7 +105,7 @@ func (r *reviewRig) start(options string) string {
 }
 
 // restore runs a RestoreJob that needs no operator. It returns the job and the text of its report, if it is a dry run.
-func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, reportText string) {
+func (r *reviewFixture) restore(options string) (job *backupsv1alpha1.RestoreJob, reportText string) {
 	r.t.Helper()
 	key := client.ObjectKey{Namespace: r.ns, Name: r.start(options)}
 	reconciler := r.reconciler()
@@ -125,8 +125,8 @@ func (r *reviewRig) restore(options string) (job *backupsv1alpha1.RestoreJob, re
 }
 
 // recreate replaces a TenantControlPlane with one of the same name and prefix, as Kamaji 26.3.6 assigns it.
-func (r *reviewRig) recreate(ns string) {
-	ctx, p := r.t.Context(), r.read(ns)
+func (r *reviewFixture) recreate(ns string) {
+	ctx, p := r.t.Context(), r.controlPlane(ns)
 	require.NoError(r.t, r.admin.Delete(ctx, p))
 	status := p.Status
 	p.ObjectMeta = metav1.ObjectMeta{Namespace: ns, Name: p.Name}
@@ -142,40 +142,40 @@ const (
 
 func TestARecreatedOrDeletedControlPlaneIsRestoredOnlyWhenNamed(t *testing.T) {
 	t.Parallel()
-	r := newReviewRig(t)
-	kept, _ := r.planeOf("kept", 0)
-	again, _ := r.planeOf("again", 0)
-	gone, _ := r.planeOf("gone", 0)
+	r := newReviewFixture(t)
+	kept, _ := r.createKube("kept", 0)
+	again, _ := r.createKube("again", 0)
+	gone, _ := r.createKube("gone", 0)
 	r.put("old", "/kept_kube/configmaps/ns/a", "/again_kube/secrets/ns/a", "/gone_kube/secrets/ns/a", "/app/config")
 	r.backUp(nil, kept, again, gone)
 	r.recreate(again)
-	require.NoError(t, r.admin.Delete(t.Context(), r.read(gone)))
+	require.NoError(t, r.admin.Delete(t.Context(), r.controlPlane(gone)))
 	_, err := r.keys.Delete(t.Context(), "/", clientv3.WithPrefix())
 	require.NoError(t, err)
 	r.put("new", "/kept_kube/configmaps/ns/a", "/again_kube/secrets/ns/b")
 
 	job, reportText := r.restore(`"method":"Live"`)
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, map[string]string{
 		"/kept_kube/configmaps/ns/a": "old", "/again_kube/secrets/ns/b": "new", "/app/config": "old",
 	}, r.values())
 	require.Contains(t, job.Status.Message, "predecessor of "+again+"/kube")
 	require.Contains(t, reportText, "recreated since the backup: 1: "+again+"/kube")
 	require.Contains(t, reportText, "without a TenantControlPlane: 1: gone_kube\n")
-	require.Contains(t, r.told(), "Warning ReportHasWarnings")
+	require.Contains(t, r.drainEvents(), "Warning ReportHasWarnings")
 
 	job, _ = r.restore(`"method":"Replace"`)
 	require.Equal(t, "False/ControlPlaneNotNamed", condition(job, "Ready"))
 	job, _ = r.restore(dryReplace + `,"includeControlPlanes":["` + again + `/kube"]`)
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 
 	job, _ = r.restore(`"controlPlane":"` + again + `/kube"`)
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, "old", r.values()["/again_kube/secrets/ns/a"])
 }
 
 // mountEncryption gives the API server of a control plane an EncryptionConfiguration with these keys.
-func (r *reviewRig) mountEncryption(ns, keys string) {
+func (r *reviewFixture) mountEncryption(ns, keys string) {
 	ctx := r.t.Context()
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, GenerateName: "encryption-"}}
 	secret.StringData = map[string]string{"c.yaml": "resources: [{resources: [secrets], providers: [{aescbc: {keys: [" + keys + "]}}]}]"}
@@ -192,8 +192,8 @@ func (r *reviewRig) mountEncryption(ns, keys string) {
 
 func TestBothMethodsCheckEncryptionKeys(t *testing.T) {
 	t.Parallel()
-	r := newReviewRig(t)
-	ns, _ := r.planeOf("a", 0)
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
 	const secret, old = "/a_kube/secrets/ns/a", "k8s:enc:aescbc:v1:old:x"
 	r.put(old, secret)
 	r.backUp(nil, ns)
@@ -220,14 +220,14 @@ func TestBothMethodsCheckEncryptionKeys(t *testing.T) {
 	expect("overridden", "True/DryRun", `,"allowUnknownEncryptionKeys":true`)
 
 	job, _ := r.restore(`"method":"Live","allowUnknownEncryptionKeys":true`)
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, old, r.values()[secret])
 }
 
 func TestALiveRestoreDoesNotWriteForAControlPlaneThatMoves(t *testing.T) {
 	t.Parallel()
-	r := newReviewRig(t)
-	ns, _ := r.planeOf("a", 0)
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
 	const key = "/a_kube/configmaps/ns/a"
 	r.put("old", key)
 	r.backUp(nil, ns)
@@ -241,12 +241,12 @@ func TestALiveRestoreDoesNotWriteForAControlPlaneThatMoves(t *testing.T) {
 	// The migration begins after the snapshot was checked.
 	name := r.start(`"controlPlane":"kube"`)
 	r.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Reported") != "" })
-	p := r.read(ns)
+	p := r.controlPlane(ns)
 	p.Spec.DataStore = "other"
 	require.NoError(t, r.admin.Update(t.Context(), p))
 	refused(r.finish(name))
 
-	p = r.read(ns)
+	p = r.controlPlane(ns)
 	p.Status.Storage.DataStoreName = "other"
 	require.NoError(t, r.admin.Status().Update(t.Context(), p))
 	for _, options := range []string{`"method":"Live"`, `"prefix":"/a_kube"`} {
@@ -257,8 +257,8 @@ func TestALiveRestoreDoesNotWriteForAControlPlaneThatMoves(t *testing.T) {
 
 func TestALiveRestoreDoesNotWriteAHalfRestoredState(t *testing.T) {
 	t.Parallel()
-	r := newReviewRig(t)
-	ns, _ := r.planeOf("a", 0)
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
 	r.put("half", "/a_kube/persistentvolumes/a", "/app/config")
 	r.backUp(map[string]any{"halfRestored": true}, ns)
 	r.put("whole", "/a_kube/persistentvolumes/a", "/app/config")
@@ -272,17 +272,17 @@ func TestALiveRestoreDoesNotWriteAHalfRestoredState(t *testing.T) {
 
 func TestTheDryRunNamesNodesAndUpgrades(t *testing.T) {
 	t.Parallel()
-	r := newReviewRig(t)
-	ns, _ := r.planeOf("a", 0)
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
 	r.put("x", "/a_kube/minions/stays", "/a_kube/minions/left", "/app/config/a")
 	r.backUp(map[string]any{"kubernetesVersion": "v1.33.2"}, ns)
 	r.put("x", "/a_kube/minions/joined")
 	_, err := r.keys.Delete(t.Context(), "/a_kube/minions/left")
 	require.NoError(t, err)
-	r.record(backupsv1alpha1.MetadataClusterUID, "the cluster before the last restore")
+	r.setMetadata(backupsv1alpha1.MetadataClusterUID, "the cluster before the last restore")
 
 	job, reportText := r.restore(dryReplace)
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	for _, text := range []string{
 		"1 Node that joined after the backup: joined (" + ns + "/kube)", "restart the kubelet", "1 deleted Node: left (" + ns + "/kube)",
 		"v1.33.2 in the Backup, v1.34.0 now",

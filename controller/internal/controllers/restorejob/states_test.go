@@ -12,8 +12,8 @@ import (
 func TestStatesPageListsTheTable(t *testing.T) {
 	page := tabletest.Page(t, Table)
 	for _, c := range decideCases() {
-		if d := Decide(c.seen); d.Reason != "" && !strings.HasPrefix(c.row, "RefuseO") && !strings.HasPrefix(c.row, "RefuseS") {
-			require.Contains(t, page, d.Reason, "STATES.md does not name the reason of row %s", c.row)
+		if d := Decide(c.observed); d.Reason != "" && !strings.HasPrefix(c.rule, "RefuseO") && !strings.HasPrefix(c.rule, "RefuseS") {
+			require.Contains(t, page, d.Reason, "STATES.md does not name the reason of rule %s", c.rule)
 		}
 	}
 }

@@ -1,38 +1,230 @@
 package restorejob
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
+// Every API server that uses the etcd is restarted, one at a time and in any namespace. No other Pod is.
+func TestAPIServersAreRestartedOneAtATime(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	k := f.dataStore()
+	k.createControlPlane(f.ns+"-a", "one", 2, refersTo(f.ns))
+	k.createControlPlane(f.ns+"-b", "two", 2, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = f.ns })
+	k.createControlPlane(f.ns+"-b", "other", 1, refersTo("another"))
+	one, two, other := f.ns+"-a/one", f.ns+"-b/two", f.ns+"-b/other"
+	before := append(k.uids(one), k.uids(two)...)
+	unaffected := k.uids(other)
+	job := k.drive("again", 2, func() {
+		ready := 0
+		for _, controlPlane := range []string{one, two} {
+			for _, p := range k.pods(controlPlane) {
+				if kamaji.PodReady(&p) {
+					ready++
+				}
+			}
+		}
+		require.GreaterOrEqual(t, ready, 3, "at most one API server is unavailable at a time")
+		if count(f.writes, "eviction Pod") > 0 {
+			require.Equal(t, "True/"+backupsv1alpha1.ReasonAllMembersAgree, condition(f.job("again"), "Whole"),
+				"no eviction before the cluster is healthy")
+			require.Nil(t, f.suspended(), "the release is resumed")
+		}
+	})
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonConsumersRestarted, condition(job, "ConsumersRestarted"))
+	require.Equal(t, 4, count(f.writes, "eviction Pod"), "%q", f.writes)
+	for _, uid := range append(k.uids(one), k.uids(two)...) {
+		require.NotContains(t, before, uid)
+	}
+	require.Subset(t, k.uids(other), unaffected)
+	for _, decoy := range []client.ObjectKey{
+		{Namespace: f.ns + "-a", Name: "one-decoy"}, {Namespace: f.ns + "-b", Name: "two-decoy"}, {Namespace: f.ns + "-a", Name: "one-strays"},
+	} {
+		require.NoError(t, f.admin.Get(t.Context(), decoy, &corev1.Pod{}))
+	}
+	r, _ := f.report("again")
+	require.Equal(t, 4, r.APIServerRestart.Restarted)
+	require.Zero(t, r.APIServerRestart.Pending.Count)
+	require.Empty(t, f.checkpoints())
+}
+
+// A PodDisruptionBudget is respected until the timeout, and a failed restart does not fail the restore.
+func TestRefusedEvictionIsReportedAndDoesNotFailTheRestore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	k := f.dataStore()
+	k.createControlPlane(f.ns+"-a", "protected", 2, refersTo(f.ns))
+	k.createControlPlane(f.ns+"-b", "evictable", 1, refersTo(f.ns))
+	protected, evictable := f.ns+"-a/protected", f.ns+"-b/evictable"
+	before, replaceable := k.uids(protected), k.uids(evictable)
+	pdb := &policyv1.PodDisruptionBudget{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.ns + "-a", Name: "p"},
+		Spec: policyv1.PodDisruptionBudgetSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"kamaji.clastix.io/name": "protected"}},
+		},
+	}
+	require.NoError(t, f.admin.Create(t.Context(), pdb))
+	pdb.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: pdb.Generation, ExpectedPods: 2, CurrentHealthy: 2, DesiredHealthy: 2}
+	require.NoError(t, f.admin.Status().Update(t.Context(), pdb))
+	refused := 0
+	job := k.drive("again", 1, func() {
+		if checkpoints := f.checkpoints(); len(checkpoints) == 1 && checkpoints[0].APIServerRestart != nil &&
+			checkpoints[0].APIServerRestart.Pods[0].TriedAt != nil {
+			refused++
+			require.Contains(t, checkpoints[0].APIServerRestart.Pods[0].Message, "disruption budget")
+			f.clockOffset += 10 * time.Second
+		}
+	})
+	require.Greater(t, refused, 3)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonConsumersNotRestarted, condition(job, "ConsumersRestarted"))
+	require.Contains(t, messageOf(job, "ConsumersRestarted"), "1 of 3 restarted, 2 failed")
+	require.ElementsMatch(t, before, k.uids(protected), "the protected Pods were not evicted")
+	require.NotEqual(t, replaceable, k.uids(evictable))
+	r, cm := f.report("again")
+	require.Equal(t, 2, r.APIServerRestart.Failed.Count)
+	require.Contains(t, cm.Data[report.KeyText], "disruption budget")
+	require.Contains(t, f.drainEvents(), backupsv1alpha1.ReasonConsumersNotRestarted)
+}
+
+func TestAPIServerRestartCanBeDisabled(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	k := f.dataStore()
+	job := newJob("again")
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"restartConsumers":false}`)}
+	f.create(newRelease(), newBackup(), job)
+	f.apply(chartCluster(f.ns, true))
+	f.ops.up()
+	k.createControlPlane(f.ns+"-a", "one", 1, refersTo(f.ns))
+	ended := k.drive("again", 1, func() {})
+	require.Equal(t, phaseSucceeded, ended.Status.Phase)
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonConsumersDeclined, condition(ended, "ConsumersRestarted"))
+	require.Zero(t, count(f.writes, "eviction Pod"))
+}
+
+func TestAdvanceRestart(t *testing.T) {
+	at := func(d time.Duration) *metav1.Time { m := metav1.NewTime(now.Add(-d)); return &m }
+	pod := func(controlPlane, uid string, state kamaji.RestartState, since *metav1.Time) kamaji.APIServerPod {
+		return kamaji.APIServerPod{Namespace: "n", ControlPlane: controlPlane, Name: uid, UID: types.UID(uid), State: state, Since: since}
+	}
+	list := func(pods ...kamaji.APIServerPod) *kamaji.Restart {
+		return &kamaji.Restart{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
+	}
+	states := func(c *kamaji.Restart) string {
+		s := ""
+		for _, p := range c.Pods {
+			s += string(p.State) + ";"
+		}
+		return s
+	}
+	refused := pod("a", "1", kamaji.RestartPending, at(time.Minute))
+	refused.TriedAt, refused.Message = at(time.Second), "budget"
+	again := refused
+	again.TriedAt = at(kamaji.EvictionRetry)
+	timedOut := again
+	timedOut.Since = at(kamaji.PodRestartTimeout + time.Second)
+	for _, c := range []struct {
+		name    string
+		list    *kamaji.Restart
+		pods    []kamaji.Pod
+		next    string
+		waiting string
+		states  string
+	}{
+		{"no Pods", list(), nil, "", "", ""},
+		{
+			"the first Pod is next", list(pod("a", "1", "", nil), pod("a", "2", "", nil)),
+			[]kamaji.Pod{{UID: "1", Ready: true}, {UID: "2", Ready: true}}, "n/1", "", ";;",
+		},
+		{"the Pod is terminating", list(pod("a", "1", "", nil)), []kamaji.Pod{{UID: "1", Terminating: true}}, "", "", "Evicted;"},
+		{"the Pod is gone", list(pod("a", "1", "", nil)), nil, "", "", "Evicted;"},
+		{
+			"its replacement is not ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)),
+			[]kamaji.Pod{{UID: "2", Ready: true}, {UID: "9"}}, "", "ready", "Evicted;;",
+		},
+		{
+			"its replacement is ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)),
+			[]kamaji.Pod{{UID: "2", Ready: true}, {UID: "9", Ready: true}}, "", "", "Restarted;;",
+		},
+		{
+			"the first replacement does not count twice", list(pod("a", "1", "Restarted", at(0)), pod("a", "2", "Evicted", at(0))),
+			[]kamaji.Pod{{UID: "9", Ready: true}}, "", "ready", "Restarted;Evicted;",
+		},
+		{
+			"a terminating Pod is not a replacement", list(pod("a", "1", "Evicted", at(0))),
+			[]kamaji.Pod{{UID: "9", Ready: true, Terminating: true}}, "", "ready", "Evicted;",
+		},
+		{
+			"a replacement that never gets ready stops the control plane's restart",
+			list(pod("a", "1", "Evicted", at(kamaji.PodRestartTimeout+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "",
+			"", "Failed;Failed;;",
+		},
+		{"eviction recently refused", list(refused), []kamaji.Pod{{UID: "1", Ready: true}}, "", "budget", ";"},
+		{"eviction retried", list(again), []kamaji.Pod{{UID: "1", Ready: true}}, "n/1", "", ";"},
+		{
+			"eviction refused for too long", list(timedOut, pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}}, "", "",
+			"Failed;Failed;",
+		},
+		{
+			"overall timeout", &kamaji.Restart{
+				StartedAt: *at(2 * kamaji.RestartTimeout), Pods: []kamaji.APIServerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)},
+			}, nil, "", "", "Restarted;Failed;",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			was := states(c.list)
+			s := kamaji.AdvanceRestart(c.list, func(string, string) ([]kamaji.Pod, error) { return c.pods, nil }, now)
+			require.Equal(t, c.next, s.Next)
+			require.Contains(t, s.Waiting, c.waiting)
+			require.Equal(t, c.waiting == "", s.Waiting == "")
+			require.Equal(t, c.states, states(s.Restart))
+			require.Equal(t, was, states(c.list), "the input is not modified")
+			require.Equal(t, was != c.states, s.Changed)
+		})
+	}
+}
+
 func TestControlPlaneStartedAfterTheRestoreIsNotRestarted(t *testing.T) {
 	t.Parallel()
-	g := newRig(t)
-	g.small("again")
-	k := g.dataStore()
-	k.plane(g.ns+"-a", "mixed", 1, refersTo(g.ns))
-	g.run("again", func(*backupsv1alpha1.RestoreJob) bool {
-		checkpoints := g.records()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	k := f.dataStore()
+	k.createControlPlane(f.ns+"-a", "mixed", 1, refersTo(f.ns))
+	f.run("again", func(*backupsv1alpha1.RestoreJob) bool {
+		checkpoints := f.checkpoints()
 		return len(checkpoints) == 1 && checkpoints[0].Outcome != nil
 	})
 	time.Sleep(time.Second) // creation timestamps are in whole seconds
-	mixed, started := g.ns+"-a/mixed", g.ns+"-a/started"
+	mixed, started := f.ns+"-a/mixed", f.ns+"-a/started"
 	k.pod(k.sets[mixed], k.sets[mixed].Spec.Template.Labels, true)
-	k.plane(g.ns+"-a", "started", 2, refersTo(g.ns))
+	k.createControlPlane(f.ns+"-a", "started", 2, refersTo(f.ns))
 	replaced, kept := k.uids(mixed), k.uids(started)
 
 	job := k.drive("again", 2, func() {})
-	require.Equal(t, okPhase, job.Status.Phase, job.Status.Message)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.ElementsMatch(t, kept, k.uids(started))
-	require.Equal(t, 2, count(g.writes, "eviction Pod"), "%q", g.writes)
+	require.Equal(t, 2, count(f.writes, "eviction Pod"), "%q", f.writes)
 	for _, uid := range replaced {
 		require.NotContains(t, k.uids(mixed), uid, "a control plane with one old Pod is restarted as a whole")
 	}
@@ -55,4 +247,15 @@ func TestPodPredatesRestore(t *testing.T) {
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}}
 		require.Equal(t, c.want, rc.predatesRestore(pod), name)
 	}
+}
+
+// A failed read does not mean that the Pod is gone.
+func TestUnreadablePodIsNotTreatedAsEvicted(t *testing.T) {
+	list := &kamaji.Restart{
+		StartedAt: metav1.NewTime(now), Pods: []kamaji.APIServerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}},
+	}
+	s := kamaji.AdvanceRestart(list, func(string, string) ([]kamaji.Pod, error) { return nil, errors.New("no answer") }, now)
+	require.False(t, s.Changed)
+	require.Empty(t, s.Next)
+	require.Contains(t, s.Waiting, "cannot read Pod n/p: no answer")
 }

@@ -1,0 +1,190 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+)
+
+// Source implements Sources.
+func (f *fixture) Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error) {
+	if f.sources != nil {
+		return f.sources.Source(ctx, backup)
+	}
+	return f.source, nil
+}
+
+func (f *fixture) storeError(verb string) error {
+	if f.storeHook != nil {
+		return f.storeHook(verb)
+	}
+	return nil
+}
+
+// Verify implements Artifacts.
+func (f *fixture) Verify(context.Context, string, location.Source, verifier.Login) (verifier.Verified, error) {
+	return f.verified, f.storeError("verify")
+}
+
+// Stage implements Artifacts.
+func (f *fixture) Stage(
+	_ context.Context, _, owner string, source location.Source, verified verifier.Verified, plan verifier.StagedSnapshot,
+) (verifier.StagedSnapshot, error) {
+	if err := f.storeError("stage"); err != nil {
+		return plan, err
+	}
+	if uid, ok := artifact.PreparedFor(plan.Key); !ok || uid != owner || verified.Minor == "" {
+		return plan, fmt.Errorf("cannot stage %+v from %+v of etcd %q", plan, source, verified.Minor)
+	}
+	plan.Revision = verified.Revision + plan.Bump
+	f.revisions.Store(plan.Key, plan.Revision)
+	f.stored.Store(plan.Key, true)
+	return plan, nil
+}
+
+// liveWriter holds the runner that writes the keys of live restores.
+type liveWriter struct{ keySync *keysync.Runner }
+
+// RestoreMethod implements Sources.
+func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error) {
+	if f.sources != nil {
+		return f.sources.RestoreMethod(ctx, backup)
+	}
+	return "", nil
+}
+
+// Examine implements Artifacts.
+func (f *fixture) Examine(
+	ctx context.Context, ns string, source location.Source, login verifier.Login, live iter.Seq2[[]byte, error],
+) (verifier.Verified, artifact.Facts, error) {
+	p, err := f.Verify(ctx, ns, source, login)
+	facts := f.facts
+	if live != nil {
+		facts.Difference = &artifact.Difference{}
+		for key := range live {
+			prefix := artifact.Prefix(key)
+			if facts.Prefixes[prefix].Keys == 0 {
+				d := &facts.Difference.Vanish
+				if d.Prefixes == nil {
+					d.Prefixes = map[string]int64{}
+				}
+				d.Keys++
+				d.Prefixes[prefix]++
+			}
+		}
+	}
+	return p, facts, err
+}
+
+// CheckExists implements Artifacts.
+func (f *fixture) CheckExists(ctx context.Context, ns string, source location.Source, staged verifier.StagedSnapshot) error {
+	if err := f.storeError("exists"); err != nil {
+		return err
+	}
+	if err := f.login(ctx, ns, source); err != nil {
+		return err
+	}
+	if _, existing := f.stored.Load(staged.Key); !existing {
+		return store.Failed("HEAD "+staged.Key, store.ErrNotFound, "")
+	}
+	return nil
+}
+
+// CheckWritable implements Artifacts.
+func (f *fixture) CheckWritable(context.Context, string, location.Source) error {
+	return f.storeError("writable")
+}
+
+// Discard implements Artifacts.
+func (f *fixture) Discard(ctx context.Context, ns, _ string, source location.Source, key string) error {
+	if err := f.storeError("discard"); err != nil {
+		return err
+	}
+	if err := f.login(ctx, ns, source); err != nil {
+		return err
+	}
+	f.stored.Delete(key)
+	return nil
+}
+
+// login checks the source's Secret, if the fake store has a password.
+func (f *fixture) login(ctx context.Context, ns string, source location.Source) error {
+	if f.password == "" {
+		return nil
+	}
+	secret := &corev1.Secret{}
+	if err := f.admin.Get(ctx, client.ObjectKey{Namespace: ns, Name: source.CredentialsSecretName}, secret); err != nil {
+		return fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "%w", err)
+	}
+	if string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]) != f.password {
+		return store.Failed("login", store.ErrUnauthorized, "")
+	}
+	return nil
+}
+
+func storeSecret(password string) *corev1.Secret {
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: "creds"},
+		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte(password)},
+	}
+}
+
+// namespaceReader limits a sweep to the checkpoints of one test, since tests run in parallel.
+type namespaceReader struct {
+	client.Reader
+	ns string
+}
+
+// List implements client.Reader.
+func (r namespaceReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	return r.Reader.List(ctx, list, append(opts, client.MatchingLabels{checkpoint.LabelNamespace: r.ns})...)
+}
+
+func (f *fixture) sweepStaged() {
+	f.t.Helper()
+	c := f.reconciler().Staging()
+	c.Checkpoints.Reader = namespaceReader{f.admin, f.ns}
+	require.NoError(f.t, c.Sweep(f.t.Context()))
+}
+
+// savedCredentials returns the credentials saved in the controller's namespace, or nil.
+func (f *fixture) savedCredentials() map[string][]byte {
+	list := &corev1.SecretList{}
+	require.NoError(f.t, f.admin.List(f.t.Context(), list, client.InNamespace(controllerNamespace),
+		client.MatchingLabels{checkpoint.LabelNamespace: f.ns}))
+	if len(list.Items) == 0 {
+		return nil
+	}
+	require.Len(f.t, list.Items, 1)
+	return list.Items[0].Data
+}
+
+func (f *fixture) storedKeys() []any {
+	var keys []any
+	f.stored.Range(func(key, _ any) bool { keys = append(keys, key); return true })
+	return keys
+}
+
+// stagedKeys returns the keys of the staged snapshots that are still stored.
+func (f *fixture) stagedKeys() []string {
+	var keys []string
+	f.stored.Range(func(key, _ any) bool { keys = append(keys, key.(string)); return true })
+	slices.Sort(keys)
+	return keys
+}

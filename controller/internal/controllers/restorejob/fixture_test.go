@@ -1,0 +1,347 @@
+package restorejob
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// fixture is one test's namespace, with a fake operator and a reconciler that the test runs step by step.
+type fixture struct {
+	etcd.Dialer // nil: methods that the fake does not override must not be called
+	t           *testing.T
+	ns          string
+	admin       client.WithWatch
+	events      *events.FakeRecorder
+	source      location.Source
+	// sources, if set, is used instead of source.
+	sources Sources
+	ops     fakeOperator
+	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
+	storeHook func(verb string) error
+	revisions sync.Map
+	verified  verifier.Verified
+	facts     artifact.Facts
+	liveKeys  []string // of every live member
+	listError error    // ends the listing of liveKeys
+	disarmed  atomic.Int64
+	fakeBackend
+	liveWriter
+	background   *statemachine.Background[*checkpoint.Checkpoint]
+	stored       sync.Map // keys of staged snapshots
+	password     string   // of the store; empty disables the check
+	fakeHistory  fakeHistory
+	missingFence bool // the controller's flag
+	operatorRuns error
+
+	clockOffset  time.Duration // added to the clock
+	killAt       int           // the write after which the controller is killed; 0 means never
+	failWrite    func(verb string, o client.Object) error
+	mu           sync.Mutex
+	writes       []string
+	memberStatus func(member string, s etcd.Status) (etcd.Status, error)
+	// refuseRead, if set, can fail a client's read.
+	refuseRead func(as etcd.Target) error
+}
+
+type killed struct{ write string }
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	return newFixtureIn(t, fmt.Sprintf("tenant-%d", testEnv.names.Add(1)))
+}
+
+func newFixtureIn(t *testing.T, namespace string) *fixture {
+	t.Helper()
+	testEnv.once.Do(func() { testEnv.err = startTestEnv(context.Background()) })
+	require.NoError(t, testEnv.err)
+	f := &fixture{
+		t: t, admin: testEnv.client, ns: namespace, events: events.NewFakeRecorder(1000),
+		source: location.Source{
+			Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds",
+		},
+	}
+	f.ops = fakeOperator{f: f, members: -1}
+	f.background = NewBackground()
+	f.verified = verifier.Verified{
+		SizeBytes: 20512, Checksum: "sha256:5a", InUseBytes: 20480, DatabaseBytes: 20480, Minor: "3.6", Revision: 900, Revisions: 800, Keys: 7,
+	}
+	require.NoError(t, f.admin.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
+	f.await(func() bool {
+		return f.admin.Get(t.Context(), client.ObjectKey{Namespace: f.ns, Name: "default"}, &corev1.ServiceAccount{}) == nil
+	})
+	return f
+}
+
+// testTimeout ends a test that hangs. Nothing takes nearly as long, even on a slow machine.
+const testTimeout = 4 * time.Minute
+
+// await waits for an asynchronous change, such as garbage collection, a namespace deletion or a default ServiceAccount.
+func (f *fixture) await(done func() bool) {
+	f.t.Helper()
+	for deadline := time.Now().Add(testTimeout); !done(); time.Sleep(pollInterval) {
+		require.True(f.t, time.Now().Before(deadline), "timed out waiting for the condition")
+	}
+}
+
+func (f *fixture) reconciler() *Reconciler {
+	c := f.interceptedClient()
+	return &Reconciler{Tools: Tools{
+		Client: c, Reader: f.admin, Checkpoints: &checkpoint.Store{Client: c, Reader: f.admin, Namespace: controllerNamespace}, Sources: f,
+		Dialer: f, Events: f.events,
+		Artifacts: f, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
+		Locks:         &lock.Store{Client: c, Leases: f.admin, Live: f.admin, Now: time.Now},
+		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
+		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
+		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },
+		OperatorRuns:  func(context.Context) error { return f.operatorRuns },
+	}}
+}
+
+// interceptedClient records the controller's writes, and can fail them or kill the controller after one.
+func (f *fixture) interceptedClient() client.WithWatch {
+	return interceptor.NewClient(f.admin, interceptor.Funcs{
+		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			options := client.CreateOptions{}
+			options.ApplyOptions(opts)
+			verb := "create"
+			if len(options.DryRun) > 0 {
+				verb = "dry-run"
+			}
+			return f.write(verb, o, func() error { return c.Create(ctx, o, opts...) })
+		},
+		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
+			return f.write("update", o, func() error { return c.Update(ctx, o, opts...) })
+		},
+		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+			return f.write("patch", o, func() error { return c.Patch(ctx, o, p, opts...) })
+		},
+		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			return f.write("delete", o, func() error { return c.Delete(ctx, o, opts...) })
+		},
+		SubResourceCreate: func(ctx context.Context, c client.Client, sub string, o, s client.Object,
+			opts ...client.SubResourceCreateOption) error {
+			return f.write(sub, o, func() error { return c.SubResource(sub).Create(ctx, o, s, opts...) })
+		},
+		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch,
+			opts ...client.SubResourcePatchOption) error {
+			return f.write("patch "+sub, o, func() error { return c.SubResource(sub).Patch(ctx, o, p, opts...) })
+		},
+	})
+}
+
+func (f *fixture) write(verb string, o client.Object, do func() error) error {
+	kind := o.GetObjectKind().GroupVersionKind().Kind
+	if kind == "" {
+		kind = reflect.TypeOf(o).Elem().Name()
+	}
+	name := verb + " " + kind
+	if f.failWrite != nil {
+		if err := f.failWrite(name, o); err != nil {
+			return err
+		}
+	}
+	err := do()
+	if verb == "dry-run" || err != nil {
+		return err
+	}
+	f.mu.Lock()
+	f.writes = append(f.writes, name)
+	n := len(f.writes)
+	f.mu.Unlock()
+	if n == f.killAt {
+		panic(killed{name})
+	}
+	return nil
+}
+
+// reconcileOnce runs one reconcile, and restarts the controller if it was killed.
+func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			if _, ok := r.(killed); !ok {
+				panic(r)
+			}
+			f.background = NewBackground()
+			res, err = ctrl.Result{RequeueAfter: statemachine.Immediately}, nil
+		}
+	}()
+	return f.reconciler().Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job}})
+}
+
+// run reconciles a job until the condition holds, and steps the operator whenever the controller waits.
+func (f *fixture) run(name string, until func(*backupsv1alpha1.RestoreJob) bool) *backupsv1alpha1.RestoreJob {
+	f.t.Helper()
+	deadline := time.Now().Add(testTimeout)
+	for {
+		res, err := f.reconcileOnce(name)
+		job := f.job(name)
+		if until(job) {
+			return job
+		}
+		if time.Now().After(deadline) {
+			f.t.Fatalf("timed out waiting for the job: error %v, status %+v", err, job.Status)
+		}
+		if res.RequeueAfter == statemachine.Immediately && err == nil {
+			continue
+		}
+		f.ops.step()
+		time.Sleep(pollInterval)
+	}
+}
+
+// finish drives a job to its end, cleanup included.
+func (f *fixture) finish(name string) *backupsv1alpha1.RestoreJob {
+	f.t.Helper()
+	return f.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return j == nil || finished(j) })
+}
+
+// job returns the RestoreJob, or nil if it is gone.
+func (f *fixture) job(name string) *backupsv1alpha1.RestoreJob {
+	job := &backupsv1alpha1.RestoreJob{}
+	if err := f.admin.Get(f.t.Context(), client.ObjectKey{Namespace: f.ns, Name: name}, job); err != nil {
+		require.NoError(f.t, client.IgnoreNotFound(err))
+		return nil
+	}
+	return job
+}
+
+func (f *fixture) create(objects ...client.Object) {
+	f.t.Helper()
+	for _, o := range objects {
+		o.SetNamespace(f.ns)
+		require.NoError(f.t, f.admin.Create(f.t.Context(), o), "%T", o)
+	}
+}
+
+func (f *fixture) cluster() *unstructured.Unstructured {
+	u := &unstructured.Unstructured{}
+	u.SetGroupVersionKind(clusterspec.Kind)
+	if err := f.admin.Get(f.t.Context(), client.ObjectKey{Namespace: f.ns, Name: "etcd"}, u); err != nil {
+		require.NoError(f.t, client.IgnoreNotFound(err))
+		return nil
+	}
+	return u
+}
+
+func (f *fixture) helmRelease() *unstructured.Unstructured {
+	u := &unstructured.Unstructured{}
+	u.SetGroupVersionKind(fluxv2.GroupVersion.WithKind("HelmRelease"))
+	if err := f.admin.Get(f.t.Context(), client.ObjectKey{Namespace: f.ns, Name: "etcd"}, u); err != nil {
+		require.NoError(f.t, client.IgnoreNotFound(err))
+		return nil
+	}
+	return u
+}
+
+func (f *fixture) checkpoints() []*checkpoint.Checkpoint {
+	s := &checkpoint.Store{Reader: f.admin, Namespace: controllerNamespace}
+	list, err := s.List(f.t.Context(), client.MatchingLabels{checkpoint.LabelNamespace: f.ns})
+	require.NoError(f.t, err)
+	return list
+}
+
+// setupTenant creates a release, its cluster with members, and a Backup. The job comes last, since a running manager starts it immediately.
+func (f *fixture) setupTenant(job string) {
+	f.t.Helper()
+	f.create(newRelease(), newBackup())
+	f.apply(chartCluster(f.ns, true))
+	f.ops.up()
+	f.create(newJob(job))
+}
+
+// apply applies an object as helm-controller does.
+func (f *fixture) apply(u *unstructured.Unstructured) {
+	f.t.Helper()
+	require.NoError(f.t, f.admin.Apply(f.t.Context(), client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("helm-controller"),
+		client.ForceOwnership))
+}
+
+func newRelease() *fluxv2.HelmRelease {
+	return &fluxv2.HelmRelease{
+		ObjectMeta: metav1.ObjectMeta{Name: "etcd", Finalizers: []string{"tests/helm"}},
+		Spec: fluxv2.HelmReleaseSpec{
+			Interval: metav1.Duration{Duration: time.Minute}, ChartRef: &fluxv2.ChartRef{Kind: "OCIRepository", Name: "etcd"},
+		},
+	}
+}
+
+func etcdRef() corev1.TypedLocalObjectReference {
+	group := "apps.cozystack.io"
+	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "etcd"}
+}
+
+func newBackup() *backupsv1alpha1.Backup {
+	group := "strategy.backups.cozystack.io"
+	return &backupsv1alpha1.Backup{
+		ObjectMeta: metav1.ObjectMeta{Name: "good"},
+		Spec: backupsv1alpha1.BackupSpec{
+			ApplicationRef: etcdRef(), StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
+			TakenAt: metav1.Now(), DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: "900"},
+		},
+		Status: backupsv1alpha1.BackupStatus{
+			Phase: backupsv1alpha1.BackupReady, Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
+		},
+	}
+}
+
+func newJob(name string) *backupsv1alpha1.RestoreJob {
+	return &backupsv1alpha1.RestoreJob{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec: backupsv1alpha1.RestoreJobSpec{
+			BackupRef: corev1.LocalObjectReference{Name: "good"}, Options: &runtime.RawExtension{Raw: []byte(`{"restoreTimeoutSeconds":900}`)},
+		},
+	}
+}
+
+// chartCluster returns what the tenant chart renders, with or without its options.
+func chartCluster(ns string, options bool) *unstructured.Unstructured {
+	spec := map[string]any{
+		"version": "3.6.11", "replicas": int64(3), "storage": map[string]any{"size": "1Gi"},
+		"additionalMetadata": map[string]any{"labels": map[string]any{"cozystack.io/service": "etcd"}},
+	}
+	if options {
+		spec["options"] = map[string]any{"snapshotCount": int64(10000), "quotaBackendBytes": int64(1 << 30)}
+	}
+	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	u.SetGroupVersionKind(clusterspec.Kind)
+	u.SetNamespace(ns)
+	u.SetName("etcd")
+	u.SetLabels(map[string]string{"app.kubernetes.io/managed-by": "Helm", fluxv2.LabelName: "etcd", fluxv2.LabelNamespace: ns})
+	u.SetAnnotations(map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": ns})
+	return u
+}
+
+func condition(job *backupsv1alpha1.RestoreJob, kind string) string {
+	if c := meta.FindStatusCondition(job.Status.Conditions, kind); c != nil {
+		return string(c.Status) + "/" + c.Reason
+	}
+	return ""
+}

@@ -1,0 +1,166 @@
+package restorejob
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+var now = time.Unix(1_800_000_000, 0)
+
+// validRequest returns a job that can start.
+func validRequest() state.Observed {
+	return state.Observed{
+		Now: now,
+		Job: state.Job{Finalizer: true, CreatedAt: now.Add(-2 * time.Minute)},
+		Request: &state.Request{
+			BackupName: "b", Timeout: time.Hour, SpecFrom: "LiveCluster", Replicas: 3, Version: "3.6.11", Restorable: []string{"3.6"},
+			Backup: &state.Backup{Phase: backupsv1alpha1.BackupReady, Application: "apps.cozystack.io/Etcd/etcd", Etcd: true},
+		},
+		Lock:    state.Lock{Namespace: "t", Name: "etcd-lock", Limit: 24 * time.Hour, Mine: true},
+		Gates:   state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true},
+		Release: &observed.Release{Name: "etcd"},
+		Cluster: &observed.Cluster{UID: "old", ClusterID: "a1", Replicas: 3, ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Hour)},
+	}
+}
+
+func started() state.Observed {
+	s := validRequest()
+	s.Job = state.Job{
+		CreatedAt: now.Add(-2 * time.Minute), StartedAt: now.Add(-time.Minute), Phase: backupsv1alpha1.RestoreJobRunning, Finalizer: true,
+	}
+	return s
+}
+
+// captured returns the state just before the intent to delete.
+func captured() state.Observed {
+	s := started()
+	s.Request = nil
+	s.Checkpoint = &state.Checkpoint{
+		Timeout: time.Hour, SHA256: "5a", OldUID: "old", OldClusterID: "a1", Revision: 10, Keys: 4, StagedKey: "p/x.prepared-1.db",
+		SuspendIntended: true, HasRelease: true,
+	}
+	s.Job.CapturedDigest, s.Reported = "5a", true
+	s.Lock.Fence, s.Lock.Fenced, s.Lock.FencedAt = true, true, now.Add(-time.Second)
+	s.Cluster.Captured = true
+	s.Release = &observed.Release{Name: "etcd", Suspended: true, Finalizer: true, SuspendedByJob: true}
+	return s
+}
+
+func deleteIntended() state.Observed {
+	s := captured()
+	s.Checkpoint.DeleteIntended, s.Checkpoint.DeleteAt = true, now.Add(-time.Second)
+	return s
+}
+
+func clusterGone() state.Observed {
+	s := deleteIntended()
+	s.Cluster = nil
+	s.Job.Deleted = true
+	return s
+}
+
+func member(name string) observed.Member {
+	return observed.Member{
+		Name: name, Ready: true, Voter: true,
+		Etcd: observed.MemberStatus{Queried: true, ClusterID: "b2", Revision: 12, Hash: 7, HashKnown: true, Compacted: true},
+	}
+}
+
+func healthyCluster() state.Observed {
+	s := clusterGone()
+	s.Cluster = &observed.Cluster{
+		UID: "new", CreatedByJob: true, FieldsOwned: true, RestoreListed: true, DeadlineRaised: true, ClusterID: "b2", Replicas: 3,
+		ReadyMembers: 3, Reconciled: true, CreatedAt: now.Add(-time.Second), QuotaBytes: 1000,
+	}
+	s.Members, s.Read = []observed.Member{member("m1"), member("m2"), member("m3")}, state.ReadCheck{Asked: true}
+	return s
+}
+
+func withOutcome(o state.Outcome) state.Observed {
+	s := healthyCluster()
+	s.Checkpoint.Outcome = &o
+	return s
+}
+
+func finishedJob(phase backupsv1alpha1.RestoreJobPhase, o state.Outcome) state.Observed {
+	s := withOutcome(o)
+	s.Job.Phase, s.Job.EndReason = phase, o.Reason
+	s.Checkpoint.StagedKey = ""
+	s.Lock.Mine = false
+	return s
+}
+
+// with returns a modified copy of the state.
+func with(s state.Observed, change func(*state.Observed)) state.Observed {
+	s.Request, s.Checkpoint, s.Release, s.Cluster = clone(s.Request), clone(s.Checkpoint), clone(s.Release), clone(s.Cluster)
+	if s.Request != nil {
+		s.Request.Backup = clone(s.Request.Backup)
+	}
+	s.Members = slices.Clone(s.Members)
+	change(&s)
+	return s
+}
+
+func clone[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	c := *p
+	return &c
+}
+
+const (
+	phaseSucceeded = backupsv1alpha1.RestoreJobSucceeded
+	phaseFailed    = backupsv1alpha1.RestoreJobFailed
+)
+
+var (
+	goodOutcome   = state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: "restored"}
+	failedOutcome = state.Outcome{Keep: true, Reason: backupsv1alpha1.ReasonBootstrapFailed, Message: "not restored"}
+)
+
+type decideCase struct {
+	rule     string
+	name     string
+	observed state.Observed
+	verb     statemachine.Verb
+	action   string
+	reason   string
+}
+
+func decideCases() []decideCase {
+	return slices.Concat(finalCases(), releaseCleanupCases(), waitingCases(), lostCheckpointCases(), untouchedCases(), lockCases(),
+		reversibleCases(), safetyCases(), volumeCases(), deletedCases(), expiredIntentCases(), lateRefusalCases(), rollbackCases(),
+		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases())
+}
+
+func TestDecide(t *testing.T) {
+	covered := map[string]bool{}
+	for _, c := range decideCases() {
+		covered[c.rule] = true
+		t.Run(c.rule+"/"+c.name, func(t *testing.T) {
+			d := Decide(c.observed)
+			require.Equal(t, c.rule, d.Rule)
+			require.Equal(t, c.verb, d.Verb)
+			require.Equal(t, c.action, d.Action.Name)
+			if c.reason != "" {
+				require.Equal(t, c.reason, d.Reason)
+			}
+			if d.Verb != statemachine.Idle {
+				require.NotEmpty(t, d.Message)
+				require.Regexp(t, `^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$`, d.Reason)
+			}
+		})
+	}
+	for _, rule := range Table.Names() {
+		require.True(t, covered[rule], "rule %s has no case", rule)
+	}
+}

@@ -1,0 +1,143 @@
+package restorejob
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+)
+
+// bind gives each claim of the namespace a volume, as a provisioner does.
+func (f *fixture) bind() (volumes []string) {
+	f.t.Helper()
+	claims := &corev1.PersistentVolumeClaimList{}
+	require.NoError(f.t, f.admin.List(f.t.Context(), claims, client.InNamespace(f.ns)))
+	for i := range claims.Items {
+		claim := &claims.Items[i]
+		pv := &corev1.PersistentVolume{
+			ObjectMeta: metav1.ObjectMeta{Name: f.ns + "-" + claim.Name},
+			Spec: corev1.PersistentVolumeSpec{
+				Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+				AccessModes: claim.Spec.AccessModes, PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+				ClaimRef: &corev1.ObjectReference{
+					Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID,
+				},
+				PersistentVolumeSource: corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/nowhere"}},
+			},
+		}
+		require.NoError(f.t, f.admin.Create(f.t.Context(), pv))
+		claim.Spec.VolumeName = pv.Name
+		require.NoError(f.t, f.admin.Update(f.t.Context(), claim))
+		volumes = append(volumes, pv.Name)
+	}
+	return volumes
+}
+
+func (f *fixture) volume(name string) *corev1.PersistentVolume {
+	f.t.Helper()
+	pv := &corev1.PersistentVolume{}
+	require.NoError(f.t, f.admin.Get(f.t.Context(), client.ObjectKey{Name: name}, pv))
+	return pv
+}
+
+func (f *fixture) sweepVolumes(late time.Duration) {
+	f.t.Helper()
+	s := &volumes.Sweeper{Client: f.admin, Reader: f.admin, Now: func() time.Time { return time.Now().Add(late) }}
+	require.NoError(f.t, s.Sweep(f.t.Context()))
+}
+
+func TestOldVolumesAreRetainedUntilTheyExpire(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("again")
+	f.setOptions("again", map[string]any{"restoreTimeoutSeconds": 900, "keepOldVolumes": "72h"})
+	volumes := f.bind()
+	require.Len(t, volumes, 3)
+	earlier := f.volume(volumes[0]) // retained by a restore that ended before the deletion
+	earlier.Labels = map[string]string{backupsv1alpha1.LabelKeptBy: "earlier"}
+	earlier.Annotations = map[string]string{
+		backupsv1alpha1.AnnotationKeptUntil:   time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
+		backupsv1alpha1.AnnotationPriorPolicy: "Delete",
+		backupsv1alpha1.AnnotationKeptClaim:   string(earlier.Spec.ClaimRef.UID),
+	}
+	earlier.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+	require.NoError(t, f.admin.Update(t.Context(), earlier))
+	job := f.finish("again")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	for _, name := range volumes {
+		pv := f.volume(name)
+		require.Equal(t, corev1.PersistentVolumeReclaimRetain, pv.Spec.PersistentVolumeReclaimPolicy)
+		require.Equal(t, string(job.UID), pv.Labels[backupsv1alpha1.LabelKeptBy])
+		require.Equal(t, "Delete", pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy])
+		until, err := time.Parse(time.RFC3339, pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
+		require.NoError(t, err)
+		require.WithinDuration(t, time.Now().Add(72*time.Hour), until, 5*time.Minute)
+	}
+	f.sweepVolumes(71 * time.Hour)
+	require.NotEmpty(t, f.volume(volumes[0]).Labels, "not expired yet")
+
+	rebound := f.volume(volumes[2])
+	rebound.Spec.ClaimRef.UID, rebound.Spec.ClaimRef.Name = "another", "another"
+	require.NoError(t, f.admin.Update(t.Context(), rebound))
+	f.sweepVolumes(73 * time.Hour)
+	for i, name := range volumes {
+		pv := f.volume(name)
+		require.Empty(t, pv.Labels)
+		require.Empty(t, pv.Annotations)
+		want := corev1.PersistentVolumeReclaimDelete
+		if i == 2 {
+			want = corev1.PersistentVolumeReclaimRetain
+		}
+		require.Equal(t, want, pv.Spec.PersistentVolumeReclaimPolicy, "a rebound volume only loses our labels and annotations")
+	}
+}
+
+// A restore that stops before the deletion leaves the volumes as they were.
+func TestVolumesAreReleasedIfTheClusterIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("again")
+	f.setOptions("again", map[string]any{"restoreTimeoutSeconds": 900, "keepOldVolumes": "72h"})
+	volumes := f.bind()
+	before, kept := f.cluster(), 0
+	f.failWrite = func(name string, o client.Object) error {
+		if name != "patch PersistentVolume" || len(f.checkpoints()) == 0 || f.checkpoints()[0].Outcome != nil {
+			return nil
+		}
+		if kept++; kept > 1 {
+			return apierrors.NewInvalid(schema.GroupKind{Kind: "PersistentVolume"}, o.GetName(), nil)
+		}
+		return nil
+	}
+	job := f.finish("again")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonVolumesNotKept, condition(job, "Stalled"))
+	require.Equal(t, 2, kept, "one was retained, and has to be released")
+	for _, name := range volumes {
+		pv := f.volume(name)
+		require.Equal(t, corev1.PersistentVolumeReclaimDelete, pv.Spec.PersistentVolumeReclaimPolicy)
+		require.Empty(t, pv.Labels)
+	}
+	f.requireUntouched(before)
+}
+
+func TestVolumeSweeperReportsErrors(t *testing.T) {
+	s := &volumes.Sweeper{Reader: brokenReader{}, Now: time.Now}
+	require.ErrorContains(t, s.Sweep(t.Context()), "list retained PersistentVolumes")
+}
+
+type brokenReader struct{ client.Reader }
+
+func (brokenReader) List(context.Context, client.ObjectList, ...client.ListOption) error {
+	return errors.New("no answer")
+}
