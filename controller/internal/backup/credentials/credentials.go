@@ -114,12 +114,7 @@ func secretData(source map[string][]byte, to backupstrategy.Destination) (map[st
 			return nil, fmt.Errorf("key %s %s", key, problem)
 		}
 	}
-	or := func(key, fallback string) string {
-		if len(source[key]) > 0 {
-			return string(source[key])
-		}
-		return fallback
-	}
+	or := func(key, fallback string) string { return cmp.Or(string(source[key]), fallback) }
 	id, secret, endpoint := string(source[keyID]), string(source[keySecret]), or(keyEndpoint, to.Endpoint)
 	host := strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(endpoint, "https://"), "http://"), "/")
 	blob, err := json.Marshal(map[string]any{"accounts": map[string]any{host: map[string]string{"api_key": id, "secret": secret}}})

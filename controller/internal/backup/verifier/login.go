@@ -1,6 +1,7 @@
 package verifier
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -39,10 +40,7 @@ func (v *Verifier) checkLogin(ctx context.Context, namespace string, auth artifa
 	if err != nil {
 		return err
 	}
-	user := string(secret.Data[corev1.BasicAuthUsernameKey])
-	if user == "" {
-		user = rootUser
-	}
+	user := cmp.Or(string(secret.Data[corev1.BasicAuthUsernameKey]), rootUser)
 	return auth.CheckPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
 }
 

@@ -82,11 +82,6 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	return s, p, err
 }
 
-func parseTime(text string) (time.Time, bool) {
-	at, err := time.Parse(time.RFC3339, text)
-	return at, err == nil
-}
-
 // observeDequeued also observes what the worker needs.
 func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	s, p, err := r.observe(ctx, b, true)
@@ -104,9 +99,9 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 	sum := fnv.New32a()
 	_, _ = sum.Write([]byte(b.UID))
 	text, wanted := b.Annotations[backupsv1alpha1.AnnotationNextProof]
-	at, isTime := parseTime(text)
+	at, invalid := time.Parse(time.RFC3339, text)
 	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
-	s.Requested, s.Sampled = !isTime || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
+	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
 	s.Newest, s.TestRestoreDue = p.newest, !p.testRestoreDue.After(s.Now)
 	return s, p, nil
 }

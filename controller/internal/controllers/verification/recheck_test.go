@@ -69,8 +69,8 @@ func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
 			var pauses []time.Duration
 			for len(pauses) < 60 {
 				w.dequeue(b)
-				next, planned := parseTime(b.Annotations[backupsv1alpha1.AnnotationNextProof])
-				require.True(t, planned)
+				next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+				require.NoError(t, err)
 				pauses = append(pauses, next.Sub(w.now))
 				if w.now = next; pauses[len(pauses)-1] == c.longest {
 					break
