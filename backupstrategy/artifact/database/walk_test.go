@@ -124,10 +124,7 @@ func TestDamageIsReportedWithItsOffset(t *testing.T) {
 // in its own goroutine.
 func TestRandomDamageNeverGetsPastTheWalk(t *testing.T) {
 	good := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
-	rounds := 1500
-	if testing.Short() {
-		rounds = 150
-	}
+	const rounds = 1500
 	random := rand.New(rand.NewPCG(1, 2))
 	path := filepath.Join(t.TempDir(), "s.db")
 	accepted := 0

@@ -14,8 +14,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,6 +27,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 const part = 5 << 20
@@ -40,13 +39,7 @@ func serve(t *testing.T) *envs3.Server {
 
 func serveWith(t *testing.T, o envs3.Options) *envs3.Server {
 	t.Helper()
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = "../../../bin"
-	}
-	binary, err := filepath.Abs(filepath.Join(bin, "versitygw"))
-	require.NoError(t, err)
-	o.Dir, o.Binary = t.TempDir(), binary
+	o.Dir, o.Binary = t.TempDir(), snapshots.Tool(t, "versitygw")
 	server, err := envs3.Start(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(server.Stop)

@@ -36,7 +36,7 @@ func setupBackups(mgr ctrl.Manager, o options, leases cache.Cache, g *cozystack.
 	r := &backupjob.Reconciler{
 		Client: c, APIReader: live, Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Now: time.Now,
 		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Verifier{Reader: live},
-		Credentials: copier(mgr, o), FixCertificates: o.fixCertificates,
+		Credentials: copier(mgr, o), RepairCertificates: o.fixCertificates,
 		Deadline: o.backupDeadline, MaxRunning: o.maxSnapshots, QueueLimit: o.queueLimit, Concurrency: o.concurrency, Wrap: g.Wrap,
 		Leases: leases, Locks: &lock.Store{Client: c, Leases: leases, Live: live, Cached: c, Now: time.Now},
 	}

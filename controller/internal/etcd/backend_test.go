@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 // A restored etcd deletes the overwritten revisions after it starts, which can grow the file beyond a quota that the data fits in.
@@ -33,7 +35,7 @@ func TestAwaitCompactionAndDefragment(t *testing.T) {
 	require.NoError(t, err)
 	snapshot, restored := filepath.Join(dir, "s.db"), filepath.Join(dir, "restored")
 	require.NoError(t, os.WriteFile(snapshot, content, 0o600))
-	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
+	out, err := exec.CommandContext(ctx, snapshots.Tool(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
 		"--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
 	require.NoError(t, err, string(out))
 

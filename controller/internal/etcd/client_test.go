@@ -18,26 +18,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 const version = "3.6.11"
 
-func bin(t *testing.T, name string) string {
-	t.Helper()
-	dir := os.Getenv("COZY_ETCD_BIN")
-	if dir == "" {
-		dir = "../../../bin"
-	}
-	path, err := filepath.Abs(filepath.Join(dir, name))
-	require.NoError(t, err)
-	require.FileExists(t, path, "run `make tools`")
-	return path
-}
-
 // serve starts a real single-member etcd on a data directory.
 func serve(t *testing.T, dir string, args ...string) (*clientv3.Client, Target) {
 	t.Helper()
-	s, err := etcdserver.Start(t.Context(), bin(t, "etcd-"+version), dir, args...)
+	s, err := etcdserver.Start(t.Context(), snapshots.Tool(t, "etcd-"+version), dir, args...)
 	require.NoError(t, err)
 	t.Cleanup(s.Stop)
 	host, port, _ := strings.Cut(s.Address, ":")
@@ -154,7 +143,7 @@ func TestDisarmAnAlarmThatCameWithASnapshot(t *testing.T) {
 	_, err = io.Copy(f, r)
 	require.NoError(t, errors.Join(err, f.Close(), r.Close()))
 	restored := filepath.Join(dir, "restored")
-	out, err := exec.CommandContext(ctx, bin(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
+	out, err := exec.CommandContext(ctx, snapshots.Tool(t, "etcdutl-"+version), "snapshot", "restore", snapshot,
 		"--data-dir="+restored, "--bump-revision=1000", "--mark-compacted").CombinedOutput()
 	require.NoError(t, err, string(out))
 

@@ -135,7 +135,7 @@ func TestRestoreFinishesAfterTheTakeoverPoliciesAreRemoved(t *testing.T) {
 	removeTakeoverPolicies(t)
 	require.Eventually(t, func() bool {
 		job, err := tenant.AwaitRestore(ctx, "r", time.Minute)
-		return err != nil && strings.Contains(job.Status.Message, "Somebody set status.phase to Failed, but the restore goes on to its own end")
+		return err != nil && strings.Contains(job.Status.Message, "Another client set status.phase to Failed, but the restore continues")
 	}, time.Minute, 100*time.Millisecond)
 	resume()
 	require.Eventually(t, func() bool {

@@ -25,9 +25,12 @@ type ControlPlane struct {
 	n    int
 }
 
-// Env returns the running control plane.
+// Env returns the running control plane. It skips the test in short mode.
 func (c *ControlPlane) Env(t *testing.T) *env.Env {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs an API server")
+	}
 	c.once.Do(func() {
 		c.env, c.err = env.Start(context.Background(), env.Options{
 			Name: c.Name, NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true, NoS3: !c.S3,

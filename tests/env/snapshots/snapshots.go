@@ -27,8 +27,12 @@ const (
 )
 
 // Tool returns the path of a built binary, such as etcdutl-3.6.11.
+// It skips the test in short mode.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs the test servers")
+	}
 	dir := os.Getenv("COZY_ETCD_BIN")
 	if dir == "" {
 		dir = filepath.Join(root(t), "bin")

@@ -40,7 +40,7 @@ func snapshotHost(cluster *etcdv1alpha2.EtcdCluster) string {
 // fixCertificate adds the snapshot host to a Certificate that lacks it. Each upgrade of a chart that omits the name removes it again, so
 // any snapshot may need this. It always returns an error: either what to wait for, or why the certificate cannot be fixed.
 func (m Manager) fixCertificate(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, access etcd.ClientTLS, refused error) error {
-	if m.FixCertificates && access.Certificate != "" && errors.As(refused, new(x509.HostnameError)) {
+	if m.RepairCertificates && access.Certificate != "" && errors.As(refused, new(x509.HostnameError)) {
 		issuing, err := m.addName(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: access.Certificate}, access.Secret,
 			snapshotHost(cluster))
 		switch {

@@ -35,8 +35,8 @@ type Manager struct {
 	Reader client.Reader // uncached
 	Etcd   etcd.Dialer
 	Store  Store
-	// FixCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.
-	FixCertificates bool
+	// RepairCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.
+	RepairCertificates bool
 }
 
 // Submit creates the EtcdSnapshot. An existing one is accepted only if this job controls it.

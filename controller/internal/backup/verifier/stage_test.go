@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -21,17 +20,12 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 func tools(t *testing.T) string {
 	t.Helper()
-	dir := os.Getenv("COZY_ETCD_BIN")
-	if dir == "" {
-		dir = "../../../../bin"
-	}
-	dir, err := filepath.Abs(dir)
-	require.NoError(t, err)
-	return dir
+	return filepath.Dir(snapshots.Tool(t, "etcd-3.6.11"))
 }
 
 func snapshot(t *testing.T) []byte {

@@ -44,8 +44,8 @@ type Reconciler struct {
 	Etcd    etcd.Dialer
 	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
 	Credentials *credentials.Copier
-	// FixCertificates allows adding a missing name to a server certificate.
-	FixCertificates bool
+	// RepairCertificates allows adding a missing name to a server certificate.
+	RepairCertificates bool
 	// Store is probed to diagnose a failing snapshot.
 	Store snapshots.Store
 	// Locks holds the applications' locks. It may read Leases from a cache.

@@ -2,6 +2,7 @@ package finalizers_test
 
 import (
 	"context"
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -31,6 +32,10 @@ var platform *env.Env
 
 // TestMain starts a control plane with the finalizers and strategy controllers.
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() {
+		return // all tests here need an API server
+	}
 	os.Exit(run(m))
 }
 

@@ -91,7 +91,7 @@ func (t *Tools) Staging() *staging.Cleaner {
 }
 
 func (t *Tools) snapshots() snapshots.Manager {
-	return snapshots.Manager{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, FixCertificates: t.RepairCertificates}
+	return snapshots.Manager{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, RepairCertificates: t.RepairCertificates}
 }
 
 func (t *Tools) queueLimit() time.Duration { return cmp.Or(t.QueueLimit, lock.DefaultQueueLimit) }

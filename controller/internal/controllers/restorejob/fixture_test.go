@@ -80,6 +80,9 @@ func newFixture(t *testing.T) *fixture {
 
 func newFixtureIn(t *testing.T, namespace string) *fixture {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs an API server")
+	}
 	testEnv.once.Do(func() { testEnv.err = startTestEnv(context.Background()) })
 	require.NoError(t, testEnv.err)
 	f := &fixture{

@@ -2,7 +2,7 @@ package restorejob
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
@@ -11,7 +11,7 @@ import (
 
 // formatCaptured returns the message of the Captured condition.
 func formatCaptured(digest, specFrom, checkpointName string) string {
-	return fmt.Sprintf("sha256 %s of the spec from %s, in record %s", digest, specFrom, checkpointName)
+	return fmt.Sprintf("sha256 %s of the spec from %s, in checkpoint %s", digest, specFrom, checkpointName)
 }
 
 // parseCaptured returns the digest in a message of formatCaptured, or "".
@@ -20,22 +20,19 @@ func parseCaptured(message string) (digest string) {
 	return digest
 }
 
-const (
-	phaseOverwrittenPrefix = "Somebody set status.phase to "
-	phaseOverwrittenSuffix = ", but the restore goes on to its own end"
-)
+// phaseOverwritten matches the sentence of formatPhaseOverwritten, in today's wording and in that of earlier releases.
+var phaseOverwritten = regexp.MustCompile(`set status\.phase to (\S*), but the restore (?:continues|goes on to its own end)`)
 
 // formatPhaseOverwritten returns the last sentence of the status message of a running job whose phase another client has set.
 func formatPhaseOverwritten(phase backupsv1alpha1.RestoreJobPhase) string {
-	return phaseOverwrittenPrefix + string(phase) + phaseOverwrittenSuffix
+	return fmt.Sprintf("Another client set status.phase to %s, but the restore continues", phase)
 }
 
 // parsePhaseOverwritten returns the phase in a message that contains the sentence of formatPhaseOverwritten, or "".
 func parsePhaseOverwritten(message string) backupsv1alpha1.RestoreJobPhase {
-	before, _, found := strings.Cut(message, phaseOverwrittenSuffix)
-	i := strings.LastIndex(before, phaseOverwrittenPrefix)
-	if !found || i < 0 {
+	match := phaseOverwritten.FindStringSubmatch(message)
+	if match == nil {
 		return ""
 	}
-	return backupsv1alpha1.RestoreJobPhase(before[i+len(phaseOverwrittenPrefix):])
+	return backupsv1alpha1.RestoreJobPhase(match[1])
 }

@@ -14,7 +14,7 @@ func TestCapturedMessageOfAReleasedVersionIsParsed(t *testing.T) {
 	const digest = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"
 	const stored = "sha256 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08 of the spec from LiveCluster, in record restore-1"
 	require.Equal(t, digest, parseCaptured(stored))
-	require.Equal(t, stored, formatCaptured(digest, "LiveCluster", "restore-1"))
+	require.Equal(t, digest, parseCaptured(formatCaptured(digest, "LiveCluster", "restore-1")))
 	require.Empty(t, parseCaptured("captured by another driver"))
 	require.Empty(t, parseCaptured(""))
 }
@@ -22,6 +22,6 @@ func TestCapturedMessageOfAReleasedVersionIsParsed(t *testing.T) {
 func TestPhaseOverwrittenMessageOfAReleasedVersionIsParsed(t *testing.T) {
 	const stored = "Somebody set status.phase to Failed, but the restore goes on to its own end"
 	require.Equal(t, backupsv1alpha1.RestoreJobFailed, parsePhaseOverwritten("deleting the EtcdCluster. "+stored))
-	require.Equal(t, stored, formatPhaseOverwritten(backupsv1alpha1.RestoreJobFailed))
+	require.Equal(t, backupsv1alpha1.RestoreJobFailed, parsePhaseOverwritten(formatPhaseOverwritten(backupsv1alpha1.RestoreJobFailed)))
 	require.Empty(t, parsePhaseOverwritten("deleting the EtcdCluster"))
 }

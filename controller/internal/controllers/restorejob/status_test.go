@@ -88,7 +88,7 @@ func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 		}
 		return finished(j)
 	})
-	require.Contains(t, message, "Somebody set status.phase to Failed")
+	require.Contains(t, message, "Another client set status.phase to Failed")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSucceeded, condition(job, "Ready"))
 	require.Nil(t, f.suspended())

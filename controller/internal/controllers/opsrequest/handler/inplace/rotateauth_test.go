@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -28,17 +27,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 // etcdWithAuth starts a real etcd with authentication as the only member of a cluster. The API server is a fake.
 func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string) error) {
 	t.Helper()
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = "../../../../../../bin"
-	}
-	path, err := filepath.Abs(filepath.Join(bin, "etcd-3.6.11"))
-	require.NoError(t, err)
+	path := snapshots.Tool(t, "etcd-3.6.11")
 	s, err := etcdserver.Start(t.Context(), path, filepath.Join(t.TempDir(), "data"), "--bcrypt-cost=4")
 	require.NoError(t, err)
 	t.Cleanup(s.Stop)
