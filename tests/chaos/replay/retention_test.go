@@ -48,7 +48,7 @@ var retention = scenario{
 			require.NoError(s.t, err)
 			require.NoError(s.t, s.tenant.AwaitProof(ctx, name, backupsv1alpha1.ProofStored, time.Minute))
 		}
-		require.NoError(s.t, s.awaitRetention(ctx, "1 go: "+oldRun))
+		require.NoError(s.t, s.awaitRetention(ctx, "1 Backup to delete: "+oldRun))
 	},
 	create: func(ctx context.Context, s *session) error {
 		return errors.Join(s.beginRetention(ctx),
@@ -59,7 +59,7 @@ var retention = scenario{
 		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
 			wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				return apierrors.IsNotFound(s.tenant.Client.Get(ctx, old, &backupsv1alpha1.Backup{})), nil
-			}), s.awaitRetention(ctx, "no Backup is to go now"))
+			}), s.awaitRetention(ctx, "no Backups to delete"))
 	},
 }
 
