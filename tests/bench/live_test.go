@@ -21,9 +21,9 @@ import (
 func BenchmarkLive(b *testing.B) {
 	for _, c := range []struct{ keys, size int }{{10_000, 2_000}, {100_000, 10_800}} {
 		b.Run(fmt.Sprintf("%dkeys/%dMiB", c.keys, c.keys*c.size>>20), func(b *testing.B) {
-			p := backedUpPlane(b, c.keys, c.size)
-			onePlane := map[string]any{"controlPlane": "kube"}
-			live, replace := p.undo("live", 1000, onePlane), p.undo("replace", 1000, nil)
+			p := backedUpControlPlane(b, c.keys, c.size)
+			oneControlPlane := map[string]any{"controlPlane": "kube"}
+			live, replace := p.undo("live", 1000, oneControlPlane), p.undo("replace", 1000, nil)
 			report(b, p.writeSeconds(live), "live-write-s", "at most 5")
 			report(b, live.mib, "live-anon-MiB", "below 256")
 			b.ReportMetric(replace.mib, "replace-anon-MiB")
@@ -33,13 +33,13 @@ func BenchmarkLive(b *testing.B) {
 			b.ReportMetric(live.gap.Seconds(), "live-others-wait-s")
 			b.ReportMetric(replace.gap.Seconds(), "replace-others-wait-s")
 			b.ReportMetric(live.gap.Seconds()/replace.gap.Seconds(), "others-wait-live/replace")
-			b.ReportMetric(p.writeSeconds(p.undo("tenfold", 10_000, onePlane)), "tenfold-write-s")
+			b.ReportMetric(p.writeSeconds(p.undo("tenfold", 10_000, oneControlPlane)), "tenfold-write-s")
 		})
 	}
 }
 
-// plane is a control plane with its objects and their Backup "b".
-type plane struct {
+// controlPlane is a control plane with its objects and their Backup "b".
+type controlPlane struct {
 	b          *testing.B
 	tenant     *harness.Tenant
 	controller *harness.Controller
@@ -51,10 +51,10 @@ type plane struct {
 
 const objects = "/registry/configmaps/"
 
-func backedUpPlane(b *testing.B, keys, size int) *plane {
+func backedUpControlPlane(b *testing.B, keys, size int) *controlPlane {
 	values := harness.Quick(1)
 	values["size"], values["resources"] = "8Gi", map[string]any{"memory": "8Gi"}
-	p := &plane{b: b, keys: keys, size: size, noise: rand.NewChaCha8([32]byte{})}
+	p := &controlPlane{b: b, keys: keys, size: size, noise: rand.NewChaCha8([32]byte{})}
 	p.tenant, p.controller = startWith(b, values)
 	p.etcd = stage.Login(b, p.tenant)
 	stage.ControlPlane(b, p.tenant, "kube", "registry")
@@ -65,7 +65,7 @@ func backedUpPlane(b *testing.B, keys, size int) *plane {
 }
 
 // write sets n evenly spread objects to new random values.
-func (p *plane) write(n int) {
+func (p *controlPlane) write(n int) {
 	const perTxn = 100
 	value := make([]byte, p.size)
 	for first := 0; first < n; first += perTxn {
@@ -79,7 +79,7 @@ func (p *plane) write(n int) {
 	}
 }
 
-func (p *plane) digest() []byte {
+func (p *controlPlane) digest() []byte {
 	sum := sha256.New()
 	for from, more := objects, true; more; {
 		page, err := p.etcd.Get(p.b.Context(), from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(objects)), clientv3.WithLimit(1000))
@@ -102,7 +102,7 @@ type cost struct {
 }
 
 // undo damages the given number of objects and restores them.
-func (p *plane) undo(name string, damaged int, options map[string]any) cost {
+func (p *controlPlane) undo(name string, damaged int, options map[string]any) cost {
 	p.write(damaged)
 	gap, peak, began := p.neighbour(), memory.Anonymous(p.controller.PID()), time.Now()
 	_, err := p.tenant.Restore(p.b.Context(), name, "b", options)
@@ -115,7 +115,7 @@ func (p *plane) undo(name string, damaged int, options map[string]any) cost {
 }
 
 // neighbour writes outside the control plane's prefix, until the first successful write after stop.
-func (p *plane) neighbour() (stop func() time.Duration) {
+func (p *controlPlane) neighbour() (stop func() time.Duration) {
 	running, end := context.WithCancel(p.b.Context())
 	longest := make(chan time.Duration, 1)
 	go func() {
@@ -139,7 +139,7 @@ func (p *plane) neighbour() (stop func() time.Duration) {
 var writtenIn = regexp.MustCompile(`written back in (\d+ms)`)
 
 // writeSeconds returns the time from the first read of the keys to the last write.
-func (p *plane) writeSeconds(c cost) float64 {
+func (p *controlPlane) writeSeconds(c cost) float64 {
 	found := writtenIn.FindStringSubmatch(c.message)
 	require.NotNil(p.b, found, c.message)
 	took, err := time.ParseDuration(found[1])

@@ -57,12 +57,12 @@ func (c *cluster) needKamaji(t *testing.T) {
 
 func (tn *tenant) startControlPlane() controlPlane {
 	tn.t.Helper()
-	plane := &unstructured.Unstructured{}
+	object := &unstructured.Unstructured{}
 	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, controlPlaneName, tn.namespace,
-		setting("KUBERNETES_VERSION", "v1.34.3")), plane))
+		setting("KUBERNETES_VERSION", "v1.34.3")), object))
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
-		return client.IgnoreAlreadyExists(tn.Create(ctx, plane))
+		return client.IgnoreAlreadyExists(tn.Create(ctx, object))
 	})
 	return controlPlane{tn}
 }
@@ -131,15 +131,15 @@ func (tn *tenant) removeControlPlane() {
 	if !tn.hasKamaji() {
 		return
 	}
-	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(controlPlaneName)}
+	object := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(controlPlaneName)}
 	eventually(tn.t, "the control plane to be deleted", func(ctx context.Context) error {
-		if err := tn.Delete(ctx, plane); err != nil {
+		if err := tn.Delete(ctx, object); err != nil {
 			return client.IgnoreNotFound(err)
 		}
 		if tn.t.Failed() {
 			config := &corev1.Secret{ObjectMeta: tn.meta(controlPlaneName + "-datastore-config")}
 			return errors.Join(errors.New("it still exists"), tn.Patch(ctx, config, removeFinalizers),
-				tn.Patch(ctx, plane, removeFinalizers))
+				tn.Patch(ctx, object, removeFinalizers))
 		}
 		return errors.New("it still exists")
 	})

@@ -7,12 +7,12 @@ func TestMainJob(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
 	tn := c.install(t, nil)
-	plane := tn.startControlPlane()
+	controlPlane := tn.startControlPlane()
 	for _, options := range []map[string]any{{"method": "Replace"}, {"method": "Live"}} {
-		backup := tn.backUpThenChange(plane)
+		backup := tn.backUpThenChange(controlPlane)
 		tn.awaitVerified(backup)
 		tn.mustSucceed(tn.restore(backup, options))
-		tn.checkData(plane, true)
+		tn.checkData(controlPlane, true)
 		tn.awaitHealthy()
 	}
 }

@@ -166,7 +166,7 @@ func enableAuth(r *run) {
 
 // confirm creates a control plane, which the request has to scale to zero, and confirms the request.
 func confirm(r *run) {
-	r.plane = stage.ControlPlane(r.T, r.tenant, "kube", "registry")
+	r.controlPlane = stage.ControlPlane(r.T, r.tenant, "kube", "registry")
 	r.request.Spec.BackupClassName, r.request.Spec.Confirm = "etcd-s3", r.tenant.Namespace+"/"+harness.ReleaseName
 }
 

@@ -35,16 +35,16 @@ const (
 // run is one request with one disturbance, in its own namespace.
 type run struct {
 	*testing.T
-	change      change
-	disturbance disturbance
-	tenant      *harness.Tenant
-	etcd        *clientv3.Client
-	writer      *writer
-	observer    *observer
-	plane       *kamajiv1alpha1.TenantControlPlane
-	request     *opsv1alpha1.EtcdOpsRequest // as created
-	kubeconfig  string
-	failingUID  atomic.Value // of the recreated cluster that is made to fail
+	change       change
+	disturbance  disturbance
+	tenant       *harness.Tenant
+	etcd         *clientv3.Client
+	writer       *writer
+	observer     *observer
+	controlPlane *kamajiv1alpha1.TenantControlPlane
+	request      *opsv1alpha1.EtcdOpsRequest // as created
+	kubeconfig   string
+	failingUID   atomic.Value // of the recreated cluster that is made to fail
 
 	mu              sync.Mutex          // the controller writes concurrently
 	controller      *harness.Controller // nil while it is dead
@@ -230,9 +230,9 @@ func (r *run) requireNothingLost() {
 	for _, m := range r.members() {
 		require.Empty(r, m.Annotations[opsv1alpha1.AnnotationUnderWay], m.Name)
 	}
-	if r.plane != nil {
-		require.NoError(r, platform.Client.Get(r.Context(), client.ObjectKeyFromObject(r.plane), r.plane))
-		require.EqualValues(r, 1, *r.plane.Spec.ControlPlane.Deployment.Replicas, "the control plane was not scaled back up")
+	if r.controlPlane != nil {
+		require.NoError(r, platform.Client.Get(r.Context(), client.ObjectKeyFromObject(r.controlPlane), r.controlPlane))
+		require.EqualValues(r, 1, *r.controlPlane.Spec.ControlPlane.Deployment.Replicas, "the control plane was not scaled back up")
 	}
 	if r.change.kind == opsv1alpha1.RotateAuth {
 		_, err := r.tenant.RootPassword(r.Context())

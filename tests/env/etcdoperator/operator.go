@@ -184,17 +184,17 @@ func (o *Operator) setup(m ctrl.Manager) error {
 		SkipNameValidation: ptr.To(true), MaxConcurrentReconciles: 16,
 		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](50*time.Millisecond, time.Second),
 	}
-	err := ctrl.NewControllerManagedBy(m).Named("double-clusters").WithOptions(options).For(&etcdv1alpha2.EtcdCluster{}).
+	err := ctrl.NewControllerManagedBy(m).Named("fake-clusters").WithOptions(options).For(&etcdv1alpha2.EtcdCluster{}).
 		Owns(&etcdv1alpha2.EtcdMember{}).Owns(&corev1.Service{}).Owns(&policyv1.PodDisruptionBudget{}).Complete(clusters{o})
 	if err != nil {
 		return err
 	}
-	err = ctrl.NewControllerManagedBy(m).Named("double-members").WithOptions(options).For(&etcdv1alpha2.EtcdMember{}).
+	err = ctrl.NewControllerManagedBy(m).Named("fake-members").WithOptions(options).For(&etcdv1alpha2.EtcdMember{}).
 		Owns(&corev1.Pod{}).Owns(&corev1.PersistentVolumeClaim{}).Complete(members{o})
 	if err != nil {
 		return err
 	}
-	return ctrl.NewControllerManagedBy(m).Named("double-snapshots").WithOptions(options).For(&etcdv1alpha2.EtcdSnapshot{}).
+	return ctrl.NewControllerManagedBy(m).Named("fake-snapshots").WithOptions(options).For(&etcdv1alpha2.EtcdSnapshot{}).
 		Owns(&batchv1.Job{}).Complete(snapshots{o})
 }
 

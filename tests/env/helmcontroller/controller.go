@@ -89,7 +89,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		return fmt.Errorf("manager of the fake helm-controller: %w", err)
 	}
 	skip := true
-	err = ctrl.NewControllerManagedBy(mgr).Named("double-helmrelease").
+	err = ctrl.NewControllerManagedBy(mgr).Named("fake-helmrelease").
 		For(&fluxv2.HelmRelease{}, builder.WithPredicates(reconcileTriggers)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: 4,

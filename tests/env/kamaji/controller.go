@@ -120,11 +120,11 @@ func (c *Controller) setUp(mgr ctrl.Manager) error {
 		MaxConcurrentReconciles: 8, // a tenant whose etcd is down blocks a worker until the timeout
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 2*time.Second),
 	}
-	stores := ctrl.NewControllerManagedBy(mgr).Named("double-datastore").
+	stores := ctrl.NewControllerManagedBy(mgr).Named("fake-datastore").
 		For(&kamajiv1alpha1.DataStore{}, builder.WithPredicates(changed)).
 		Watches(&kamajiv1alpha1.TenantControlPlane{}, handler.EnqueueRequestsFromMapFunc(storeOfTenant)).
 		WithOptions(options)
-	tenants := ctrl.NewControllerManagedBy(mgr).Named("double-tenantcontrolplane").
+	tenants := ctrl.NewControllerManagedBy(mgr).Named("fake-tenantcontrolplane").
 		For(&kamajiv1alpha1.TenantControlPlane{}).
 		Owns(&corev1.Secret{}).Owns(&appsv1.Deployment{}).
 		Watches(&corev1.Pod{}, handler.EnqueueRequestsFromMapFunc(tenantOfPod)).

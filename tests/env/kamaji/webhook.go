@@ -24,7 +24,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-const webhookName = "double-kamaji-datastore"
+const webhookName = "fake-kamaji-datastore"
 
 // webhook is the validating webhook of older versions, served on loopback. An admission policy could not look up Secrets.
 type webhook struct{ server *http.Server }

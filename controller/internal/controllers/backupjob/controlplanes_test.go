@@ -55,9 +55,9 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	s.converge(first)
 	s.complete(s.snapshot(first))
 	s.converge(first)
-	planes, recorded := backupstrategy.ControlPlanesOf(s.backup("first"))
+	controlPlanes, recorded := backupstrategy.ControlPlanesOf(s.backup("first"))
 	require.True(t, recorded)
-	require.Empty(t, planes)
+	require.Empty(t, controlPlanes)
 
 	s.dataStore()
 	failed := s.scaledDownBy("failed", backupsv1alpha1.RestoreJobFailed)

@@ -44,13 +44,13 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 					ObjectMeta: metav1.ObjectMeta{UID: "request"},
 				},
 			}
-			load := func() (planes []*kamaji.ControlPlane) {
+			load := func() (controlPlanes []*kamaji.ControlPlane) {
 				for _, name := range []string{"a/kube", "a/other"} {
 					p, err := h.Scaler().Get(t.Context(), name)
 					require.NoError(t, err)
-					planes = append(planes, p)
+					controlPlanes = append(controlPlanes, p)
 				}
-				return planes
+				return controlPlanes
 			}
 			h.ControlPlanes = load()
 			require.ErrorContains(t, scaleDown(t.Context(), h), c.message)
