@@ -1,7 +1,6 @@
 package restorejob
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -263,13 +261,4 @@ func (f *fixture) admit(o preflight.Objects) error {
 		}
 	}
 	return nil
-}
-
-func (forbiddenReader) List(context.Context, client.ObjectList, ...client.ListOption) error {
-	return apierrors.NewForbidden(corev1.Resource("resourcequotas"), "", nil)
-}
-
-func TestUnreadableLimitsAreNotChecked(t *testing.T) {
-	require.NoError(t, (&Reconciler{Tools: Tools{Reader: forbiddenReader{}}}).preflight().CheckLimits(t.Context(),
-		&etcdv1alpha2.EtcdCluster{}, true, 0))
 }

@@ -194,20 +194,6 @@ func TestRestoreWithoutAnySpecIsRefused(t *testing.T) {
 	require.Empty(t, f.checkpoints())
 }
 
-func TestInvalidHelmManifestIsRefused(t *testing.T) {
-	for _, bad := range []string{
-		"", "%", base64.StdEncoding.EncodeToString([]byte("x")), base64.StdEncoding.EncodeToString([]byte{0x1f, 0x8b, 0x08, 1}),
-	} {
-		_, err := clusterspec.HelmManifest([]byte(bad))
-		require.Error(t, err, "%q", bad)
-	}
-	found, err := clusterspec.FromManifest(releaseManifest, "another")
-	require.NoError(t, err)
-	require.Nil(t, found)
-	_, err = clusterspec.FromManifest("kind: [", "etcd")
-	require.Error(t, err)
-}
-
 func newStrategy(name string) *strategyv1alpha1.Etcd {
 	s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	s.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
@@ -318,4 +304,13 @@ func TestAnotherTargetIsRefused(t *testing.T) {
 		require.NoError(t, client.IgnoreNotFound(f.admin.Delete(t.Context(), f.job(name))))
 	}
 	f.requireUntouched(before)
+}
+
+func TestUnknownOptionIsRefused(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	job := newJob("again")
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"restoreTimeout":60}`)}
+	f.create(newBackup(), job)
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonOptionsInvalid, condition(f.finish("again"), "Stalled"))
 }

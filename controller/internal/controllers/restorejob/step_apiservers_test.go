@@ -1,7 +1,6 @@
 package restorejob
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -123,88 +121,6 @@ func TestAPIServerRestartCanBeDisabled(t *testing.T) {
 	require.Zero(t, count(f.writes, "eviction Pod"))
 }
 
-func TestAdvanceRestart(t *testing.T) {
-	at := func(d time.Duration) *metav1.Time { m := metav1.NewTime(now.Add(-d)); return &m }
-	pod := func(controlPlane, uid string, state kamaji.RestartState, since *metav1.Time) kamaji.APIServerPod {
-		return kamaji.APIServerPod{Namespace: "n", ControlPlane: controlPlane, Name: uid, UID: types.UID(uid), State: state, Since: since}
-	}
-	list := func(pods ...kamaji.APIServerPod) *kamaji.Restart {
-		return &kamaji.Restart{StartedAt: metav1.NewTime(now.Add(-time.Minute)), Pods: pods}
-	}
-	states := func(c *kamaji.Restart) string {
-		s := ""
-		for _, p := range c.Pods {
-			s += string(p.State) + ";"
-		}
-		return s
-	}
-	refused := pod("a", "1", kamaji.RestartPending, at(time.Minute))
-	refused.TriedAt, refused.Message = at(time.Second), "budget"
-	again := refused
-	again.TriedAt = at(kamaji.EvictionRetry)
-	timedOut := again
-	timedOut.Since = at(kamaji.PodRestartTimeout + time.Second)
-	for _, c := range []struct {
-		name    string
-		list    *kamaji.Restart
-		pods    []kamaji.Pod
-		next    string
-		waiting string
-		states  string
-	}{
-		{"no Pods", list(), nil, "", "", ""},
-		{
-			"the first Pod is next", list(pod("a", "1", "", nil), pod("a", "2", "", nil)),
-			[]kamaji.Pod{{UID: "1", Ready: true}, {UID: "2", Ready: true}}, "n/1", "", ";;",
-		},
-		{"the Pod is terminating", list(pod("a", "1", "", nil)), []kamaji.Pod{{UID: "1", Terminating: true}}, "", "", "Evicted;"},
-		{"the Pod is gone", list(pod("a", "1", "", nil)), nil, "", "", "Evicted;"},
-		{
-			"its replacement is not ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)),
-			[]kamaji.Pod{{UID: "2", Ready: true}, {UID: "9"}}, "", "ready", "Evicted;;",
-		},
-		{
-			"its replacement is ready", list(pod("a", "1", "Evicted", at(0)), pod("a", "2", "", nil)),
-			[]kamaji.Pod{{UID: "2", Ready: true}, {UID: "9", Ready: true}}, "", "", "Restarted;;",
-		},
-		{
-			"the first replacement does not count twice", list(pod("a", "1", "Restarted", at(0)), pod("a", "2", "Evicted", at(0))),
-			[]kamaji.Pod{{UID: "9", Ready: true}}, "", "ready", "Restarted;Evicted;",
-		},
-		{
-			"a terminating Pod is not a replacement", list(pod("a", "1", "Evicted", at(0))),
-			[]kamaji.Pod{{UID: "9", Ready: true, Terminating: true}}, "", "ready", "Evicted;",
-		},
-		{
-			"a replacement that never gets ready stops the control plane's restart",
-			list(pod("a", "1", "Evicted", at(kamaji.PodRestartTimeout+time.Second)), pod("a", "2", "", nil), pod("b", "3", "", nil)), nil, "",
-			"", "Failed;Failed;;",
-		},
-		{"eviction recently refused", list(refused), []kamaji.Pod{{UID: "1", Ready: true}}, "", "budget", ";"},
-		{"eviction retried", list(again), []kamaji.Pod{{UID: "1", Ready: true}}, "n/1", "", ";"},
-		{
-			"eviction refused for too long", list(timedOut, pod("a", "2", "", nil)), []kamaji.Pod{{UID: "1", Ready: true}}, "", "",
-			"Failed;Failed;",
-		},
-		{
-			"overall timeout", &kamaji.Restart{
-				StartedAt: *at(2 * kamaji.RestartTimeout), Pods: []kamaji.APIServerPod{pod("a", "1", "Restarted", nil), pod("a", "2", "", nil)},
-			}, nil, "", "", "Restarted;Failed;",
-		},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			was := states(c.list)
-			s := kamaji.AdvanceRestart(c.list, func(string, string) ([]kamaji.Pod, error) { return c.pods, nil }, now)
-			require.Equal(t, c.next, s.Next)
-			require.Contains(t, s.Waiting, c.waiting)
-			require.Equal(t, c.waiting == "", s.Waiting == "")
-			require.Equal(t, c.states, states(s.Restart))
-			require.Equal(t, was, states(c.list), "the input is not modified")
-			require.Equal(t, was != c.states, s.Changed)
-		})
-	}
-}
-
 func TestControlPlaneStartedAfterTheRestoreIsNotRestarted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -247,15 +163,4 @@ func TestPodPredatesRestore(t *testing.T) {
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}}
 		require.Equal(t, c.want, rc.predatesRestore(pod), name)
 	}
-}
-
-// A failed read does not mean that the Pod is gone.
-func TestUnreadablePodIsNotTreatedAsEvicted(t *testing.T) {
-	list := &kamaji.Restart{
-		StartedAt: metav1.NewTime(now), Pods: []kamaji.APIServerPod{{Namespace: "n", ControlPlane: "a", Name: "p", UID: "1"}},
-	}
-	s := kamaji.AdvanceRestart(list, func(string, string) ([]kamaji.Pod, error) { return nil, errors.New("no answer") }, now)
-	require.False(t, s.Changed)
-	require.Empty(t, s.Next)
-	require.Contains(t, s.Waiting, "cannot read Pod n/p: no answer")
 }

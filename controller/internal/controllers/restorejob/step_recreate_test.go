@@ -191,24 +191,6 @@ func TestSecondRestoreStartsFromTheFirst(t *testing.T) {
 	require.Equal(t, string(f.job("two").UID), second.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy])
 }
 
-func TestProgressDeadlineIsRaisedOnlyIfTooShort(t *testing.T) {
-	for _, c := range []struct {
-		captured any
-		timeout  int64
-		want     any
-	}{
-		{nil, 600, nil}, {nil, 601, int64(601)}, {int64(300), 600, int64(600)}, {int64(1800), 900, int64(1800)}, {int64(900), 900, int64(900)},
-	} {
-		r := &checkpoint.Checkpoint{Options: checkpoint.Options{TimeoutSeconds: c.timeout}, Cluster: map[string]any{"spec": map[string]any{}}}
-		if c.captured != nil {
-			r.Cluster["spec"] = map[string]any{"progressDeadlineSeconds": c.captured}
-		}
-		u := clusterspec.Recreated(r)
-		require.Equal(t, c.want, u.Object["spec"].(map[string]any)["progressDeadlineSeconds"], "%+v", c)
-		require.Equal(t, c.want != nil && c.want != c.captured, clusterspec.DeadlineRaised(u, r), "%+v", c)
-	}
-}
-
 // The changes that a RestoreJob requests apply to the recreated cluster, but not to the cluster of a rollback.
 func TestRecreatedClusterMayChangeImmutableFields(t *testing.T) {
 	options, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(

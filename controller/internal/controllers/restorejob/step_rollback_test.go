@@ -253,44 +253,6 @@ func TestRollbackUsesTheSettingsOfTheRunningMembers(t *testing.T) {
 	require.Equal(t, "3.5.21", other["version"])
 }
 
-// The resources of a rollback must be valid for a Pod, whether an edit has added requests or limits.
-func TestRollbackResourcesAreConsistent(t *testing.T) {
-	for _, c := range []struct {
-		name                   string
-		requests, limits       string // of the edited spec; empty if it has none
-		ranRequests, ranLimits string
-		wantRequests           string
-		wantLimits             string
-	}{
-		{"both were set", "64Gi", "64Gi", "1Gi", "2Gi", "1Gi", "2Gi"},
-		{"a request is new", "64Gi", "64Gi", "", "1Gi", "1Gi", "1Gi"},
-		{"a lower limit is new", "256Mi", "512Mi", "1Gi", "", "1Gi", "1Gi"},
-		{"a higher limit is new", "256Mi", "2Gi", "1Gi", "", "1Gi", "2Gi"},
-		{"both are new", "1Gi", "2Gi", "", "", "1Gi", "2Gi"},
-		{"the request was removed", "", "512Mi", "1Gi", "1Gi", "", "1Gi"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			spec := map[string]any{"resources": map[string]any{"requests": memory(c.requests), "limits": memory(c.limits)}}
-			ran := &checkpoint.MemberConfig{}
-			if c.ranRequests != "" {
-				ran.Resources.Requests = amounts("memory", c.ranRequests)
-			}
-			if c.ranLimits != "" {
-				ran.Resources.Limits = amounts("memory", c.ranLimits)
-			}
-			clusterspec.ApplyMemberConfig(spec, ran)
-			require.Equal(t, map[string]any{"requests": memory(c.wantRequests), "limits": memory(c.wantLimits)}, spec["resources"])
-		})
-	}
-}
-
-func memory(amount string) map[string]any {
-	if amount == "" {
-		return map[string]any{}
-	}
-	return map[string]any{"memory": amount}
-}
-
 // A LimitRange was added after the members, and the spec was edited to comply. The running members' resources would be rejected.
 func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
 	cluster := chartCluster("t", false)

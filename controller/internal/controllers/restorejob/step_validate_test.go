@@ -4,17 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
@@ -208,28 +204,6 @@ func TestJobRecreatedFromGitRestoresNothing(t *testing.T) {
 	b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec] = `{"version":"3.6.11","replicas":3,"storage":{"size":"1Gi"}}`
 	require.NoError(t, f.admin.Update(t.Context(), b))
 	require.Equal(t, phaseSucceeded, f.recreateJob("again", fast).Status.Phase, "without a live cluster the restore may be repeated")
-}
-
-func TestRestoreHistoryIsBounded(t *testing.T) {
-	u := &unstructured.Unstructured{Object: map[string]any{}}
-	cp := func(i int) *checkpoint.Checkpoint {
-		return &checkpoint.Checkpoint{
-			Job: checkpoint.Job{Name: fmt.Sprint("job-", i)}, BackupUID: types.UID("b"),
-			Outcome: &checkpoint.Outcome{At: metav1.NewTime(now.Add(time.Duration(i) * time.Second))},
-		}
-	}
-	for i := range clusterspec.MaxHistory + 10 {
-		require.False(t, clusterspec.InHistory(u, cp(i)))
-		require.NoError(t, clusterspec.AddToHistory(u, cp(i)))
-		require.NoError(t, clusterspec.AddToHistory(u, cp(i)), "adding it again after a crash is harmless")
-		require.True(t, clusterspec.InHistory(u, cp(i)))
-	}
-	require.Len(t, clusterspec.History(u), clusterspec.MaxHistory)
-	require.False(t, clusterspec.InHistory(u, cp(9)))
-	require.True(t, clusterspec.InHistory(u, cp(10)))
-	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: "broken"})
-	require.NoError(t, clusterspec.AddToHistory(u, cp(1)))
-	require.Len(t, clusterspec.History(u), 1)
 }
 
 // Users often clear the phase to run a job again. A second restore would overwrite newer data.

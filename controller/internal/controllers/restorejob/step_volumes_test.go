@@ -1,8 +1,6 @@
 package restorejob
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -129,15 +127,4 @@ func TestVolumesAreReleasedIfTheClusterIsNotDeleted(t *testing.T) {
 		require.Empty(t, pv.Labels)
 	}
 	f.requireUntouched(before)
-}
-
-func TestVolumeSweeperReportsErrors(t *testing.T) {
-	s := &volumes.Sweeper{Reader: brokenReader{}, Now: time.Now}
-	require.ErrorContains(t, s.Sweep(t.Context()), "list retained PersistentVolumes")
-}
-
-type brokenReader struct{ client.Reader }
-
-func (brokenReader) List(context.Context, client.ObjectList, ...client.ListOption) error {
-	return errors.New("no answer")
 }

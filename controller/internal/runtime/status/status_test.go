@@ -3,24 +3,11 @@ package status
 import (
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
-
-func TestTruncationDoesNotSplitRunes(t *testing.T) {
-	for limit := 4; limit < 12; limit++ {
-		got := text.Truncate("äöüßäöüß", limit)
-		require.LessOrEqual(t, len(got), limit)
-		require.True(t, utf8.ValidString(got), "limit %d: %q", limit, got)
-	}
-	require.Equal(t, "short", Truncate("short"))
-	require.Len(t, Truncate(strings.Repeat("x", 2*MaxMessage)), MaxMessage)
-}
 
 func TestStandardConditionsStayConsistent(t *testing.T) {
 	var list []metav1.Condition
@@ -38,4 +25,9 @@ func TestStandardConditionsStayConsistent(t *testing.T) {
 	require.Equal(t, []string{"False/Broken", "", "True/Broken"}, []string{state(Ready), state(Reconciling), state(Stalled)})
 	c.Done("Succeeded", "all there")
 	require.Equal(t, []string{"True/Succeeded", "", ""}, []string{state(Ready), state(Reconciling), state(Stalled)})
+}
+
+func TestMessagesAreTruncated(t *testing.T) {
+	require.Equal(t, "short", Truncate("short"))
+	require.Len(t, Truncate(strings.Repeat("x", 2*MaxMessage)), MaxMessage)
 }

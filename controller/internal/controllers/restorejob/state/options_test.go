@@ -1,4 +1,4 @@
-package restorejob
+package state
 
 import (
 	"testing"
@@ -8,19 +8,18 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 func TestOptions(t *testing.T) {
 	for in, want := range map[string]time.Duration{
-		``: state.DefaultTimeout, `{}`: state.DefaultTimeout, `{"restoreTimeoutSeconds":10}`: 10 * time.Second,
+		``: DefaultTimeout, `{}`: DefaultTimeout, `{"restoreTimeoutSeconds":10}`: 10 * time.Second,
 		`{"restoreTimeoutSeconds":604800}`: 7 * 24 * time.Hour,
 	} {
-		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
+		o, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.Nil(t, problem, in)
-		require.Equal(t, want, seconds(o.TimeoutSeconds), in)
+		require.Equal(t, want, time.Duration(o.TimeoutSeconds)*time.Second, in)
 	}
 	for in, wantMessage := range map[string]string{
 		`{"restoreTimeoutSecond":60}`:                        "spec.options.restoreTimeoutSecond is unknown",
@@ -36,19 +35,19 @@ func TestOptions(t *testing.T) {
 		`{"safetySnapshot":null}`:                            "is null: give true or false",
 		`[]`:                                                 "not an object", `7`: "not an object",
 	} {
-		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
+		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.NotNil(t, problem, in)
 		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason)
 		require.Contains(t, problem.Message, wantMessage)
 	}
-	allowed, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":true}`)}, "")
+	allowed, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":true}`)}, "")
 	require.Nil(t, problem)
 	require.True(t, allowed.AllowOtherMinor)
-	_, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":"3.5"}`)}, "")
+	_, problem = ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":"3.5"}`)}, "")
 	require.Contains(t, problem.Message, "give true or false")
-	o, problem := state.ParseOptions(nil, "")
+	o, problem := ParseOptions(nil, "")
 	require.Nil(t, problem)
-	require.Equal(t, state.DefaultTimeout, seconds(o.TimeoutSeconds))
+	require.Equal(t, DefaultTimeout, time.Duration(o.TimeoutSeconds)*time.Second)
 }
 
 func TestOptionsInAnotherSpellingGiveTheSameResult(t *testing.T) {
@@ -63,9 +62,9 @@ func TestOptionsInAnotherSpellingGiveTheSameResult(t *testing.T) {
 		`{"storageSize":"2 Gi"}`:          `{"storageSize":"2Gi"}`,
 		`{"storageSize":2147483648}`:      `{"storageSize":"2147483648"}`,
 	} {
-		want, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(clean)}, "")
+		want, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(clean)}, "")
 		require.Nil(t, problem, clean)
-		got, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(other)}, "")
+		got, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(other)}, "")
 		require.Nil(t, problem, other)
 		require.Equal(t, want, got, other)
 	}
@@ -76,7 +75,7 @@ func TestOptionsThatChangeTheClusterAreValidated(t *testing.T) {
 		`{"storageSize":"2GB"}`, `{"storageSize":"-1Gi"}`, `{"storageSize":"0"}`, `{"storageSize":2}`, `{"storageSize":"1e999999999"}`,
 		`{"storageClassName":"a/b"}`, `{"storageClassName":["a"]}`, `{"tls":{"client":"secret"}}`, `{"tls":{"peer":{"secretRef":{"name":1}}}}`,
 	} {
-		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
+		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
 		require.NotNil(t, problem, in)
 		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, problem.Reason, in)
 	}
@@ -86,14 +85,14 @@ func TestStorageSizeMustFitInt64(t *testing.T) {
 	for size, valid := range map[string]bool{
 		"7Ei": true, "9e18": true, "8Ei": false, "9999Ei": false, "10E": false, "1e99": false, "99999999999999999999": false,
 	} {
-		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"storageSize":"` + size + `"}`)}, "")
+		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(`{"storageSize":"` + size + `"}`)}, "")
 		require.Equal(t, valid, problem == nil, size)
 	}
 }
 
 func TestLiveRestoreOptions(t *testing.T) {
 	parse := func(raw string) (checkpoint.Options, *observed.Problem) {
-		return state.ParseOptions(&runtime.RawExtension{Raw: []byte(raw)}, "")
+		return ParseOptions(&runtime.RawExtension{Raw: []byte(raw)}, "")
 	}
 	for in, want := range map[string]checkpoint.Options{
 		`{"method":"Replace"}`:                                {},
@@ -119,11 +118,11 @@ func TestLiveRestoreOptions(t *testing.T) {
 		require.Equal(t, want.ControlPlane+want.Prefix != "", o.Live(), in)
 	}
 	for in, prefix := range map[string]string{``: "/", `{"dryRun":true}`: "/", `{"method":"Replace"}`: "", `{"prefix":"x"}`: "/x/"} {
-		o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "live")
+		o, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "live")
 		require.Nil(t, problem)
 		require.Equal(t, prefix, o.Prefix, "default method Live, options %s", in)
 	}
-	_, problem := state.ParseOptions(nil, "Lvie")
+	_, problem := ParseOptions(nil, "Lvie")
 	require.Contains(t, problem.Message, `that of the BackupClass is "Lvie": give Replace or Live`)
 	for in, wantMessage := range map[string]string{
 		`{"method":"Live","pauseControlPlane":false}`:        "all control planes are restored: name one in spec.options.controlPlane",
@@ -146,28 +145,19 @@ func TestLiveRestoreOptions(t *testing.T) {
 }
 
 func TestSafetySnapshotAndKeepOldVolumesOptions(t *testing.T) {
-	o, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,"keepOldVolumes":"1h30m"}`)}, "")
+	o, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false,"keepOldVolumes":"1h30m"}`)}, "")
 	require.Nil(t, problem)
 	require.True(t, o.SkipSafetySnapshot)
 	require.Equal(t, int64(5400), o.KeepVolumesSeconds)
-	o, problem = state.ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":true}`)}, "")
+	o, problem = ParseOptions(&runtime.RawExtension{Raw: []byte(`{"safetySnapshot":true}`)}, "")
 	require.Nil(t, problem)
 	require.Equal(t, [2]any{false, int64(0)}, [2]any{o.SkipSafetySnapshot, o.KeepVolumesSeconds}, "as without options")
 	for _, bad := range []string{
 		`{"safetySnapshot":"never"}`, `{"safetySnapshot":null}`, `{"keepOldVolumes":72}`, `{"keepOldVolumes":"91d"}`,
 		`{"keepOldVolumes":"59m"}`, `{"keepOldVolumes":"2161h"}`,
 	} {
-		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(bad)}, "")
+		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(bad)}, "")
 		require.NotNil(t, problem, bad)
 		require.Contains(t, problem.Message, ": give ")
 	}
-}
-
-func TestUnknownOptionIsRefused(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	job := newJob("again")
-	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"restoreTimeout":60}`)}
-	f.create(newBackup(), job)
-	require.Equal(t, "True/"+backupsv1alpha1.ReasonOptionsInvalid, condition(f.finish("again"), "Stalled"))
 }

@@ -1,0 +1,38 @@
+package clusterspec
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+func TestRestoreHistoryIsBounded(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	u := &unstructured.Unstructured{Object: map[string]any{}}
+	cp := func(i int) *checkpoint.Checkpoint {
+		return &checkpoint.Checkpoint{
+			Job: checkpoint.Job{Name: fmt.Sprint("job-", i)}, BackupUID: types.UID("b"),
+			Outcome: &checkpoint.Outcome{At: metav1.NewTime(now.Add(time.Duration(i) * time.Second))},
+		}
+	}
+	for i := range MaxHistory + 10 {
+		require.False(t, InHistory(u, cp(i)))
+		require.NoError(t, AddToHistory(u, cp(i)))
+		require.NoError(t, AddToHistory(u, cp(i)), "adding it again after a crash is harmless")
+		require.True(t, InHistory(u, cp(i)))
+	}
+	require.Len(t, History(u), MaxHistory)
+	require.False(t, InHistory(u, cp(9)))
+	require.True(t, InHistory(u, cp(10)))
+	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: "broken"})
+	require.NoError(t, AddToHistory(u, cp(1)))
+	require.Len(t, History(u), 1)
+}

@@ -1,0 +1,32 @@
+package clusterspec
+
+import (
+	"encoding/base64"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestInvalidHelmManifestIsRefused(t *testing.T) {
+	for _, bad := range []string{
+		"", "%", base64.StdEncoding.EncodeToString([]byte("x")), base64.StdEncoding.EncodeToString([]byte{0x1f, 0x8b, 0x08, 1}),
+	} {
+		_, err := HelmManifest([]byte(bad))
+		require.Error(t, err, "%q", bad)
+	}
+	const manifest = `---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: etcd-issuer}
+---
+apiVersion: etcd-operator.cozystack.io/v1alpha2
+kind: EtcdCluster
+metadata: {name: etcd}
+---
+`
+	found, err := FromManifest(manifest, "another")
+	require.NoError(t, err)
+	require.Nil(t, found)
+	_, err = FromManifest("kind: [", "etcd")
+	require.Error(t, err)
+}
