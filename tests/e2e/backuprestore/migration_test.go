@@ -1,0 +1,84 @@
+package backuprestore
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// A migration ends with a restore. These tests check that it does not stop a control plane for a restore that cannot run.
+
+func TestMigrationOfAnUnrestorableVersionIsNotProposed(t *testing.T) {
+	stage.Controller(t, platform)
+	values := harness.Quick(1)
+	values["version"] = "3.5.35"
+	tenant := stage.Tenant(t, platform, "migrate-old-version", time.Hour, values)
+	r := requestMigration(t, tenant, "")
+	require.Eventually(t, func() bool {
+		err := tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r)
+		return err == nil && (r.Status.Phase == opsv1alpha1.Proposed || r.Status.Phase.Terminal())
+	}, 2*time.Minute, 100*time.Millisecond)
+	require.Equal(t, opsv1alpha1.Denied, r.Status.Phase, r.Status.Message)
+	require.Contains(t, r.Status.Message, "3.5")
+}
+
+func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
+	ctx := t.Context()
+	controller := stage.Controller(t, platform)
+	tenant := stage.Tenant(t, platform, "migrate-guarded", time.Hour, harness.Quick(1))
+	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
+	removeTakeoverPolicies(t)
+	lease := &coordinationv1.Lease{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-backup-controller", Name: "strategy.backups.cozystack.io"},
+		Spec: coordinationv1.LeaseSpec{
+			HolderIdentity: ptr.To("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](3600), RenewTime: ptr.To(metav1.NowMicro()),
+		},
+	}
+	require.NoError(t, platform.Env.Namespace(ctx, lease.Namespace))
+	require.NoError(t, platform.Client.Create(ctx, lease))
+	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), lease)) })
+	require.Eventually(t, func() bool { return statusCode(t, controller.Health+"/readyz") != http.StatusOK }, time.Minute, 100*time.Millisecond)
+
+	r := requestMigration(t, tenant, tenant.Namespace+"/"+harness.ReleaseName)
+	scaledDown := func() bool {
+		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(controlPlane), controlPlane)
+		return err == nil && *controlPlane.Spec.ControlPlane.Deployment.Replicas == 0
+	}
+	require.Eventually(t, func() bool {
+		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
+		return scaledDown() || err == nil && (r.Status.Phase.Terminal() || strings.Contains(r.Status.Message, "built-in driver"))
+	}, 2*time.Minute, 100*time.Millisecond)
+	require.False(t, scaledDown(), r.Status.Message)
+	require.Contains(t, r.Status.Message, "built-in driver")
+}
+
+// requestMigration creates a StorageClass and a request to migrate to it. The request is deleted when the test ends.
+func requestMigration(t *testing.T, tenant *harness.Tenant, confirm string) *opsv1alpha1.EtcdOpsRequest {
+	t.Helper()
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace + "-target"}, Provisioner: "cozy-etcd.test/loopback"}
+	require.NoError(t, platform.Client.Create(t.Context(), class))
+	r := &opsv1alpha1.EtcdOpsRequest{
+		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "migrate"},
+		Spec: opsv1alpha1.EtcdOpsRequestSpec{
+			ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opsv1alpha1.StorageMigration, Confirm: confirm,
+			BackupClassName: "etcd-s3", StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},
+		},
+	}
+	require.NoError(t, tenant.Client.Create(t.Context(), r))
+	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), r)) })
+	return r
+}
