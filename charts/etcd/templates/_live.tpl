@@ -49,10 +49,10 @@ the check is skipped.
 {{- end }}
 
 {{/*
-etcd.live.refuse: {value, field, live, wanted, previous}. previous explains how to write the live value, if that is not obvious.
+etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous explains how to write the live value, if that is not obvious.
 */}}
 {{- define "etcd.live.refuse" -}}
-{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: back up, uninstall, install with the new values, restore; or revert the value%s" .value .field .live .wanted (get . "previous")) -}}
+{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: %s; or revert the value%s" .value .field .live .wanted (get . "remedy" | default "back up, uninstall, install with the new values, restore") (get . "previous")) -}}
 {{- end }}
 
 {{- define "etcd.live.storage" -}}
@@ -62,7 +62,8 @@ etcd.live.refuse: {value, field, live, wanted, previous}. previous explains how 
 {{- $migrates := and (get $wanted "storageClassName") (not (include "etcd.cluster.rendered" .context)) -}}
 {{- if and (ne $liveText $wantedText) (not $migrates) -}}
   {{- include "etcd.live.refuse" (dict "value" "storageClass" "field" "spec.storage.storageClassName" "live" $liveText "wanted" $wantedText
-    "previous" (get (dict "unset" ", which is the empty one" "\"\"" ", which is \"-\"") $liveText)) -}}
+    "remedy" (ternary "run an EtcdOpsRequest of type StorageMigration first" "" (not (empty (get $wanted "storageClassName"))))
+    "previous" (get (dict "unset" ", which is empty" "\"\"" ", which is \"-\"") $liveText)) -}}
 {{- end -}}
 {{- with get .storage "medium" -}}
   {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.medium" "live" (quote .) "wanted" "a volume") -}}

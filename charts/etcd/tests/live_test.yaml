@@ -44,7 +44,7 @@ tests:
       objects:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {storage: {size: 4Gi}, tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}}}
     asserts:
-      - failedTemplate: {errorPattern: 'storageClass: the running EtcdCluster has spec.storage.storageClassName unset, these values give "fast". The field is immutable, so the change needs backup \+ restore.*revert the value, which is the empty one'}
+      - failedTemplate: {errorPattern: 'storageClass: the running EtcdCluster has spec.storage.storageClassName unset, these values give "fast". The field is immutable, so the change needs backup \+ restore: run an EtcdOpsRequest of type StorageMigration first; or revert the value, which is empty'}
   - it: rejects removing the StorageClass
     kubernetesProvider:
       scheme: *scheme

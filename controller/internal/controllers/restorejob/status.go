@@ -164,10 +164,10 @@ func (rc *reconcileContext) reportedCondition(c status.Conditions) {
 	}
 	message := "the live keys were not compared"
 	if s := f.Scope; s != nil {
-		message = fmt.Sprintf("below %s %s, %d %s and %d %s", rc.Checkpoint.Prefix, vanishing(s.Deleted, "object"),
-			s.Created, text.Form(s.Created, "appears", "appear"), s.Updated, text.Form(s.Updated, "changes", "change"))
+		message = fmt.Sprintf("below %s, %s to delete, %d to create and %d to update",
+			rc.Checkpoint.Prefix, text.Count(s.Deleted, "object"), s.Created, s.Updated)
 	} else if f.Deleted != nil && f.Created != nil {
-		message = fmt.Sprintf("%s and %d %s", vanishing(f.Deleted.Keys, "key"), f.Created.Keys, text.Form(f.Created.Keys, "appears", "appear"))
+		message = fmt.Sprintf("%s to delete and %d to create", text.Count(f.Deleted.Keys, "key"), f.Created.Keys)
 	}
 	switch {
 	case rc.Checkpoint.ReportError != "" && rc.State.Job.Reported:
@@ -185,10 +185,6 @@ func (rc *reconcileContext) reportedCondition(c status.Conditions) {
 		c.Set(backupsv1alpha1.ConditionReported, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
 			message, status.Brief(lost), rc.Report.Name, rc.State.Checkpoint.WarningsNote())
 	}
-}
-
-func vanishing(n int64, noun string) string {
-	return text.Count(n, noun) + text.Form(n, " vanishes", " vanish")
 }
 
 // safetyConditions reports the safety snapshot and a rollback to it.

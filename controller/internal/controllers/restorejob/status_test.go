@@ -83,7 +83,7 @@ func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 	message := ""
 	job := f.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 		require.True(t, j.Status.Phase.Terminal(), "a final phase must not change back to %q", j.Status.Phase)
-		if j.Status.Phase == phaseFailed && strings.Contains(j.Status.Message, "the restore goes on") {
+		if j.Status.Phase == phaseFailed && strings.Contains(j.Status.Message, "the restore continues") {
 			message = j.Status.Message
 		}
 		return finished(j)

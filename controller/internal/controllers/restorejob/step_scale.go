@@ -318,7 +318,7 @@ func downtimeNote(s state.Observed) string {
 	case r.DowntimeSeconds > 0 && r.Written == nil:
 		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds", r.Subject(), r.DowntimeSeconds)
 	case r.DowntimeSeconds > 0 && r.StoppedFor > 0:
-		return fmt.Sprintf("; the API servers of %s were back after %ds, of which all but %.1fs was their own stop and start",
+		return fmt.Sprintf("; the API servers of %s were back after %ds, including %.1fs for the snapshot and the write",
 			r.Subject(), r.DowntimeSeconds, r.StoppedFor.Seconds())
 	case r.DowntimeSeconds > 0:
 		return fmt.Sprintf("; the API servers of %s were back after %ds", r.Subject(), r.DowntimeSeconds)

@@ -61,7 +61,7 @@ func (r Report) writeScope(line printer) {
 	}
 	switch {
 	case s.DowntimeSeconds > 0:
-		line("Downtime:  %s, of which all but %dms was API server shutdown and startup", seconds(s.DowntimeSeconds), s.StoppedMilliseconds)
+		line("Downtime:  %s, including %dms for the snapshot and the write", seconds(s.DowntimeSeconds), s.StoppedMilliseconds)
 	case o.ScalesDown():
 		line("Downtime:  about %s, plus API server shutdown and startup", seconds(s.WriteSeconds))
 	}

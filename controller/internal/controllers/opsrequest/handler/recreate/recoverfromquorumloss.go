@@ -38,6 +38,10 @@ func survivor(h *handler.Context) (*handler.Member, *handler.Refusal) {
 		if m.Status.IsVoter {
 			voters++
 		}
+		if m.Answer.HasLeader && h.NoSpace() {
+			return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere, "etcd has a quorum (member %s sees a leader), but the NOSPACE alarm "+
+				"makes its Pods unready. Nothing was changed. Raise the quota, or compact and defragment the database", m.Name)
+		}
 		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve other clients.
 		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
 			return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere,

@@ -102,3 +102,12 @@ func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
 	_, refusal := survivor(recoveryContext("", dead, dead, dead))
 	require.Contains(t, refusal.Message, "restore the last Backup")
 }
+
+// Under NOSPACE no Pod is ready, so the operator reports a lost quorum. Replacing members would not help.
+func TestRecoveryOfAFullDatabaseNamesTheAlarm(t *testing.T) {
+	full := observed.MemberStatus{Queried: true, HasLeader: true, Alarms: []string{"memberID:1 alarm:NOSPACE "}}
+	_, refusal := survivor(recoveryContext("", full, full, full))
+	require.Equal(t, opsv1alpha1.ReasonQuorumThere, refusal.Reason)
+	require.Contains(t, refusal.Message, "NOSPACE")
+	require.NotContains(t, refusal.Message, "ReplaceMember")
+}
