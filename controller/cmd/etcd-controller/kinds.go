@@ -109,7 +109,7 @@ func (a *kindWatcher) Start(ctx context.Context) error {
 		a.waiting)
 	announced, err := a.watchGroups(ctx)
 	if ctx.Err() != nil {
-		return nil // stopped before the watch had started
+		return nil //nolint:nilerr // stopped before the watch had started
 	}
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ import (
 )
 
 // SecretName is the name of the copy, as Cozystack's strategies expect it.
-const SecretName = "cozy-backups-creds"
+const SecretName = "cozy-backups-creds" //nolint:gosec // a name, not a credential
 
 const fieldManager = "cozy-etcd-credentials"
 

@@ -17,7 +17,7 @@ import (
 type retryPolicy int
 
 const (
-	retryUntilDeadline retryPolicy = iota
+	_ retryPolicy = iota // the default: until the deadline
 	// retryLate is for actions that protect or recreate a deleted cluster. They may first run at or after the deadline, and a single
 	// error must not lose the data.
 	retryLate

@@ -103,7 +103,7 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
 	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
 	s.Newest, s.TestRestoreDue = p.newest, !p.testRestoreDue.After(s.Now)
-	return s, p, nil
+	return s, p, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
 }
 
 // findSource locates the object through the strategy. A terminal error is returned as a Problem.
