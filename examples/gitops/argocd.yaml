@@ -1,4 +1,4 @@
-# A tenant's etcd in GitOps mode with Argo CD. The Application's name is the release name, which must be etcd.
+# A tenant's etcd in GitOps mode with Argo CD. The Helm release must be named etcd.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
