@@ -1,6 +1,7 @@
 package main
 
 import (
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,5 +17,6 @@ func TestLowMemoryFailsReadiness(t *testing.T) {
 	live++
 	require.ErrorContains(t, m.check(nil), "resources.limits.memory")
 	require.NoError(t, (&memoryCheck{}).check(nil), "no limit is known")
+	runtime.GC() // the live heap is 0 until the first collection
 	require.Positive(t, liveHeap())
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -23,10 +24,11 @@ import (
 
 // incidents is the part of the fake cluster that can break: alarms, databases, nodes and volumes.
 type incidents struct {
-	alarms    []string // as etcd prints them
-	databases map[string]*fakeDatabase
-	removed   []string // members that have left etcd
-	deadNode  string
+	alarms      []string   // as etcd prints them
+	databasesMu sync.Mutex // members are queried in parallel
+	databases   map[string]*fakeDatabase
+	removed     []string // members that have left etcd
+	deadNode    string
 	// defragTakes is how long a defragmentation runs, and diskFull makes it fail.
 	defragTakes time.Duration
 	diskFull    bool
@@ -50,6 +52,8 @@ func idOf(member string) (id uint64) {
 }
 
 func (f *fakeCluster) database(member string) *fakeDatabase {
+	f.databasesMu.Lock()
+	defer f.databasesMu.Unlock()
 	if f.databases == nil {
 		f.databases = map[string]*fakeDatabase{}
 	}
