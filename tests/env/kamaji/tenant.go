@@ -111,7 +111,8 @@ func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.Tenant
 	if err := c.client.Status().Patch(ctx, tcp, client.MergeFrom(before)); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	return c.apiServer(ctx, tcp, st.Certificate.Checksum)
+	// The patch has reloaded tcp, whose spec may by now be one that a pause must keep from being applied.
+	return c.apiServer(ctx, before, st.Certificate.Checksum)
 }
 
 // tearDownTenant removes a deleted control plane's data from etcd. As with Kamaji, an unreachable etcd blocks the deletion.
