@@ -14,6 +14,8 @@ import (
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
 
 func main() {
@@ -29,11 +31,16 @@ func run() error {
 	}
 	var o options
 	o.register(flag.CommandLine)
+	printVersion := flag.Bool("version", false, "print the version and exit")
 	logOptions := zap.Options{}
 	logOptions.BindFlags(flag.CommandLine)
 	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]",
 		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
 	flag.Parse()
+	if *printVersion {
+		fmt.Fprintln(os.Stdout, "etcd-controller", version.String())
+		return nil
+	}
 	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
@@ -48,12 +55,14 @@ func run() error {
 	if o.handBack {
 		return handBack(ctrl.SetupSignalHandler(), config)
 	}
+	logger.Info("Starting etcd-controller", "version", version.String())
 	mgr, err := newManager(config, o)
 	if err != nil {
 		return err
 	}
 	return mgr.Start(ctrl.SetupSignalHandler())
 }
+
 func usage(synopsis, description string) func() {
 	return func() {
 		fmt.Fprintf(flag.CommandLine.Output(), "Usage: %s\n\n%s\n\nFlags:\n", synopsis, description)

@@ -1,0 +1,24 @@
+// Package version reports the version of the running program.
+package version
+
+import "runtime/debug"
+
+// stamped is set by the linker, to the output of hack/version.sh.
+var stamped string
+
+// String returns the version, such as v1.2.3: the one that make took from Git, or else the one that go install recorded, or else
+// v0.0.0-dev.
+func String() string {
+	info, _ := debug.ReadBuildInfo()
+	return choose(stamped, info)
+}
+
+func choose(linked string, info *debug.BuildInfo) string {
+	if linked != "" {
+		return linked
+	}
+	if info != nil && info.Main.Version != "" && info.Main.Version != "(devel)" {
+		return info.Main.Version
+	}
+	return "v0.0.0-dev"
+}
