@@ -1,0 +1,23 @@
+// Command kubectl-cozy_etcd is the kubectl plugin "cozy-etcd". kubectl maps the underscore in the file name to a dash.
+package main
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs that kubectl accepts
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process
+	env := command.NewEnv(terminal.New(os.Stdin, os.Stdout, os.Stderr))
+	cli.DiscardLibraryLogs()
+	os.Exit(cli.Run(ctx, env, os.Args[1:]))
+}

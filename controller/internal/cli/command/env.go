@@ -1,0 +1,116 @@
+// Package command has what all commands of the plugin share: the connection to the cluster, common flags, errors and exit codes.
+package command
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// Name is how users call the plugin.
+const Name = "kubectl cozy-etcd"
+
+// FieldManager owns the fields that the plugin writes.
+const FieldManager = "kubectl-cozy-etcd"
+
+// Env is the environment of one run of the plugin. Commands print only through its Terminal.
+type Env struct {
+	*terminal.Terminal
+	// Flags are kubectl's connection flags.
+	Flags *genericclioptions.ConfigFlags
+	// Client returns a client without a cache. The first call reads the kubeconfig. Tests may replace it.
+	Client func() (client.WithWatch, error)
+	// Now returns the current time. Tests may replace it.
+	Now func() time.Time
+}
+
+// NewEnv returns an Env that connects to the cluster that its flags select.
+func NewEnv(t *terminal.Terminal) *Env {
+	e := &Env{Terminal: t, Flags: genericclioptions.NewConfigFlags(false), Now: time.Now}
+	e.Flags.CacheDir = nil // nothing is cached, so the flag is not offered
+	e.Client = sync.OnceValues(e.newClient)
+	return e
+}
+
+// AddFlags adds the connection flags to the root command.
+func (e *Env) AddFlags(root *cobra.Command) {
+	e.Flags.AddFlags(root.PersistentFlags())
+	cobra.CheckErr(root.RegisterFlagCompletionFunc("namespace", e.CompleteNames(&corev1.NamespaceList{})))
+	cobra.CheckErr(root.RegisterFlagCompletionFunc("context", e.completeContexts))
+}
+
+var errNoCluster = errors.New("no cluster is configured. Set KUBECONFIG or --kubeconfig, and select a context with --context")
+
+// RESTConfig returns the connection that the flags select. Unlike kubectl, it does not fall back to localhost:8080.
+func (e *Env) RESTConfig() (*rest.Config, error) {
+	config, err := e.Flags.ToRESTConfig()
+	switch {
+	case clientcmd.IsEmptyConfig(err), errors.Is(err, genericclioptions.ErrEmptyConfig):
+		return nil, errNoCluster
+	case err != nil:
+		return nil, fmt.Errorf("read the kubeconfig: %w", err)
+	case config.Host == clientcmd.ClusterDefaults.Server && !e.configures(config.Host):
+		return nil, errNoCluster
+	}
+	config.QPS = -1 // a command makes few requests, and the API server has its own flow control
+	config.UserAgent = FieldManager
+	config.WarningHandler = rest.NewWarningWriter(e.Err, rest.WarningWriterOptions{Deduplicate: true})
+	return config, nil
+}
+
+// configures reports whether the user selected the server, by a flag or through the kubeconfig.
+func (e *Env) configures(server string) bool {
+	raw, err := e.Flags.ToRawKubeConfigLoader().RawConfig()
+	if err != nil || *e.Flags.APIServer != "" {
+		return err == nil
+	}
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: *e.Flags.Context}
+	overrides.Context.Cluster = *e.Flags.ClusterName
+	config, err := clientcmd.NewDefaultClientConfig(raw, overrides).ClientConfig()
+	return err == nil && config.Host == server
+}
+
+func (e *Env) newClient() (client.WithWatch, error) {
+	config, err := e.RESTConfig()
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.NewWithWatch(config, client.Options{Scheme: api.NewScheme(), FieldOwner: FieldManager})
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", config.Host, err)
+	}
+	return c, nil
+}
+
+// Namespace returns the namespace of -n, or else that of the kubeconfig's context.
+func (e *Env) Namespace() (string, error) {
+	if *e.Flags.Namespace != "" {
+		return *e.Flags.Namespace, nil
+	}
+	namespace, _, err := e.Flags.ToRawKubeConfigLoader().Namespace()
+	if err != nil {
+		return "", fmt.Errorf("read the kubeconfig: %w", err)
+	}
+	return namespace, nil
+}
+
+// Connect returns the client and the namespace.
+func (e *Env) Connect() (client.WithWatch, string, error) {
+	c, err := e.Client()
+	if err != nil {
+		return nil, "", err
+	}
+	namespace, err := e.Namespace()
+	return c, namespace, err
+}

@@ -1,0 +1,106 @@
+// Package cli assembles the commands of "kubectl cozy-etcd". The plugin has no logic of its own that changes a cluster: it creates the
+// objects that a user could write, follows them, and prints them.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/go-logr/logr"
+	"github.com/spf13/cobra"
+	"k8s.io/klog/v2"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/actions"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// DiscardLibraryLogs keeps client libraries from writing to stderr. Their errors reach the user as return values.
+func DiscardLibraryLogs() {
+	log.SetLogger(logr.Discard())
+	klog.SetLogger(logr.Discard())
+}
+
+// Run runs the plugin, prints its error, and returns the exit code.
+func Run(ctx context.Context, env *command.Env, args []string) int {
+	root := Root(env)
+	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
+	started := false
+	onStart(root, func() { started = true })
+	cmd, err := root.ExecuteContextC(ctx)
+	env.ClearProgress()
+	if err == nil {
+		return command.ExitOK
+	}
+	code := command.ExitCode(err)
+	switch {
+	case !started:
+		code = command.ExitUsage
+	case ctx.Err() != nil && code == command.ExitError:
+		code = command.ExitInterrupted
+	}
+	if message := command.Explain(err); message != "" && !errors.Is(err, context.Canceled) {
+		env.Notef("%s %s\n", terminal.Red("error:"), terminal.Lines(strings.TrimSpace(message)))
+	}
+	if code == command.ExitUsage {
+		env.Notef("See '%s --help'.\n", cmd.CommandPath())
+	}
+	return code
+}
+
+// onStart calls started when a command's flags and arguments have been accepted. cobra's own errors have no type to recognize them by.
+func onStart(cmd *cobra.Command, started func()) {
+	if run := cmd.RunE; run != nil {
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			started()
+			return run(cmd, args)
+		}
+	}
+	for _, child := range cmd.Commands() {
+		onStart(child, started)
+	}
+}
+
+// Root returns the tree of commands.
+func Root(env *command.Env) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "cozy-etcd",
+		Short: "Inspect, back up, restore and operate the etcds of tenants",
+		Long:  "Inspect, back up, restore and operate the etcds of tenants.\n\n" + exitCodes(),
+		Example: `  kubectl cozy-etcd status -n tenant-a
+  kubectl cozy-etcd status -A`,
+		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: command.Name},
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
+	}
+	root.SetOut(env.Out)
+	root.SetErr(env.Err)
+	env.AddFlags(root)
+	addGroup(root, "Inspect:")
+	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
+	addGroup(root, "Read objects in a Backup:", objects.Commands(env)...)
+	root.AddCommand(completionCommand(env))
+	return root
+}
+
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
+}
+
+func exitCodes() string {
+	var b strings.Builder
+	b.WriteString("Exit codes:")
+	for _, c := range command.ExitCodes {
+		fmt.Fprintf(&b, "\n  %-4d %s", c.Code, c.Meaning)
+	}
+	return b.String()
+}

@@ -1,0 +1,55 @@
+package terminal
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// Table aligns rows in columns, as kubectl does.
+type Table struct {
+	terminal *Terminal
+	rows     [][]cell
+	widths   []int
+}
+
+type cell struct {
+	text  string
+	width int
+}
+
+// Table starts a table for stdout. Without a header it has no header line.
+func (t *Terminal) Table(header ...any) *Table {
+	table := &Table{terminal: t}
+	if len(header) > 0 {
+		table.Row(header...)
+	}
+	return table
+}
+
+// Row adds a row. Cells are formatted with %v, and may be Colored.
+func (t *Table) Row(values ...any) {
+	row := make([]cell, len(values))
+	for i, value := range values {
+		row[i] = cell{sprintf(t.terminal.out.color, "%v", value), utf8.RuneCountInString(sprintf(false, "%v", value))}
+		if i == len(t.widths) {
+			t.widths = append(t.widths, 0)
+		}
+		t.widths[i] = max(t.widths[i], row[i].width)
+	}
+	t.rows = append(t.rows, row)
+}
+
+// Print prints the table.
+func (t *Table) Print() {
+	const gap = 3
+	for _, row := range t.rows {
+		var line strings.Builder
+		for i, c := range row {
+			line.WriteString(c.text)
+			if i < len(row)-1 {
+				line.WriteString(strings.Repeat(" ", t.widths[i]-c.width+gap))
+			}
+		}
+		_ = t.terminal.write(&t.terminal.out, strings.TrimRight(line.String(), " ")+"\n")
+	}
+}

@@ -1,0 +1,118 @@
+// Package terminal is the plugin's only way to print. It escapes control characters in everything, because names and messages come from
+// clusters and snapshots that tenants write to. Color and progress appear only on a terminal.
+package terminal
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"golang.org/x/term"
+	"k8s.io/cli-runtime/pkg/printers"
+)
+
+// Terminal wraps the standard streams. Its output methods are safe for concurrent use.
+type Terminal struct {
+	// Out and Err are stdout and stderr, for code that needs a writer. They escape all control characters but line breaks and tabs.
+	Out, Err io.Writer
+	// Interactive reports whether stdin is a terminal.
+	Interactive bool
+
+	in       *bufio.Reader
+	out, err stream
+	mu       sync.Mutex
+	progress bool // a progress line is on the screen
+}
+
+type stream struct {
+	io.Writer
+	color bool
+	width int // zero unless the stream is a terminal that can rewrite a line
+}
+
+// New returns a Terminal for the streams.
+func New(in io.Reader, out, errOut io.Writer) *Terminal {
+	t := &Terminal{Interactive: printers.IsTerminal(in), in: bufio.NewReader(in), out: newStream(out), err: newStream(errOut)}
+	t.Out, t.Err = &safeWriter{terminal: t, stream: &t.out}, &safeWriter{terminal: t, stream: &t.err}
+	return t
+}
+
+func newStream(w io.Writer) stream {
+	s := stream{Writer: w}
+	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
+		s.color = printers.AllowsColorOutput(w)
+		s.width, _, _ = term.GetSize(int(f.Fd()))
+	}
+	return s
+}
+
+// Printf prints a result to stdout. Arguments may be Colored or Lines.
+func (t *Terminal) Printf(format string, args ...any) {
+	_ = t.write(&t.out, sprintf(t.out.color, format, args...))
+}
+
+// Notef prints to stderr what is not part of the result. Arguments may be Colored or Lines.
+func (t *Terminal) Notef(format string, args ...any) {
+	_ = t.write(&t.err, sprintf(t.err.color, format, args...))
+}
+
+// Progressf shows one line on stderr until the next output replaces it. It prints nothing unless stderr is a terminal.
+func (t *Terminal) Progressf(format string, args ...any) {
+	if t.err.width == 0 {
+		return
+	}
+	line := []rune(sanitize(sprintf(false, format, args...), unsafe))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_ = t.writeLocked(&t.err, string(line[:min(len(line), t.err.width-1)])) // a wrapped line could not be erased
+	t.progress = true
+}
+
+// ClearProgress erases the progress line.
+func (t *Terminal) ClearProgress() { _ = t.write(&t.err, "") }
+
+func (t *Terminal) write(to *stream, s string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.writeLocked(to, s)
+}
+
+func (t *Terminal) writeLocked(to *stream, s string) error {
+	if t.progress {
+		t.progress = false
+		fmt.Fprint(t.err, "\r"+strings.Repeat(" ", t.err.width-1)+"\r") // works without ANSI support
+	}
+	_, err := io.WriteString(to, s)
+	return err
+}
+
+// ErrNotConfirmed means that the user typed something else, or that stdin ended.
+var ErrNotConfirmed = errors.New("not confirmed")
+
+// Confirm prints the prompt to stderr and reads one line, which must be want.
+func (t *Terminal) Confirm(ctx context.Context, prompt, want string) error {
+	t.Notef("%s", prompt)
+	answer := make(chan string, 1)
+	go func() { // a read from stdin cannot be canceled
+		line, _ := t.in.ReadString('\n')
+		answer <- line
+	}()
+	select {
+	case <-ctx.Done():
+		t.Notef("\n")
+		return ctx.Err()
+	case line := <-answer:
+		if !t.Interactive || !strings.HasSuffix(line, "\n") {
+			t.Notef("\n")
+		}
+		if strings.TrimSpace(line) != want {
+			return ErrNotConfirmed
+		}
+		return nil
+	}
+}
