@@ -16,6 +16,10 @@ rules:
   - apiGroups: [backups.cozystack.io]
     resources: [backups]
     verbs: [get, list, watch]
+  # For "kubectl cozy-etcd status". These objects name Secrets, but contain none.
+  - apiGroups: [etcd-operator.cozystack.io]
+    resources: [etcdclusters, etcdmembers]
+    verbs: [get, list, watch]
   # Every type of request but ReconfigureTLS.
   - apiGroups: [ops.cozy-etcd.io]
     resources: [etcdopsrequests]
