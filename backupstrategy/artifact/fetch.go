@@ -63,7 +63,7 @@ func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 		return File{}, scratch.Failed(err)
 	}
 	defer func() { _ = out.Close() }()
-	d := &download{from: from, key: key, info: info, out: out, sum: newHasher(), buffer: make([]byte, readBuffer)}
+	d := newDownload(from, key, info, out)
 	if err := w.InTurns(ctx, d.run); err != nil {
 		return File{}, err
 	}
@@ -77,6 +77,25 @@ func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 	return File{Path: path, Sums: sums}, nil
 }
 
+// Download is Fetch for an empty file of the caller, which it leaves open. It fails if the object is replaced meanwhile.
+func Download(ctx context.Context, from store.Reader, key string, r Record, out *os.File) error {
+	info, err := from.Head(ctx, key)
+	if err != nil {
+		return err
+	}
+	if err := checkSize(info.Size, r); err != nil {
+		return fmt.Errorf("%s: %w", key, err)
+	}
+	d := newDownload(from, key, info, out)
+	if err := d.run(ctx, false); err != nil {
+		return err
+	}
+	if err := d.sum.sums().Check(r); err != nil {
+		return fmt.Errorf("%s: %w", key, err)
+	}
+	return nil
+}
+
 type download struct {
 	from   store.Reader
 	key    string
@@ -85,6 +104,10 @@ type download struct {
 	sum    *hasher
 	buffer []byte
 	idle   int // consecutive attempts without progress
+}
+
+func newDownload(from store.Reader, key string, info store.Info, out *os.File) *download {
+	return &download{from: from, key: key, info: info, out: out, sum: newHasher(), buffer: make([]byte, readBuffer)}
 }
 
 // run downloads the rest of the object, or all of it if the partial file was lost.

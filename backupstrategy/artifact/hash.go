@@ -109,6 +109,10 @@ func hashFile(ctx context.Context, path string, s *hasher) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
+	return s.readFrom(ctx, f)
+}
+
+func (s *hasher) readFrom(ctx context.Context, f io.Reader) error {
 	buffer := make([]byte, readBuffer)
 	for {
 		if err := ctx.Err(); err != nil {

@@ -135,12 +135,10 @@ func (t *keyCounter) each(count func(keyState)) error {
 
 func (t *keyCounter) open() error {
 	for range partitionCount {
-		f, err := os.CreateTemp(t.dir, ".keys-*")
+		f, err := scratch.TempFile(t.dir)
 		if err != nil {
-			return scratch.Failed(err)
+			return err
 		}
-		// Unlink the file, so that nothing is left behind if the process dies.
-		_ = os.Remove(f.Name())
 		t.partitions = append(t.partitions, &partition{file: f, writer: bufio.NewWriterSize(f, partitionBuffer)})
 	}
 	return nil

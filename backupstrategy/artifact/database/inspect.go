@@ -29,6 +29,12 @@ func Inspect(ctx context.Context, path string, o Options) (Facts, error) {
 		return Facts{}, err
 	}
 	defer func() { _ = f.Close() }()
+	return InspectFile(ctx, f, o)
+}
+
+// InspectFile is Inspect for an open file.
+func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error) {
+	path := f.Name()
 	if o.DatabaseBytes, err = databaseSize(f, o.DatabaseBytes); err != nil {
 		return Facts{}, err
 	}

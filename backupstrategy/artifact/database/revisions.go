@@ -29,7 +29,13 @@ func Revisions(ctx context.Context, path string, size int64, each func(Revision)
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	if size, err = databaseSize(f, size); err != nil {
+	return RevisionsOfFile(ctx, f, size, each)
+}
+
+// RevisionsOfFile is Revisions for an open file.
+func RevisionsOfFile(ctx context.Context, f *os.File, size int64, each func(Revision) error) error {
+	size, err := databaseSize(f, size)
+	if err != nil {
 		return err
 	}
 	_, err = walk(ctx, f, size, func(bucket, key, value []byte, at int64) error {
@@ -43,7 +49,7 @@ func Revisions(ctx context.Context, path string, size int64, each func(Revision)
 		return each(Revision{Key: kv.key, Main: main, Deleted: deleted, Lease: kv.lease, At: at + int64(len(key)), Size: len(value)})
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", filepath.Base(path), err)
+		return fmt.Errorf("%s: %w", filepath.Base(f.Name()), err)
 	}
 	return nil
 }

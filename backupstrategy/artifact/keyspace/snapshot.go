@@ -36,6 +36,8 @@ type Options struct {
 	SpillDir string
 	// Prefix selects the keys to include.
 	Prefix string
+	// Keep, if set, selects among those. It is called for every revision, and the key is valid only during the call.
+	Keep func(key []byte) bool
 }
 
 // Snapshot is a sorted view of the live keys of a database file.
@@ -44,6 +46,7 @@ type Snapshot struct {
 	Keys int
 
 	database *os.File
+	owned    bool // whether Close closes the database
 	rows     *os.File
 	index    []indexEntry
 }
@@ -58,13 +61,28 @@ const indexInterval = 1024
 
 // Open reads the entire file and sorts the live keys under the prefix.
 func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := Read(ctx, f, o)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	s.owned = true
+	return s, nil
+}
+
+// Read is Open for a file that the caller keeps open until it has closed the Snapshot.
+func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	if o.SpillDir == "" {
-		o.SpillDir = filepath.Dir(path)
+		o.SpillDir = filepath.Dir(f.Name())
 	}
 	b := &sorter{dir: o.SpillDir, limit: sorterLimit, last: map[string]row{}}
 	defer b.close()
-	err := database.Revisions(ctx, path, o.DatabaseBytes, func(r database.Revision) error {
-		if !bytes.HasPrefix(r.Key, []byte(o.Prefix)) {
+	prefix := []byte(o.Prefix)
+	err := database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
+		if !bytes.HasPrefix(r.Key, prefix) || o.Keep != nil && !o.Keep(r.Key) {
 			return nil
 		}
 		return b.add(r)
@@ -72,14 +90,11 @@ func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{}
-	if s.rows, err = createUnlinked(o.SpillDir); err != nil {
+	s := &Snapshot{database: f}
+	if s.rows, err = scratch.TempFile(o.SpillDir); err != nil {
 		return nil, err
 	}
-	if err = s.fill(b); err == nil {
-		s.database, err = os.Open(path)
-	}
-	if err != nil {
+	if err := s.fill(b); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -135,21 +150,8 @@ func (s *Snapshot) entry(r row, number int) Entry {
 
 // Close closes the files.
 func (s *Snapshot) Close() error {
-	var err error
-	for _, f := range []*os.File{s.database, s.rows} {
-		if f != nil {
-			err = errors.Join(err, f.Close())
-		}
+	if s.owned {
+		return errors.Join(s.rows.Close(), s.database.Close())
 	}
-	return err
-}
-
-// createUnlinked creates a temporary file without a name, so that nothing is left behind if the process dies.
-func createUnlinked(dir string) (*os.File, error) {
-	f, err := os.CreateTemp(dir, ".sorted-*")
-	if err != nil {
-		return nil, scratch.Failed(err)
-	}
-	_ = os.Remove(f.Name())
-	return f, nil
+	return s.rows.Close()
 }

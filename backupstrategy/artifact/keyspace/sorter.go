@@ -56,7 +56,7 @@ func (b *sorter) add(r database.Revision) error {
 }
 
 func (b *sorter) spill() error {
-	f, err := createUnlinked(b.dir)
+	f, err := scratch.TempFile(b.dir)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ package scratch
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 const (
 	workspacePattern = "artifact-*"
 	lockName         = "lock"
+	tempPrefix       = ".cozy-etcd-"
 	// reserveBytes are left free for other users of the volume.
 	reserveBytes = 64 << 20
 )
@@ -73,7 +73,7 @@ func (s *Folder) newWorkspace(ctx context.Context, need int64) (*Workspace, erro
 	}
 	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err == nil {
-		err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err = tryLock(lock)
 	}
 	if err != nil {
 		_ = os.RemoveAll(dir)
@@ -87,14 +87,6 @@ func (s *Folder) newWorkspace(ctx context.Context, need int64) (*Workspace, erro
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
-}
-
-func freeBytes(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("free space of %s: %w", dir, err)
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil //nolint:gosec,unconvert // sizes of a disk; the type differs by platform
 }
 
 // Workspace is the folder of one artifact.
@@ -168,7 +160,7 @@ func removeIfUnused(dir string) {
 		return
 	}
 	defer func() { _ = lock.Close() }()
-	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
+	if tryLock(lock) == nil {
 		_ = os.RemoveAll(dir)
 	}
 }

@@ -329,7 +329,7 @@ func (s *Store) describeNetworkError(err error) string {
 
 // redact removes credentials and control characters from a store's message, and truncates it.
 func (s *Store) redact(text string) string {
-	for _, secret := range []string{s.config.SecretAccessKey, s.config.AccessKeyID} {
+	for _, secret := range []string{s.config.SessionToken, s.config.SecretAccessKey, s.config.AccessKeyID} {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "***")
 		}

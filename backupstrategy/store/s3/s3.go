@@ -50,6 +50,7 @@ type Config struct {
 	ForcePathStyle  bool
 	AccessKeyID     string
 	SecretAccessKey string
+	SessionToken    string // only for temporary credentials
 	CredentialsFrom string // optional source of the credentials for messages, such as `Secret "x"`
 
 	Roots       *x509.CertPool // nil means the system roots
@@ -75,7 +76,7 @@ func New(c Config) *Store {
 		BaseEndpoint:               aws.String(c.Endpoint),
 		Region:                     c.Region,
 		UsePathStyle:               c.ForcePathStyle,
-		Credentials:                credentials.NewStaticCredentialsProvider(c.AccessKeyID, c.SecretAccessKey, ""),
+		Credentials:                credentials.NewStaticCredentialsProvider(c.AccessKeyID, c.SecretAccessKey, c.SessionToken),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 		HTTPClient:                 httpClient(c),

@@ -15,10 +15,12 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
 
 const usage = `usage: etcd-artifact inspect [--checksum sha256:HEX] [--bare] [--spill DIR] FILE
        etcd-artifact diff [--prefix /PREFIX/] [--spill DIR] NOW THEN
+       etcd-artifact version
 
 inspect verifies a snapshot: its size, its sha256, etcd's own sha256, and every page and entry
 of the database. It prints versions, revisions, live keys by prefix, authentication state, alarms
@@ -35,15 +37,6 @@ that belong to running servers.
 `
 
 var errUsage = errors.New(strings.TrimSpace(usage))
-
-// result is the output of inspect.
-type result struct {
-	SizeBytes int64  `json:"sizeBytes"`
-	Checksum  string `json:"checksum"`
-	// Trailed means that the file ends with etcd's own sha256, and that it is correct.
-	Trailed bool `json:"trailed"`
-	artifact.Facts
-}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -70,6 +63,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 			return errUsage
 		}
 		return inspect(ctx, out, flags.Arg(0), record, *spill)
+	case "version", "--version":
+		_, err := fmt.Fprintln(out, "etcd-artifact", version.String())
+		return err
 	case "diff":
 		prefix := flags.String("prefix", "", "")
 		if err := flags.Parse(args[1:]); err != nil || flags.NArg() != 2 {
@@ -84,18 +80,16 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 }
 
 func inspect(ctx context.Context, out io.Writer, path string, record artifact.Record, spill string) error {
-	sums, err := artifact.HashFile(ctx, path)
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	if err := sums.Check(record); err != nil {
-		return err
-	}
-	facts, err := artifact.File{Path: path, Sums: sums}.Inspect(ctx, artifact.Options{SpillDir: spill})
+	defer func() { _ = f.Close() }()
+	description, err := artifact.Describe(ctx, f, record, spill)
 	if err != nil {
 		return err
 	}
 	printer := json.NewEncoder(out)
 	printer.SetIndent("", "  ")
-	return printer.Encode(result{SizeBytes: sums.Size, Checksum: sums.Checksum(), Trailed: sums.Trailed(), Facts: facts})
+	return printer.Encode(description)
 }

@@ -10,6 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
 
 // snapshot writes a database with one key, followed by etcd's sha256.
@@ -37,13 +40,21 @@ func TestInspectPrintsFacts(t *testing.T) {
 	var out bytes.Buffer
 	path := snapshot(t)
 	require.NoError(t, run(t.Context(), []string{"inspect", path}, &out))
-	var got result
+	var got artifact.Description
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.True(t, got.Trailed)
 	require.Equal(t, int64(5), got.Revision)
 	require.Equal(t, int64(1), got.Keys.Keys)
 	require.Equal(t, int64(1), got.Prefixes["/a/b"].Keys)
 	require.NoError(t, run(t.Context(), []string{"inspect", "--checksum", got.Checksum, path}, &out))
+}
+
+func TestVersion(t *testing.T) {
+	for _, arg := range []string{"version", "--version"} {
+		var out bytes.Buffer
+		require.NoError(t, run(t.Context(), []string{arg}, &out))
+		require.Equal(t, "etcd-artifact "+version.String()+"\n", out.String())
+	}
 }
 
 func TestInspectRefuses(t *testing.T) {

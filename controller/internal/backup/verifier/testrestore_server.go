@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
-	"syscall"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -57,7 +57,7 @@ func startEtcd(ctx context.Context, binary, dir string, limit memoryLimit) (*ser
 	if limit.bytes > 0 {
 		cmd.Env = append(cmd.Env, fmt.Sprintf("GOMEMLIMIT=%d", limit.bytes/4*3)) // collect garbage before the limit is reached
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = artifact.ChildAttributes()
 	go func() {
 		defer close(s.ended)
 		runtime.LockOSThread() // the kernel ties Pdeathsig to the thread that forked

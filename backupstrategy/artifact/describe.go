@@ -1,0 +1,42 @@
+package artifact
+
+import (
+	"context"
+	"io"
+	"math"
+	"os"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+)
+
+// Description is what the inspect commands print about a snapshot.
+type Description struct {
+	SizeBytes int64  `json:"sizeBytes"`
+	Checksum  string `json:"checksum"`
+	// Trailed means that the file ends with etcd's own sha256, and that it is correct.
+	Trailed bool `json:"trailed"`
+	Facts
+}
+
+// Describe verifies a snapshot as a restore does: its checksums, and then every page and entry. Temporary files go to spillDir.
+func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Description, error) {
+	sums, err := Verify(ctx, f, r)
+	if err != nil {
+		return Description{}, err
+	}
+	facts, err := database.InspectFile(ctx, f, Options{DatabaseBytes: sums.DatabaseSize(), SpillDir: spillDir})
+	if err != nil {
+		return Description{}, err
+	}
+	return Description{SizeBytes: sums.Size, Checksum: sums.Checksum(), Trailed: sums.Trailed(), Facts: facts}, nil
+}
+
+// Verify computes the sums of a snapshot, and compares them with the record and with etcd's trailing sha256.
+func Verify(ctx context.Context, f io.ReaderAt, r Record) (Sums, error) {
+	s := newHasher()
+	if err := s.readFrom(ctx, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return Sums{}, err
+	}
+	sums := s.sums()
+	return sums, sums.Check(r)
+}
