@@ -39,7 +39,7 @@ func TestFlagsAreDocumented(t *testing.T) {
 	const flag = `fs\.\w*(?:Var\(&[\w.]+, |Func\()"([^"]+)"`
 	controller := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/options.go", flag))
 	assert.ElementsMatch(t, append(controller, "--kubeconfig"), firstColumn(t, "Flag", "reference/cli.md"))
-	importer := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/import.go", flag))
+	importer := prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/command.go", flag))
 	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/cli.md"))
 }
 
