@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the named tools into bin/, at the versions pinned by their modules in hack/tools. Up-to-date tools are skipped.
 # With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
-# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|chart|all]...   (demo: only what the demo runs)
+# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|chart|prometheus|all]...   (demo: only what the demo runs; all: not prometheus)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
@@ -33,9 +33,7 @@ etcd_of() { # etcd_of MODULE
   want "etcdutl-${v#v}" "$1" go.etcd.io/etcd/etcdutl/v3 0 "etcdutl@$v"
 }
 etcd() {
-  etcd_of etcd3611
-  etcd_of etcd36
-  etcd_of etcd35
+  etcd_of etcd3611; etcd_of etcd36; etcd_of etcd35
   want etcdctl etcd36 go.etcd.io/etcd/etcdctl/v3 0 "etcdctl@$(version_of etcd36 go.etcd.io/etcd/server/v3)"
 }
 kube_part() { # kube_part NAME MINUTES
@@ -47,7 +45,11 @@ s3() { want versitygw s3 github.com/cozy-etcd/cozy-etcd/hack/tools/s3 1; }
 # etcd3611 is the version that the chart installs. The API server also uses it unless a newer one is built.
 demo() { etcd_of etcd3611; kube; s3; }
 gen() { want controller-gen gen sigs.k8s.io/controller-tools/cmd/controller-gen 1; }
-lint() { want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4; }
+lint() {
+  want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4
+  want actionlint actionlint github.com/rhysd/actionlint/cmd/actionlint 0
+}
+prometheus() { for name in prometheus promtool; do want $name prometheus github.com/prometheus/prometheus/cmd/$name 4; done; }
 chart() {
   want kubeconform gen github.com/yannh/kubeconform/cmd/kubeconform 0
   want helm-unittest helmunittest github.com/helm-unittest/helm-unittest/cmd/helm-unittest 2
@@ -64,22 +66,22 @@ fetch_all() {
 
 # download_ahead MODULE...: downloads the dependencies of later builds and of the product while the first build runs.
 download_ahead() {
-  local module
   for module in "$@"; do go list -C "hack/tools/$module" -deps tool ./...; done
   go list -deps ./...
 }
 
 build_all() {
-  local module took i n=0 ld out package
+  local module took i n=0 ld tags out package
   download_ahead "${modules[@]:1}" >/dev/null 2>&1 &
   for module in "${modules[@]}"; do
     read -ra out <<<"${outs[$module]}"
     read -ra package <<<"${packages[$module]}"
-    n=$((n + 1)) took=${minutes[$module]} ld="-s -w"
+    n=$((n + 1)) took=${minutes[$module]} ld="-s -w" tags=
+    [ "$module" != prometheus ] || tags=remove_all_sd # leaves out the SDKs of the cloud providers
     echo "$n of ${#modules[@]}: building ${out[*]}, $([ "$took" = 0 ] && echo "less than a minute" || echo "about $took min")" >&2
     [ "$module" != kube ] || ld+=" -X k8s.io/component-base/version.gitVersion=$(version_of kube k8s.io/kubernetes) -X k8s.io/component-base/version.gitTreeState=clean"
     # One build per module, so that compiling and linking overlap. No -trimpath, to share the build cache with the product.
-    go build -C "hack/tools/$module" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
+    go build -C "hack/tools/$module" -tags "$tags" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
     for i in "${!out[@]}"; do
       mv "$BIN/$module.new/$(basename "${package[i]%/v3}")" "$BIN/${out[i]}"
       stamp "$module" >"$BIN/${out[i]}.stamp"
@@ -89,10 +91,8 @@ build_all() {
   wait
 }
 
-[ $# -gt 0 ] || set -- all
-for family in "$@"; do
-  if [ "$family" = all ]; then etcd; kube; s3; gen; lint; chart; else "$family"; fi
-done
+all() { etcd; kube; s3; gen; lint; chart; }
+for family in "${@:-all}"; do "$family"; done
 if [ $published = 1 ]; then
   echo "Building Kubernetes and etcd from source once, about $(($(printf '%s+' "${minutes[@]}")0)) min on two cores. PREBUILT=1 downloads them instead: make demo PREBUILT=1" >&2
 fi

@@ -45,7 +45,7 @@ func tools(t *testing.T, bin string, env []string, families ...string) (calls []
 
 // built returns the programs that the script reported building. The script fails if go did not produce one.
 func built(output string) (names []string) {
-	for _, m := range regexp.MustCompile(`(?m)^\d of \d: building (.+), (?:less|about) `).FindAllStringSubmatch(output, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\d+ of \d+: building (.+), (?:less|about) `).FindAllStringSubmatch(output, -1) {
 		names = append(names, strings.Fields(m[1])...)
 	}
 	return names
@@ -74,6 +74,14 @@ func TestTheDemoBuildsOnlyWhatItRuns(t *testing.T) {
 	_, output = tools(t, bin, nil, "etcd", "kube", "s3")
 	require.Empty(t, built(output))
 	require.Empty(t, output, "all tools are up to date")
+}
+
+func TestPrometheusIsBuiltOnlyOnRequest(t *testing.T) {
+	bin := t.TempDir()
+	_, output := tools(t, bin, nil)
+	require.Subset(t, built(output), []string{"kube-apiserver", "golangci-lint", "actionlint"})
+	_, output = tools(t, bin, nil, "prometheus")
+	require.Equal(t, []string{"prometheus", "promtool"}, built(output))
 }
 
 func TestPublishedToolsAreNotBuilt(t *testing.T) {
