@@ -10,6 +10,9 @@ export UPSTREAM_CRDS TRANSCRIPTS
 # Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
+# Shell code that sets $version, and the linker flag that puts it into a program.
+SET_VERSION := version=$$(hack/version.sh)
+STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
 # The slowest packages mostly wait for etcd, so they start first.
 LONGEST := ./tests/e2e/backuprestore ./tests/e2e/opsrequest ./tests/e2e/disasterrecovery ./tests/e2e/cozystack ./tests/contract ./controller/internal/controllers/restorejob ./tests/chaos/replay ./tests/chaos/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/controllers/backupjob
 
@@ -23,9 +26,9 @@ help: ## List the targets
 .PHONY: demo
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
-	@[ -x $(BIN)/demo ] || echo "building the controller and the demo, about 2 min" >&2
-	@$(GO) build $(LINK) -o $(BIN)/ ./controller/cmd/etcd-controller ./tests/demo
-	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller $(BIN)/demo
+	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
+	@$(SET_VERSION); $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
+	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
 .PHONY: env
 env: tools ## Run the local environment until Ctrl-C
@@ -41,6 +44,11 @@ test: tools chart-tools ## All tests
 .PHONY: test-unit
 test-unit: ## Tests that need no servers
 	$(GO) test $(LINK) -short ./controller/... ./backupstrategy/... ./docs
+
+.PHONY: test-monitoring
+test-monitoring: tools ## Test the alert rules with promtool, and the dashboards against a real Prometheus
+	@hack/build-tools.sh prometheus
+	PROMETHEUS_BIN=$(BIN) $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./tests/monitoring/...
 
 .PHONY: test-race
 test-race: tools ## All Go tests with the race detector
@@ -74,7 +82,7 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 	CONTRACT_KUBECONFIG=$(abspath $(KUBECONFIG)) $(GO) test $(LINK) -count=1 -timeout 120m -run TestRealOperator -v ./tests/contract/...
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
-CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP
+CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
 CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_getting-started := TestGettingStarted
 .PHONY: test-cluster
@@ -86,8 +94,8 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 
 ##@ Build
 .PHONY: build
-build: ## Build the controller into bin/
-	$(GO) build -o $(BIN)/etcd-controller ./controller/cmd/etcd-controller
+build: ## Build the controller, the kubectl plugin and etcd-artifact into bin/
+	$(SET_VERSION); $(GO) build -ldflags "$(STAMP)" -o $(BIN)/ ./controller/cmd/...
 
 .PHONY: generate
 generate: ## Generate deepcopy, CRDs, RBAC, chart schema and tables
@@ -102,18 +110,43 @@ tools: ## Build the servers that tests and demo run (kube-apiserver, etcd, S3; P
 chart-tools:
 	@hack/build-tools.sh chart
 
+##@ Release (docs/development/releasing.md)
+# hack/release reads REGISTRY, IMAGE_PLATFORMS, PLUGIN_PLATFORMS, SOURCE_URL and OVERWRITE from the environment.
+RELEASE := $(SET_VERSION); GO='$(GO)' VERSION=$$version $(GO) run $(LINK) ./hack/release
+
+.PHONY: image
+image: ## Build the controller's image for this machine's architecture, as dist/etcd-controller.oci.tar
+	@$(RELEASE) image
+
+.PHONY: push
+push: ## Push the image for amd64 and arm64, and the charts with its digest (REGISTRY=…)
+	@$(RELEASE) push
+
+.PHONY: dist
+dist: ## Replace dist/ with the image, charts, plugin archives, krew manifest, SBOMs and checksums
+	@$(RELEASE) dist
+
+.PHONY: publish
+publish: ## Push a tagged commit and create its GitHub release with the files of dist (REGISTRY=…; needs gh)
+	@hack/publish.sh
+
 ##@ Check
+.PHONY: ci
+ci: ## Everything that a change must pass
+	.ci/run
+
 .PHONY: verify
 verify: generate lint ## Generated files are current, lint is clean
 	@git diff --exit-code --stat || { echo "generated files are not current: commit what 'make generate' wrote"; exit 1; }
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 
 .PHONY: lint
-lint: ## golangci-lint and the size check
+lint: ## golangci-lint, actionlint and the size check
 	@hack/build-tools.sh lint
 	hack/check-sizes.sh
+	$(BIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	$(BIN)/golangci-lint run ./...
 
 .PHONY: clean
-clean: ## Remove built tools
-	rm -rf $(BIN)
+clean: ## Remove built tools and dist/
+	rm -rf $(BIN) dist

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"helm.sh/helm/v3/pkg/chart"
+	"helm.sh/helm/v3/pkg/chart/loader"
+	"sigs.k8s.io/yaml"
+)
+
+const (
+	tenantChart     = "etcd"
+	quickStartChart = "cozy-etcd"
+)
+
+var chartNames = []string{controllerName, tenantChart, quickStartChart}
+
+// packageCharts returns the archive of each chart by name, with the release's version and image. Helm's own packager writes the current
+// time into an archive, so two builds would differ.
+func (r *release) packageCharts(digest v1.Hash) (map[string]file, error) {
+	// The quick-start chart is the repository's root, where a developer may keep files such as a kubeconfig.
+	quickStart, err := readFiles(r.root, "Chart.yaml", "values.yaml", "values.schema.json", "templates")
+	if err != nil {
+		return nil, err
+	}
+	sources := map[string][]file{}
+	for _, name := range []string{controllerName, tenantChart} {
+		loaded, err := loader.LoadDir(filepath.Join(r.root, "charts", name))
+		if err != nil {
+			return nil, fmt.Errorf("chart %s: %w", name, err)
+		}
+		for _, f := range loaded.Raw {
+			sources[name] = append(sources[name], file{name: f.Name, data: f.Data})
+		}
+		if err := r.stamp(name, sources[name], digest); err != nil {
+			return nil, err
+		}
+		quickStart = append(quickStart, under("charts/"+name, sources[name])...)
+	}
+	sources[quickStartChart] = quickStart
+	if err := r.stamp(quickStartChart, quickStart, digest); err != nil {
+		return nil, err
+	}
+	license, err := readFiles(r.root, "LICENSE")
+	if err != nil {
+		return nil, err
+	}
+	archives := map[string]file{}
+	for name, files := range sources {
+		data, err := tarGzipOf(under(name, slices.Concat(files, license)))
+		if err != nil {
+			return nil, err
+		}
+		archives[name] = file{name: name + "-" + r.tag() + ".tgz", data: data}
+	}
+	return archives, nil
+}
+
+// stamp edits the files of a chart in place.
+func (r *release) stamp(name string, files []file, digest v1.Hash) (err error) {
+	for i, f := range files {
+		switch {
+		case f.name == "Chart.yaml":
+			files[i].data, err = r.stampMetadata(f.data)
+		case f.name == "values.yaml" && name == controllerName:
+			files[i].data, err = setImage(f.data, r.registry.image(), digest.String())
+		}
+		if err != nil {
+			return fmt.Errorf("chart %s: %s: %w", name, f.name, err)
+		}
+	}
+	return nil
+}
+
+func (r *release) stampMetadata(data []byte) ([]byte, error) {
+	var m chart.Metadata
+	if err := yaml.UnmarshalStrict(data, &m); err != nil {
+		return nil, err
+	}
+	m.Version, m.Sources = r.version, []string{r.sourceURL}
+	if m.Name != tenantChart { // whose application is etcd
+		m.AppVersion = r.version
+	}
+	for _, dependency := range m.Dependencies {
+		dependency.Version = r.version
+	}
+	return yaml.Marshal(m)
+}
+
+var imageBlock = regexp.MustCompile(`(?m)^image:\r?\n(?:  .*\n)+`)
+
+// setImage replaces two lines, so that helm show values keeps the comments.
+func setImage(values []byte, repository, digest string) ([]byte, error) {
+	block := imageBlock.Find(values)
+	for key, value := range map[string]string{"repository": repository, "digest": digest} {
+		line := regexp.MustCompile(`(?m)^  ` + key + `:.*$`)
+		if !line.Match(block) {
+			return nil, errors.New("no line for image." + key)
+		}
+		block = line.ReplaceAllLiteral(block, fmt.Appendf(nil, "  %s: %q", key, value))
+	}
+	return imageBlock.ReplaceAllLiteral(values, block), nil
+}
