@@ -158,7 +158,7 @@ type difference struct {
 }
 
 func compare(o S3Object, d Destination) difference {
-	endpoint, err := canonicalEndpoint(o.Endpoint)
+	endpoint, err := CanonicalEndpoint(o.Endpoint)
 	switch {
 	case o.Bucket != d.Bucket:
 		return difference{"bucket", o.Bucket, d.Bucket, 1}

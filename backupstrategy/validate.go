@@ -58,7 +58,7 @@ func validateCommon(d Destination) (Destination, error) {
 			return Destination{}, invalid(f.name, err)
 		}
 	}
-	endpoint, err := canonicalEndpoint(d.Endpoint)
+	endpoint, err := CanonicalEndpoint(d.Endpoint)
 	if err != nil {
 		return Destination{}, invalid("endpoint", err)
 	}
@@ -114,8 +114,8 @@ func secretInURL(s string) error {
 	return nil
 }
 
-// canonicalEndpoint accepts http and https URLs that have only a host and an optional port.
-func canonicalEndpoint(s string) (string, error) {
+// CanonicalEndpoint returns the canonical form of an http or https URL, which must have only a host and an optional port.
+func CanonicalEndpoint(s string) (string, error) {
 	if s == "" {
 		return "", fmt.Errorf("it is empty: write it as https://host or http://host:port")
 	}

@@ -27,6 +27,19 @@ func NeedsOnlyNames(strategy *strategyv1alpha1.Etcd) bool {
 	return true
 }
 
+// HasFixedEndpoints reports whether the current and previous endpoints of a strategy are independent of an application's values, which
+// tenants can write.
+func HasFixedEndpoints(strategy *strategyv1alpha1.Etcd) bool {
+	var all []strategyv1alpha1.EtcdS3
+	if previous := strategy.Annotations[backupstrategy.AnnotationFormerDestinations]; previous != "" {
+		_ = json.Unmarshal([]byte(previous), &all) // no Backup is read from the destinations of an invalid annotation
+	}
+	if current := strategy.Spec.Template.Destination.S3; current != nil {
+		all = append(all, *current)
+	}
+	return !slices.ContainsFunc(all, func(s3 strategyv1alpha1.EtcdS3) bool { return !allUseOnlyNames(s3.Endpoint) })
+}
+
 // allUseOnlyNames checks every string of a JSON document, because each may be a template.
 func allUseOnlyNames(document any) bool {
 	switch d := document.(type) {

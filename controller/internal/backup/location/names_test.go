@@ -37,3 +37,16 @@ func TestNeedsOnlyNames(t *testing.T) {
 	}
 	require.False(t, NeedsOnlyNames(s), "a previous destination counts as well")
 }
+
+func TestHasFixedEndpoints(t *testing.T) {
+	strategy := func(endpoint, previous string) *strategyv1alpha1.Etcd {
+		s := &strategyv1alpha1.Etcd{}
+		s.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{Endpoint: endpoint, Key: "{{ .Application.spec.folder }}/"}
+		s.Annotations = map[string]string{backupstrategy.AnnotationFormerDestinations: previous}
+		return s
+	}
+	require.True(t, HasFixedEndpoints(strategy("{{ .Parameters.endpoint }}", "")))
+	require.True(t, HasFixedEndpoints(strategy("https://s3.example", `[{"endpoint": "https://old.example"}]`)))
+	require.False(t, HasFixedEndpoints(strategy("{{ .Application.spec.endpoint }}", "")))
+	require.False(t, HasFixedEndpoints(strategy("https://s3.example", `[{"endpoint": "{{ .Application.spec.endpoint }}"}]`)))
+}

@@ -1,0 +1,60 @@
+package objects
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+func importCommand(env *command.Env) *cobra.Command {
+	var (
+		options importer.Options
+		output  command.Output
+	)
+	cmd := &cobra.Command{
+		Use:   "import --class NAME",
+		Short: "Create Backups for the snapshots in a bucket, for disaster recovery",
+		Long: `Create Backups for the snapshots in the bucket of a BackupClass, for disaster recovery.
+
+It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It imports the snapshots of all
+tenants, unless -n or --tenant selects one.`,
+		Example: `  # See what is in the bucket
+  kubectl cozy-etcd import --class etcd-s3 --dry-run
+
+  # Import the newest snapshot of one tenant, with the keys of its control planes
+  kubectl cozy-etcd import --class etcd-s3 -n tenant-a --newest 1 --identity key.txt`,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			namespace := *env.Flags.Namespace
+			if options.Tenant = cmp.Or(options.Tenant, namespace); namespace != "" && namespace != options.Tenant {
+				return command.Errorf(command.ExitUsage, "-n is %q, but --tenant is %q. Set only one", namespace, options.Tenant)
+			}
+			report, err := options.Run(cmd.Context(), func() (client.Client, error) { return env.Client() })
+			if report == nil {
+				return err
+			}
+			if options.JSON {
+				output = command.JSON
+			}
+			if output == "" {
+				return errors.Join(err, report.Table(env.Out))
+			}
+			report.Items = append([]*importer.Item{}, report.Items...) // a list even if it is empty
+			return errors.Join(err, env.PrintAs(output, report))
+		},
+	}
+	shared := flag.NewFlagSet(cmd.Name(), flag.ContinueOnError)
+	options.Register(shared)
+	cmd.Flags().AddGoFlagSet(shared)
+	command.AddOutputFlag(cmd, &output)
+	cobra.CheckErr(cmd.Flags().MarkHidden("json")) // accepted for scripts that call "etcd-controller import"
+	cobra.CheckErr(cmd.MarkFlagRequired("class"))
+	return cmd
+}

@@ -1,0 +1,101 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// RemoveServerFields removes the status and the bookkeeping of API servers and controllers. The definition is nil for a built-in kind.
+func (o *Object) RemoveServerFields(d *Definition) {
+	o.remove("metadata", "uid", "resourceVersion", "generation", "selfLink", "managedFields",
+		"creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
+	// kubectl writes its own last-applied annotation, and the old one has the values of a Secret.
+	o.remove("metadata.annotations", corev1.LastAppliedConfigAnnotation, "deployment.kubernetes.io/revision",
+		"autoscaling.alpha.kubernetes.io/conditions", "autoscaling.alpha.kubernetes.io/current-metrics")
+	if !d.statusIsData() {
+		delete(o.Object, "status")
+	}
+}
+
+// PrepareForApply is RemoveServerFields, and also removes what would keep the object from being created again, or from surviving it.
+// It returns what the user should know about that, as the ends of sentences about the object.
+func (o *Object) PrepareForApply(d *Definition) (warnings []string) {
+	if o.field("metadata", "deletionTimestamp") != nil {
+		warnings = append(warnings, "was being deleted when the snapshot was taken")
+		o.SetFinalizers(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool {
+			return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
+		}))
+	}
+	for _, owner := range mapsOf(o.field("metadata", "ownerReferences")) {
+		warnings = append(warnings, fmt.Sprintf("was owned by %v %q. The reference is left out, because the garbage collector would delete "+
+			"the object if that owner is gone or was recreated", owner["kind"], owner["name"]))
+	}
+	o.remove("metadata", "ownerReferences")
+	o.RemoveServerFields(d)
+	if d != nil {
+		return append(warnings, o.useServedVersion(d)...)
+	}
+	if prepare := byKind[o.GroupVersionKind().GroupKind().String()]; prepare != nil {
+		warnings = append(warnings, prepare(o)...)
+	}
+	return append(warnings, o.checkBuiltInVersion()...)
+}
+
+var byKind = map[string]func(*Object) []string{
+	"Job.batch": prepareJob, "Service": prepareService, "Pod": preparePod,
+	"PersistentVolume": prepareVolume, "PersistentVolumeClaim": prepareClaim,
+}
+
+// prepareJob removes the generated selector and labels. They contain the old UID, and the API server would reject them.
+func prepareJob(o *Object) []string {
+	if o.field("spec", "manualSelector") != true {
+		o.remove("spec", "selector")
+		for _, labels := range []string{"metadata.labels", "spec.template.metadata.labels"} {
+			o.remove(labels, batchv1.ControllerUidLabel, "controller-uid")
+		}
+	}
+	return []string{"will run again if it is created, even if it had finished"}
+}
+
+// prepareService leaves the cluster IP to the API server. Node ports stay, because firewalls and load balancers depend on them.
+func prepareService(o *Object) []string {
+	ip, _ := o.field("spec", "clusterIP").(string)
+	if ip == "" || ip == corev1.ClusterIPNone {
+		return nil
+	}
+	o.remove("spec", "clusterIP", "clusterIPs")
+	return []string{"had the cluster IP " + ip + ", which may be taken now. Set spec.clusterIP if clients depend on it"}
+}
+
+func preparePod(o *Object) (warnings []string) {
+	if node := o.field("spec", "nodeName"); node != nil {
+		warnings = append(warnings, fmt.Sprintf("ran on node %q. spec.nodeName is left out, so that the Pod is scheduled again", node))
+	}
+	if o.field("spec", "ephemeralContainers") != nil {
+		warnings = append(warnings, "had ephemeral containers. They are left out, because a new Pod cannot have any")
+	}
+	o.remove("spec", "nodeName", "ephemeralContainers")
+	return warnings
+}
+
+// prepareVolume reserves the volume for its claim by name only. With the UID of a deleted claim, it would be released and reclaimed.
+func prepareVolume(o *Object) []string {
+	o.remove("spec.claimRef", "uid", "resourceVersion")
+	o.remove("metadata.annotations", "pv.kubernetes.io/bound-by-controller")
+	return nil
+}
+
+// prepareClaim lets the claim bind again. With bind-completed, it would be reported as lost unless its volume still refers to it.
+func prepareClaim(o *Object) []string {
+	o.remove("metadata.annotations", "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
+	volume := o.field("spec", "volumeName")
+	if volume == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("binds only to PersistentVolume %q. If that volume is Released, remove its spec.claimRef.uid. "+
+		"If it is gone, remove spec.volumeName to get an empty one", volume)}
+}
