@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 
 	product "github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
@@ -67,24 +69,14 @@ func (s *stage) measure(b *testing.B, run func() error) {
 
 func measure(b *testing.B, size int64, freePercent int) {
 	ctx, dir := b.Context(), b.TempDir()
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = "../../../bin"
-	}
-	bin, err := filepath.Abs(bin)
+	bin := toolsDir(b)
+	path, err := makeSnapshot(ctx, bin, dir, func(db *bbolt.DB) error { return fill(db, size, freePercent) })
 	require.NoError(b, err)
-	path, err := makeSnapshot(ctx, bin, dir, size, freePercent)
-	require.NoError(b, err)
-	rounds := 3
-	if s := os.Getenv("BENCH_SNAPSHOT_ROUNDS"); s != "" {
-		rounds, err = strconv.Atoi(s)
-		require.NoError(b, err)
-	}
 	var sum, hash, inspect, restore, prepare stage
 	var sums product.Sums
 	var facts product.Facts
 	b.ResetTimer()
-	for range rounds {
+	for range rounds(b) {
 		sum.measure(b, func() error { return exec.CommandContext(ctx, "sha256sum", path).Run() })
 		hash.measure(b, func() (err error) { sums, err = product.HashFile(ctx, path); return err })
 		inspect.measure(b, func() (err error) { facts, err = product.Inspect(ctx, path, product.Options{}); return err })
@@ -107,6 +99,18 @@ func measure(b *testing.B, size int64, freePercent int) {
 	b.ReportMetric(sum.best.Seconds()/(hash.best+inspect.best).Seconds(), "verify-speed/sha256sum")
 	b.ReportMetric(sum.cpu.Seconds()/(hash.cpu+inspect.cpu).Seconds(), "verify-speed/sha256sum-cpu")
 	b.ReportMetric(float64(max(hash.kib, inspect.kib))/1024, "verify-anon-MiB")
+}
+
+func toolsDir(b *testing.B) string {
+	bin, err := filepath.Abs(cmp.Or(os.Getenv("COZY_ETCD_BIN"), "../../../bin"))
+	require.NoError(b, err)
+	return bin
+}
+
+func rounds(b *testing.B) int {
+	n, err := strconv.Atoi(cmp.Or(os.Getenv("BENCH_SNAPSHOT_ROUNDS"), "3"))
+	require.NoError(b, err)
+	return n
 }
 
 func plainRestore(ctx context.Context, bin, dir, path string) error {

@@ -1,4 +1,4 @@
-// Package artifact benchmarks the verification and staging of a snapshot against sha256sum and etcdutl.
+// Package artifact benchmarks verifying, staging and reading a snapshot against sha256sum and etcdutl.
 package artifact
 
 import (
@@ -23,9 +23,8 @@ const (
 	namespaces = 200
 )
 
-// makeSnapshot takes an empty snapshot from a real etcd and fills it directly through bbolt, because a client would be too slow. It then
-// deletes freePercent of the entries to leave free pages.
-func makeSnapshot(ctx context.Context, bin, dir string, size int64, freePercent int) (string, error) {
+// makeSnapshot takes an empty snapshot from a real etcd and fills it directly through bbolt, because a client would be too slow.
+func makeSnapshot(ctx context.Context, bin, dir string, fill func(*bbolt.DB) error) (string, error) {
 	seed, err := emptySnapshot(ctx, bin, dir)
 	if err != nil {
 		return "", err
@@ -39,7 +38,7 @@ func makeSnapshot(ctx context.Context, bin, dir string, size int64, freePercent 
 		return "", err
 	}
 	defer func() { _ = db.Close(); _ = os.Remove(raw) }()
-	if err := fill(db, size, freePercent); err != nil {
+	if err := fill(db); err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, "snapshot.db")
@@ -70,7 +69,8 @@ func fill(db *bbolt.DB, size int64, freePercent int) error {
 			keys.FillPercent = 0.9 // as etcd's own batches
 			for range batch {
 				_, _ = noise.Read(value)
-				if err := keys.Put(revision(next), keyValue(next, value)); err != nil {
+				key := fmt.Sprintf("/registry/kind-%d/ns-%d/%d", next%30, next%namespaces, next)
+				if err := keys.Put(revision(next), keyValue(key, next, value)); err != nil {
 					return err
 				}
 				next++
@@ -99,9 +99,8 @@ func revision(main uint64) []byte {
 	return k
 }
 
-func keyValue(rev uint64, value []byte) []byte {
-	m := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType),
-		fmt.Sprintf("/registry/kind-%d/ns-%d/%d", rev%30, rev%namespaces, rev))
+func keyValue(key string, rev uint64, value []byte) []byte {
+	m := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), key)
 	for field := protowire.Number(2); field <= 3; field++ {
 		m = protowire.AppendVarint(protowire.AppendTag(m, field, protowire.VarintType), rev)
 	}
