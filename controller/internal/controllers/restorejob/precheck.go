@@ -133,7 +133,7 @@ func (p *Planner) awaitScratch(ctx context.Context, size int64) error {
 	defer cancel()
 	workspace, err := p.Verifier.Scratch.Open(ctx, scratchNeed(size))
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "other restores are using the controller's scratch space")
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, "other restores are using the controller's scratch space")
 	}
 	if err != nil {
 		return err

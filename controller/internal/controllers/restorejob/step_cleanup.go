@@ -122,6 +122,9 @@ func bootstrapsFrom(s state.Observed, key string) bool {
 // deleteStaged deletes a staged snapshot. It tries only once, so that the job can end; the periodic sweep retries.
 func (rc *reconcileContext) deleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
 	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
+		if ctx.Err() != nil { // the controller is shutting down, and the next leader tries again
+			return err
+		}
 		staged.FailedAt = new(metav1.NewTime(rc.Now()))
 		log.FromContext(ctx).Error(err, "cannot delete a staged snapshot", "bucket", cp.Source.Bucket, "key", staged.Key)
 		rc.warn(backupsv1alpha1.ReasonPreparedObjectLeft, "%s", staging.LeftoverMessage(cp, staged, err))

@@ -183,7 +183,7 @@ func (rc *reconcileContext) awaitIntactMembers(ctx context.Context) error {
 	case len(ended)+starting == 0 || q.ReadyVoters+len(ended)+starting < q.Needed:
 		return nil
 	case rc.State.Now.Sub(rc.State.Job.StartedAt) < restartGrace:
-		return fault.Transientf(backupsv1alpha1.ReasonWaitingForQuorum, "waiting for members whose Pods have ended or are starting")
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "waiting for members whose Pods have ended or are starting")
 	case len(ended) == 0:
 		return nil
 	}

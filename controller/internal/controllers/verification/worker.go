@@ -62,7 +62,7 @@ func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (recon
 		return reconcile.Result{RequeueAfter: min(wait, again)}, err
 	}
 	result, err := r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
-	if err != nil {
+	if err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", k.key)
 		result.RequeueAfter = max(result.RequeueAfter, time.Minute)
 	}

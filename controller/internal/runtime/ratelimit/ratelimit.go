@@ -1,4 +1,4 @@
-// Package ratelimit provides the retry backoff of all controllers.
+// Package ratelimit provides the retry backoff of all controllers, and decides which failed reconciles count as errors.
 package ratelimit
 
 import (
@@ -54,7 +54,11 @@ func (p *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
 		if left := p.remaining(request); left > 0 {
 			return reconcile.Result{RequeueAfter: left}, nil
 		}
-		return inner.Reconcile(ctx, request)
+		result, err := inner.Reconcile(ctx, request)
+		if err != nil {
+			return p.retry(ctx, request, err)
+		}
+		return result, nil
 	})
 }
 
