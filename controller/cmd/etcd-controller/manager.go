@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
@@ -45,6 +46,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 		GracefulShutdownTimeout:       &stop,
 		Controller:                    ctrlconfig.Controller{CacheSyncTimeout: cacheSyncTimeout},
 		Client:                        jobcache.ClientOptions(),
+		NewClient:                     actionlog.NewClient,
 		MapperProvider:                kinds.Provide,
 		Cache: cache.Options{
 			ByObject:         cacheSelectors(o.namespace),

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // Backend maintains the database file of one member.
@@ -30,7 +32,9 @@ func (r *conn) AwaitCompaction(ctx context.Context, revision int64) error {
 	return r.wrap("compaction", err)
 }
 
+// Defragment logs before the call, which often times out while the member continues.
 func (r *conn) Defragment(ctx context.Context) error {
+	r.logAction(ctx, actionlog.Defragment, "defragmenting")
 	if _, err := r.c.Defragment(ctx, r.endpoint); err != nil {
 		return r.wrap("defragmentation", err)
 	}

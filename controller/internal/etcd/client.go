@@ -12,6 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // NetDialer dials real members. Resolve can redirect a "host:port"; the certificate is still verified against the original host.
@@ -77,7 +79,7 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd endpoint %s: %w", endpoint, err)
 	}
-	return &conn{c: c, endpoint: endpoint}, nil
+	return &conn{c: c, host: t.Host, endpoint: endpoint}, nil
 }
 
 // loginTimeout limits a password login.
@@ -85,6 +87,7 @@ const loginTimeout = 3 * time.Second
 
 type conn struct {
 	c        *clientv3.Client
+	host     string
 	endpoint string
 }
 
@@ -135,6 +138,12 @@ func (r *conn) Close() error {
 		return r.wrap("close", err)
 	}
 	return nil
+}
+
+// logAction logs a disruptive call. Its message ends with the member.
+func (r *conn) logAction(ctx context.Context, action actionlog.Action, message string) {
+	target := actionlog.Member(r.host)
+	actionlog.Log(ctx, action, target, message+" "+target)
 }
 
 func (r *conn) wrap(what string, err error) error {

@@ -7,6 +7,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // Maintenance repairs a cluster through one member.
@@ -37,9 +39,8 @@ func (r *conn) DisarmNoSpace(ctx context.Context) error {
 		if a.Alarm != pb.AlarmType_NOSPACE {
 			continue
 		}
-		// Name each alarm: a request without one clears alarms of every type.
-		if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: a.MemberID, Alarm: a.Alarm}); err != nil {
-			return r.wrap("clearing of the NOSPACE alarm", err)
+		if err := r.disarm(ctx, a.MemberID, a.Alarm); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -53,9 +54,15 @@ func (r *conn) DisarmRemoved(ctx context.Context, member uint64) error {
 	if member == 0 || slices.ContainsFunc(members, func(m Member) bool { return m.ID == member }) {
 		return fmt.Errorf("the CORRUPT alarm was not cleared: member %x has not been removed from etcd", member)
 	}
-	if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: pb.AlarmType_CORRUPT}); err != nil {
-		return r.wrap("clearing of the CORRUPT alarm", err)
+	return r.disarm(ctx, member, pb.AlarmType_CORRUPT)
+}
+
+// disarm names the alarm: a request without one clears alarms of every type.
+func (r *conn) disarm(ctx context.Context, member uint64, alarm pb.AlarmType) error {
+	if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: alarm}); err != nil {
+		return r.wrap(fmt.Sprintf("clearing of the %s alarm", alarm), err)
 	}
+	r.logAction(ctx, actionlog.DisarmAlarm, fmt.Sprintf("cleared the %s alarm of member ID %x through", alarm, member))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog/actiontest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
@@ -51,8 +52,11 @@ func TestUsageIsCurrentAfterACompactionUnderNOSPACE(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, s.DBInUse, int64(quota/4))
 	require.NoError(t, r.AwaitIdle(ctx))
-	require.NoError(t, r.Defragment(ctx))
-	require.NoError(t, r.DisarmNoSpace(ctx))
+	logging, logged := actiontest.Capture(t)
+	require.NoError(t, r.Defragment(logging))
+	require.NoError(t, r.DisarmNoSpace(logging))
+	require.NoError(t, r.DisarmNoSpace(logging), "there is no alarm left to clear or log")
+	require.Equal(t, []string{"Defragment etcd member " + target.Host, "DisarmAlarm etcd member " + target.Host}, logged.Actions)
 	require.NoError(t, r.ProbeWrite(ctx))
 	after, err := r.Status(ctx)
 	require.NoError(t, err)

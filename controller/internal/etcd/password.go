@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // ErrLoginRefused means that etcd rejected the credentials or denied the permission.
@@ -53,6 +55,7 @@ func (r *conn) Change(ctx context.Context, user, password string) error {
 	if err != nil {
 		return r.wrap("password change", err)
 	}
+	r.logAction(ctx, actionlog.ChangePassword, fmt.Sprintf("changed the password of user %q through", user))
 	return nil
 }
 

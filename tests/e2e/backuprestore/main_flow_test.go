@@ -19,7 +19,7 @@ import (
 // After a restore, a single-member cluster has exactly the data that was backed up.
 func TestBackUpDamageRestore(t *testing.T) {
 	ctx := t.Context()
-	stage.Controller(t, platform)
+	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "main-job", 5*time.Minute, harness.Quick(1))
 	old, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
@@ -53,6 +53,9 @@ func TestBackUpDamageRestore(t *testing.T) {
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
+	stage.RequireActions(t, controller, restore, `restore of Backup "b1"`,
+		"Suspend HelmRelease main-job/etcd", "Delete EtcdCluster main-job/etcd", "Resume HelmRelease main-job/etcd")
+	stage.RequireActions(t, controller, restore, "no longer needs it", "Delete s3://")
 	requireCredentialsProtected(t, tenant)
 }
 

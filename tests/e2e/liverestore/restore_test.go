@@ -23,6 +23,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 const stepTimeout = 3 * time.Minute
@@ -239,6 +240,8 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	job, err := tenant.AwaitRestore(ctx, "r1", stepTimeout)
 	other, own := stop(), stopOwn()
 	require.NoError(t, err)
+	stage.RequireActions(t, controller, job, `restore of Backup "b1"`, "Suspend KamajiControlPlane livea/",
+		"ScaleDown TenantControlPlane "+a.name(), "WriteKeys EtcdCluster live/etcd", "ScaleUp TenantControlPlane "+a.name())
 	require.NotEmpty(t, own.written, "the restored control plane is under load too")
 	require.NotEmpty(t, own.errs, "the restored control plane had downtime")
 	beforeStop := own.written[:own.beforeFirstError]

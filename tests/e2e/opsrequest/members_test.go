@@ -26,7 +26,7 @@ func withMember(name string) func(*opsv1alpha1.EtcdOpsRequest) {
 // ReplaceMember loses no write, MoveLeader changes the leader, and Compact removes old revisions. Requests for an unknown member are
 // denied.
 func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
-	stage.Controller(t, platform)
+	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-one", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -40,7 +40,9 @@ func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
 	stop := make(chan struct{})
 	w := write(t, c, stop)
 	old := membersOf(t, tenant)[0]
-	await(t, tenant, request(t, tenant, opsv1alpha1.ReplaceMember, withMember(old.Name)), opsv1alpha1.Successful)
+	replacement := request(t, tenant, opsv1alpha1.ReplaceMember, withMember(old.Name))
+	await(t, tenant, replacement, opsv1alpha1.Successful)
+	stage.RequireActions(t, controller, replacement, "ReplaceMember", "Delete EtcdMember ops-one/"+old.Name)
 	now := membersOf(t, tenant)
 	require.Len(t, now, 3)
 	for _, m := range now {
@@ -56,6 +58,7 @@ func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
 
 	r := request(t, tenant, opsv1alpha1.Compact)
 	await(t, tenant, r, opsv1alpha1.Successful)
+	stage.RequireActions(t, controller, r, "Compact", "Compact etcd member "+now[0].Name)
 	_, err = c.Get(t.Context(), "/written/", clientv3.WithRev(r.Status.Revision-1))
 	require.ErrorContains(t, err, "compacted")
 }

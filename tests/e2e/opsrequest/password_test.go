@@ -43,6 +43,7 @@ func TestRotateAuth(t *testing.T) {
 		require.NoError(t, tenant.Client.Patch(t.Context(), change, client.MergeFrom(secret)))
 		r := request(t, tenant, opsv1alpha1.RotateAuth)
 		await(t, tenant, r, opsv1alpha1.Successful)
+		stage.RequireActions(t, controller, r, "RotateAuth", "ChangePassword etcd member")
 		password, err := tenant.RootPassword(t.Context())
 		require.NoError(t, err, "%+v", r.Status)
 		require.NotContains(t, append(all, "the-wrong-secret"), password)

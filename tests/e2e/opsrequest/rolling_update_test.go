@@ -95,7 +95,7 @@ func write(t *testing.T, c *clientv3.Client, stop <-chan struct{}) *writer {
 
 // A chart upgrade changes only the EtcdCluster. Requests roll out its version, memory and options to the members, and no write is lost.
 func TestRequestsRollOutChanges(t *testing.T) {
-	stage.Controller(t, platform)
+	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-roll", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -119,7 +119,11 @@ func TestRequestsRollOutChanges(t *testing.T) {
 		await(t, tenant, r, opsv1alpha1.Successful)
 		require.Equal(t, "3/3", r.Status.Done)
 		t.Logf("%s: 3 members in %s", opType, time.Since(began).Round(100*time.Millisecond))
+		for _, m := range membersOf(t, tenant) {
+			stage.RequireActions(t, controller, r, string(opType), "Evict Pod ops-roll/"+m.Name)
+		}
 	}
+	require.NotRegexp(t, "Reconciler error.*the object has been modified", controller.LogTail(1<<24), "a conflict is not an error")
 	close(stop)
 	<-w.done
 	t.Logf("%d writes acknowledged, %d refused, longest gap %d ms", w.acked.Load(), w.refused.Load(), w.gap.Load())

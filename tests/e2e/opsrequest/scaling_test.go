@@ -21,7 +21,7 @@ func withReplicas(n int32) func(*opsv1alpha1.EtcdOpsRequest) {
 // Members are added and removed while a client writes, and no write is lost. The newest members are removed, and a leader among them
 // transfers leadership first.
 func TestHorizontalScaling(t *testing.T) {
-	stage.Controller(t, platform)
+	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-scale", 1, harness.Quick(1))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -53,6 +53,7 @@ func TestHorizontalScaling(t *testing.T) {
 		require.Len(t, names, int(n), "%+v", r.Status)
 		if was := oldest[int(n)]; was != nil {
 			require.ElementsMatch(t, was, names, "the newest members are removed")
+			stage.RequireActions(t, controller, r, "scaling from 5 to 3", "ScaleDown EtcdCluster ops-scale/etcd")
 		}
 		oldest[int(n)] = names
 		t.Logf("%d members: %s, longest gap between writes %d ms", n, r.Status.CompletedAt.Sub(r.Status.StartedAt.Time), w.gap.Swap(0))

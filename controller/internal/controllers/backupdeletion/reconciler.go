@@ -3,6 +3,7 @@ package backupdeletion
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -66,9 +67,18 @@ func (r *Reconciler) init() {
 			return statemachine.Status{Conditions: new([]metav1.Condition)}
 		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-			OnActionError: onActionError, AfterStatusPatch: r.report,
+			OnActionError: onActionError, AfterStatusPatch: r.report, Cause: actionCause,
 		},
 	}
+}
+
+// actionCause names who marked the Backup for deletion.
+func actionCause(p *reconcileContext, _ Decision) string {
+	annotations := p.backup.Annotations
+	if plan := annotations[backupsv1alpha1.AnnotationRemoveBy]; plan != "" {
+		return fmt.Sprintf("retention of Plan %q; the newer Backup %q remains", plan, annotations[backupsv1alpha1.AnnotationSuccessor])
+	}
+	return "a client set annotation " + backupsv1alpha1.AnnotationRemove
 }
 
 // onActionError postpones a deletion that needs a user's intervention.

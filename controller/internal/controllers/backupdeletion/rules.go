@@ -9,12 +9,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -82,7 +82,8 @@ func (p *reconcileContext) deleteAll(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	log.FromContext(ctx).Info("removed the object of a Backup", "bucket", p.source.Bucket, "key", p.source.Key)
+	actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(p.source.Bucket, p.source.Key), "removed the object of a Backup",
+		"bucket", p.source.Bucket, "key", p.source.Key)
 	return p.deleteBackup(ctx)
 }
 
@@ -99,16 +100,16 @@ func (p *reconcileContext) deleteBackup(ctx context.Context) error {
 	}
 	if err == nil && job.Status.Phase.Terminal() &&
 		backupstrategy.SnapshotName(job) == p.backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName] {
-		if err := p.delete(ctx, job); err != nil {
+		if err := p.delete(ctx, job, actionlog.Quiet); err != nil {
 			return err
 		}
 	}
 	return p.delete(ctx, p.backup)
 }
 
-func (p *reconcileContext) delete(ctx context.Context, o client.Object) error {
+func (p *reconcileContext) delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
 	uid := o.GetUID()
-	err := p.Delete(ctx, o, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+	err := p.Delete(ctx, o, append(opts, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))...)
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 		return fmt.Errorf("delete %T %q: %w", o, o.GetName(), err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -107,7 +108,7 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 		return err
 	}
 	for i := range existing.Items { // keep only the latest request
-		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &existing.Items[i])); err != nil {
+		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &existing.Items[i], actionlog.Quiet)); err != nil {
 			return err
 		}
 	}

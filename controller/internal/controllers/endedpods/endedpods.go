@@ -20,6 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -87,6 +88,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 			"Pod %s has ended (%s) and was not deleted: %s", pod.Name, pod.Status.Phase, why)
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
+	ctx = actionlog.WithCause(ctx, fmt.Sprintf("the Pod has ended (%s), and the operator does not restart it", pod.Status.Phase))
 	if err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
 		return ctrl.Result{}, fmt.Errorf("delete ended Pod %s: %w", req, err)
 	}

@@ -12,6 +12,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -145,5 +147,8 @@ func (p *reconcileContext) patchCluster(ctx context.Context, change func(*unstru
 		return err
 	}
 	err := p.Client.Patch(ctx, u, client.MergeFromWithOptions(p.live, client.MergeFromWithOptimisticLock{}), fieldOwner)
+	if to, set, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); err == nil && set {
+		actionlog.Scaled(ctx, actionlog.Object("EtcdCluster", u), specdiff.Replicas(p.cluster.Spec), int(to))
+	}
 	return statemachine.ClassifyAPIError(err, gitopsv1alpha1.ReasonSpecRefused, "change the EtcdCluster")
 }

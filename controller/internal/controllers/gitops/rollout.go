@@ -11,6 +11,7 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -32,7 +33,7 @@ func createRequest(s Observed) Decision {
 func deleteObsoleteRequest(s Observed) Decision {
 	return do("DeleteObsoleteRequest", func(p *reconcileContext, ctx context.Context) error {
 		unchanged := client.Preconditions{UID: &p.obsolete.UID, ResourceVersion: &p.obsolete.ResourceVersion}
-		return client.IgnoreNotFound(p.Client.Delete(ctx, p.obsolete, unchanged))
+		return client.IgnoreNotFound(p.Client.Delete(ctx, p.obsolete, unchanged, actionlog.Quiet))
 	}, gitopsv1alpha1.ReasonChanging, "deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete).WithoutStatus()
 }
 

@@ -4,6 +4,7 @@ package opsrequest
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -64,7 +65,7 @@ func (r *Reconciler) initMachine() {
 		Status: statusOf,
 		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
 			APIReader: r.Reader, Skip: finished, Ended: func(s Observed) bool { return s.Ended }, OnActionError: onActionError,
-			UpdateStatus: updateStatus, AfterStatusPatch: r.recordEvent, Abandon: abandon, ObserveDeadline: observeDeadline,
+			UpdateStatus: updateStatus, AfterStatusPatch: r.recordEvent, Abandon: abandon, ObserveDeadline: observeDeadline, Cause: actionCause,
 		},
 	}
 }
@@ -72,6 +73,15 @@ func (r *Reconciler) initMachine() {
 // finished reports whether a request has ended and was cleaned up.
 func finished(o *opsv1alpha1.EtcdOpsRequest) bool {
 	return o.Status.Phase.Terminal() && len(o.Finalizers) == 0
+}
+
+// actionCause adds the type of the request, because the steps of most types look the same.
+func actionCause(rc *reconcileContext, d Decision) string {
+	what := string(rc.Request.Spec.Type)
+	if m := rc.state.restarting(); m != nil && m.Restart.RolledBack {
+		what = "rollback of " + what
+	}
+	return fmt.Sprintf("%s of EtcdCluster %q: %s", what, rc.Request.Spec.ClusterRef.Name, d.Message)
 }
 
 // onActionError ends a request whose action has been failing for spec.timeout, because no backup runs while it holds the lock. Restarts,

@@ -69,7 +69,7 @@ func (r *Reconciler) buildOperation() {
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError,
+			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError, Cause: actionCause,
 			UpdateStatus: updateStatus, Message: r.statusMessage, AfterStatusPatch: r.emitEvents,
 			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
 			Deadline: func(s state.Observed) time.Time {
@@ -112,6 +112,19 @@ func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContex
 	}
 	*rc = fresh
 	return nil
+}
+
+// actionCause adds the Backup that is being restored.
+func actionCause(rc *reconcileContext, d decision) string {
+	return rc.cause(d.Message)
+}
+
+func (rc *reconcileContext) cause(step string) string {
+	what := "restore"
+	if rc.State.RollingBack() {
+		what = "rollback of the restore"
+	}
+	return fmt.Sprintf("%s of Backup %q: %s", what, rc.Job.Spec.BackupRef.Name, step)
 }
 
 // finished reports whether a job needs no more reconciles.

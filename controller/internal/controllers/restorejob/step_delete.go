@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -22,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -180,7 +180,7 @@ func (rc *reconcileContext) deleteCluster(ctx context.Context) error {
 	}
 	version := rc.Cluster.GetResourceVersion()
 	err := rc.Client.Delete(ctx, rc.Cluster, client.Preconditions{UID: &uid, ResourceVersion: &version},
-		client.PropagationPolicy(metav1.DeletePropagationBackground))
+		client.PropagationPolicy(metav1.DeletePropagationBackground), actionlog.Quiet)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -203,8 +203,8 @@ func (rc *reconcileContext) logDeletion(ctx context.Context) {
 	if i := slices.IndexFunc(rc.Job.GetManagedFields(), created); i >= 0 {
 		by = rc.Job.GetManagedFields()[i].Manager
 	}
-	log.FromContext(ctx).Info("deleted the EtcdCluster "+why, "cluster", rc.Cluster.GetName(), "uid", rc.Cluster.GetUID(),
-		"restorejob", rc.Job.Name, "made by", by)
+	actionlog.Log(ctx, actionlog.Delete, actionlog.Object("EtcdCluster", rc.Cluster), "deleted the EtcdCluster "+why,
+		"cluster", rc.Cluster.GetName(), "uid", rc.Cluster.GetUID(), "restorejob", rc.Job.Name, "made by", by)
 	var about runtime.Object = rc.Cluster
 	if rc.Release != nil {
 		about = rc.Release.Object

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -100,6 +101,7 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 	job, req := rc.Job.DeepCopy(), rc.syncRequest()
 	// The first write may extend the deadline, and the work must not end before the job does.
 	limit := rc.State.Deadline().Sub(rc.State.Now) + state.GraceAfterRecreate
+	ctx = actionlog.WithCause(ctx, rc.cause("writing the keys that differ"))
 	err := rc.runInBackground(ctx, stepSyncKeys, limit, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		written, err := rc.KeySync.Run(ctx, req, func() { rc.Background.Enqueue(job) })
 		return func(cp *checkpoint.Checkpoint) { cp.Written = written }, err

@@ -21,6 +21,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -105,6 +106,7 @@ func (d *ReleaseUninstaller) uninstall(ctx context.Context, u *unstructured.Unst
 			backupsv1alpha1.AnnotationSuspendedBy: nil, backupsv1alpha1.AnnotationUninstallSince: d.Now().UTC().Format(time.RFC3339),
 		}
 		patch := map[string]any{"metadata": map[string]any{"annotations": annotations}, "spec": map[string]any{"suspend": nil}}
+		ctx = actionlog.WithCause(ctx, "the release is being deleted, and Flux uninstalls it only if it is not suspended")
 		return flux.PatchRelease(ctx, d.Client, u, patch, "resume")
 	case d.Now().Before(f.UninstallDeadline()):
 		return nil

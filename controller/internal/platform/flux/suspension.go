@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -57,7 +58,7 @@ func ForeignFinalizers(release *unstructured.Unstructured) []string {
 	})
 }
 
-// PatchRelease applies a merge patch with an optimistic lock.
+// PatchRelease applies a merge patch with an optimistic lock, and logs a change of spec.suspend.
 func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Unstructured, patch map[string]any, verb string) error {
 	metadata, _ := patch["metadata"].(map[string]any)
 	metadata["resourceVersion"] = release.GetResourceVersion()
@@ -70,5 +71,13 @@ func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Un
 	target.SetNamespace(release.GetNamespace())
 	target.SetName(release.GetName())
 	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
+	if spec, changed := patch["spec"].(map[string]any); changed && err == nil {
+		name := actionlog.Object("HelmRelease", release)
+		if suspend, _ := spec["suspend"].(bool); suspend {
+			actionlog.Log(ctx, actionlog.Suspend, name, "suspended "+name)
+		} else {
+			actionlog.Log(ctx, actionlog.Resume, name, "resumed "+name)
+		}
+	}
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonReleaseUnsafe, fmt.Sprintf("%s HelmRelease %q", verb, target.GetName()))
 }

@@ -16,6 +16,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -113,7 +114,8 @@ func (s Scaler) read(ctx context.Context, version, kind, namespace, name string)
 
 // PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays paused afterwards.
 func (s Scaler) PauseOwner(ctx context.Context, p *ControlPlane) error {
-	return s.patch(ctx, p.owner, map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}, nil)
+	annotations := map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}
+	return s.act(ctx, actionlog.Suspend, "paused %s", p.owner, annotations, nil)
 }
 
 // Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that is true.
@@ -135,14 +137,14 @@ func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	return s.patch(ctx, p.object, annotations, replicasPatch(int64(0)))
+	return s.act(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
 }
 
 // Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate regardless.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
-	return s.patch(ctx, p.object, annotations, nil)
+	return s.act(ctx, actionlog.Suspend, "paused %s", p.object, annotations, nil)
 }
 
 // claim returns the annotations that make this job responsible for scaling a control plane back up. One that another job left stopped
@@ -179,16 +181,32 @@ func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	if s.RestoredAll {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
 	}
-	return s.patch(ctx, p.object, annotations, spec)
+	format := "scaled %s back up"
+	if spec == nil {
+		format = "let %s start with the replicas that it has now"
+	}
+	return s.act(ctx, actionlog.ScaleUp, format, p.object, annotations, spec)
 }
 
 // ResumeOwner undoes PauseOwner.
 func (s Scaler) ResumeOwner(ctx context.Context, p *ControlPlane) error {
-	return s.patch(ctx, p.owner, map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
+	return s.act(ctx, actionlog.Resume, "resumed %s", p.owner, map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
 }
 
 func replicasPatch(replicas any) map[string]any {
 	return map[string]any{"controlPlane": map[string]any{"deployment": map[string]any{"replicas": replicas}}}
+}
+
+// act patches an object and logs that as an action. The format has one verb, for the object.
+func (s Scaler) act(
+	ctx context.Context, action actionlog.Action, format string, u *unstructured.Unstructured, annotations, spec map[string]any,
+) error {
+	if err := s.patch(ctx, u, annotations, spec); err != nil {
+		return err
+	}
+	target := actionlog.Object(u.GetKind(), u)
+	actionlog.Log(ctx, action, target, fmt.Sprintf(format, target))
+	return nil
 }
 
 // patch applies a merge patch with an optimistic lock.

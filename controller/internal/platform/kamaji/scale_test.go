@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog/actiontest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
@@ -39,7 +40,7 @@ func tenantControlPlane(replicas any) *unstructured.Unstructured {
 func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 	for name, replicas := range map[string]any{"set": int64(3), "absent": nil} {
 		t.Run(name, func(t *testing.T) {
-			ctx := t.Context()
+			ctx, logged := actiontest.Capture(t)
 			owner, tcp := object("controlplane.cluster.x-k8s.io/v1alpha2", "KamajiControlPlane", "kube", nil), tenantControlPlane(replicas)
 			tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
@@ -71,6 +72,10 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			now, set, _ := unstructured.NestedFieldNoCopy(current().object.Object, "spec", "controlPlane", "deployment", "replicas")
 			require.Equal(t, []any{replicas, replicas != nil}, []any{now, set})
 			require.Empty(t, current().object.GetAnnotations())
+			require.Equal(t, []string{
+				"Suspend KamajiControlPlane a/kube", "ScaleDown TenantControlPlane a/kube", "ScaleDown TenantControlPlane a/kube",
+				"ScaleUp TenantControlPlane a/kube", "Resume KamajiControlPlane a/kube",
+			}, logged.Actions, "the patch that failed is not logged")
 		})
 	}
 }

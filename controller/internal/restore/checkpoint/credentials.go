@@ -8,6 +8,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // The Secret has the checkpoint's name, so no permission to list Secrets is needed.
@@ -49,7 +51,7 @@ func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[st
 // DeleteCredentials deletes that Secret if it exists.
 func (s *Store) DeleteCredentials(ctx context.Context, cp *Checkpoint) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
-	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret)); err != nil {
+	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret, actionlog.Quiet)); err != nil {
 		return fmt.Errorf("delete the saved credentials: %w", err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,namespace=system,verbs=get;list;create;update;delete
@@ -65,7 +66,7 @@ func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
 // Delete deletes a checkpoint by name, if it exists.
 func (s *Store) Delete(ctx context.Context, name string) error {
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: name}}
-	if err := client.IgnoreNotFound(s.Client.Delete(ctx, cm)); err != nil {
+	if err := client.IgnoreNotFound(s.Client.Delete(ctx, cm, actionlog.Quiet)); err != nil {
 		return fmt.Errorf("delete the restore's checkpoint %s: %w", name, err)
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -219,6 +220,8 @@ func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *v
 // write repeats the whole write after each failure: keys that are already restored no longer differ.
 func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.WriteResult, error) {
 	written, began := &checkpoint.WriteResult{}, time.Now()
+	target := actionlog.Object("EtcdCluster", c.request.Cluster)
+	actionlog.Log(ctx, actionlog.WriteKeys, target, fmt.Sprintf("writing the keys below %s in %s", c.request.Prefix, target))
 	untouched := func() bool { return c.firstAttempt() && !s.touched }
 	err := c.retry(ctx, untouched, func(space etcd.KeySpace) error {
 		s.space = space

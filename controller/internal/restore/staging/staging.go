@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -107,8 +108,19 @@ func (c *Cleaner) readable(ctx context.Context, cp *checkpoint.Checkpoint) bool 
 	return false
 }
 
-// Delete deletes a staged snapshot with the tenant's credentials, or with the saved ones if those are missing or invalid.
+// Delete deletes a staged snapshot. The log line names the job, because the sweep runs outside its reconciles.
 func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
+	if err := c.discard(ctx, cp, key); err != nil {
+		return err
+	}
+	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
+	target := actionlog.S3Object(cp.Source.Bucket, key)
+	actionlog.Log(ctx, actionlog.Delete, target, "deleted the staged snapshot "+target)
+	return nil
+}
+
+// discard uses the tenant's credentials, or the saved ones if those are missing or invalid.
+func (c *Cleaner) discard(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
 	owner := string(cp.Job.UID)

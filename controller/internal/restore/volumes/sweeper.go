@@ -12,6 +12,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // sweepInterval is short compared with the retention, which lasts hours or days.
@@ -52,7 +53,9 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 		if s.Now().Before(until) {
 			continue
 		}
-		if err := Release(ctx, s.Client, pv); err != nil && fault.ClassOf(err) != fault.Conflict {
+		cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
+			pv.Labels[backupsv1alpha1.LabelKeptBy], until.Format(time.RFC3339))
+		if err := Release(actionlog.WithCause(ctx, cause), s.Client, pv); err != nil && fault.ClassOf(err) != fault.Conflict {
 			failed = err
 		}
 	}

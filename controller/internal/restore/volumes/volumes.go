@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -35,7 +36,16 @@ func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) 
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationPriorPolicy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptClaim)
-	return Patch(ctx, c, pv, before)
+	if err := Patch(ctx, c, pv, before); err != nil {
+		return err
+	}
+	if policy := pv.Spec.PersistentVolumeReclaimPolicy; policy != before.Spec.PersistentVolumeReclaimPolicy {
+		// Kubernetes now deletes a volume whose claim is gone.
+		target := actionlog.Object("PersistentVolume", pv)
+		actionlog.Log(ctx, actionlog.ReleaseVolume, target, fmt.Sprintf("set the reclaim policy of %s back to %s", target, policy),
+			"claim", pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name)
+	}
+	return nil
 }
 
 // Patch patches a volume with an optimistic lock.

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -54,6 +55,8 @@ type Hooks[O client.Object, S, P, X any] struct {
 	Abandon func(S, P, Unreadable) (Decision[P, X], bool)
 	// BeforeAction is a last check before each action. If it returns an error, the action does not run and fails with that error.
 	BeforeAction func(context.Context, P, Decision[P, X]) error
+	// Cause returns why a decision's action runs, for the log of disruptive actions. The default is the decision's message.
+	Cause func(P, Decision[P, X]) string
 	// OnActionError can replace the decision after its action has failed; the replacement's action then runs too. With false, the error
 	// is handled according to its fault.Class.
 	OnActionError func(S, P, Decision[P, X], error) (Decision[P, X], bool)
@@ -143,7 +146,11 @@ func (o *Operation[O, S, P, X]) runAction(ctx context.Context, p P, d Decision[P
 			return err
 		}
 	}
-	return d.Action.Do(p, ctx)
+	cause := d.Message
+	if o.Cause != nil {
+		cause = o.Cause(p, d)
+	}
+	return d.Action.Do(p, actionlog.WithCause(ctx, cause))
 }
 
 // withError adjusts a decision whose action has failed. A terminal error fails the operation, a waiting error reports what is missing,

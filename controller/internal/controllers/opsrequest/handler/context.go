@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
@@ -133,7 +134,11 @@ func (h *Context) MoveLeader(ctx context.Context, leader, successor *Member) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
-	return errors.Join(l.MoveTo(ctx, successor.Answer.MemberID), l.Close())
+	if err = l.MoveTo(ctx, successor.Answer.MemberID); err == nil {
+		actionlog.Log(ctx, actionlog.MoveLeader, actionlog.Member(target.Host),
+			fmt.Sprintf("moved the leadership from member %s to %s", leader.Name, successor.Name))
+	}
+	return errors.Join(err, l.Close())
 }
 
 // Member returns the member with this name, or nil.

@@ -4,11 +4,13 @@ package inplace
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // Compact compacts to spec.revision, or to the revision at the start of the request. The call to the first member compacts all of them.
@@ -50,6 +52,9 @@ func compactMember(ctx context.Context, h *handler.Context, m *handler.Member) e
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is still deleting old revisions", m.Name)
 	}
-	m.Done = err == nil
+	if m.Done = err == nil; m.Done {
+		actionlog.Log(ctx, actionlog.Compact, actionlog.Member(target.Host),
+			fmt.Sprintf("compacted member %s to revision %d", m.Name, h.Request.Status.Revision))
+	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -74,6 +75,9 @@ func scale(ctx context.Context, h *handler.Context) error {
 		return err
 	}
 	err := h.Patch(ctx, h.RawCluster, cluster, handler.FieldOwner)
+	if err == nil {
+		actionlog.Scaled(ctx, actionlog.Object("EtcdCluster", cluster), h.Replicas, next)
+	}
 	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonReplicas, "change spec.replicas of the EtcdCluster")
 }
 
