@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -36,7 +37,7 @@ func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	if err := r.List(ctx, &plans, client.InNamespace(namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
 	}
-	scopes, counts := map[string]scope{}, map[string]unmanaged{}
+	scopes, counts := map[string]expiry.Scope{}, map[string]unmanaged{}
 	err := eachBackup(ctx, r.Reader, namespace, func(b *backupsv1alpha1.Backup) error {
 		application := b.Spec.ApplicationRef.Name
 		if _, known := scopes[application]; !known {
@@ -44,10 +45,10 @@ func (r *Reconciler) census(ctx context.Context, namespace string) error {
 			if err != nil {
 				return err
 			}
-			scopes[application], counts[application] = scope{cluster: cluster, plans: plans.Items}, unmanaged{}
+			scopes[application], counts[application] = expiry.Scope{Cluster: cluster, Plans: plans.Items}, unmanaged{}
 		}
-		counts[application].add(b, scopes[application].exemptionOf(b))
-		return r.recordLineage(ctx, b, scopes[application].cluster)
+		counts[application].add(b, scopes[application].ExemptionOf(b))
+		return r.recordLineage(ctx, b, scopes[application].Cluster)
 	})
 	if err != nil {
 		return err
@@ -55,7 +56,7 @@ func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	metrics.UnmanagedBackups.DeletePartialMatch(prometheus.Labels{"namespace": namespace})
 	for application, byExemption := range counts {
 		for e, n := range byExemption {
-			metrics.UnmanagedBackups.WithLabelValues(namespace, application, e.reason).Add(float64(n))
+			metrics.UnmanagedBackups.WithLabelValues(namespace, application, e.Reason).Add(float64(n))
 		}
 	}
 	return nil

@@ -3,29 +3,13 @@ package retention
 import (
 	"fmt"
 	"strings"
-	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The message of the Retention condition is a stored format. The controller parses its prefix, also after an upgrade,
 // and compares all of it to find out whether the Backups to delete have been reported. Rewording the rest only repeats the report.
-
-// formatPolicy returns the prefix of the message: the retention policy and the time at which it takes effect.
-func formatPolicy(policy string, from time.Time) string {
-	return fmt.Sprintf("%s from %s: ", policy, from.UTC().Format(time.RFC3339))
-}
-
-// parsePolicy reads the prefix back. It returns zero values if there is none, so the policy counts as not yet announced.
-func parsePolicy(message string) (policy string, from time.Time) {
-	policy, rest, _ := strings.Cut(message, " from ")
-	stamp, _, _ := strings.Cut(rest, ": ")
-	from, err := time.Parse(time.RFC3339, stamp)
-	if err != nil {
-		return "", time.Time{}
-	}
-	return policy, from
-}
 
 // These limits keep the message short enough for a condition. A truncated message would never compare equal.
 const (
@@ -35,7 +19,7 @@ const (
 
 // message returns the policy, followed by the expired Backups.
 func (s Observed) message() string {
-	prefix, verb := formatPolicy(s.Policy, s.From), "to delete"
+	prefix, verb := expiry.FormatPolicy(s.Policy, s.From), "to delete"
 	if len(s.Expired) == 0 {
 		return prefix + "no Backups to delete"
 	}

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 )
 
 // The literals are what release f25a9c6 writes. Do not update them.
@@ -20,11 +21,11 @@ func TestMessagesOfAnEarlierReleaseAreParsed(t *testing.T) {
 		"no Backup is to go now",
 		"nothing is removed while there is no such etcd: its Backups may be all that is left",
 	} {
-		policy, from := parsePolicy(prefix + rest)
+		policy, from := expiry.ParsePolicy(prefix + rest)
 		require.Equal(t, "maxCount=3,maxAge=2d", policy, rest)
 		require.Equal(t, now, from, rest)
 	}
-	require.Equal(t, prefix, formatPolicy("maxCount=3,maxAge=2d", now.In(time.FixedZone("CET", 3600))))
+	require.Equal(t, prefix, expiry.FormatPolicy("maxCount=3,maxAge=2d", now.In(time.FixedZone("CET", 3600))))
 }
 
 func TestBackupsReportedByAnEarlierReleaseAreReportedAgainAndThenMarked(t *testing.T) {
@@ -46,7 +47,7 @@ func TestNoticePeriodOfAnEarlierReleaseIsKept(t *testing.T) {
 	condition.Message = "maxCount=3 from 2026-11-20T04:00:00Z: 2 go: b4, b3"
 	require.NoError(t, s.Status().Update(t.Context(), plan))
 
-	s.now = s.now.Add(noticePeriod - time.Minute)
+	s.now = s.now.Add(expiry.NoticePeriod - time.Minute)
 	require.Empty(t, s.converge())
 	_, message := s.condition()
 	require.Equal(t, "maxCount=3 from 2026-11-20T04:00:00Z: 2 Backups to delete: b4, b3", message)

@@ -3,7 +3,6 @@ package retention
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -14,8 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
@@ -29,7 +27,7 @@ const pageSize = 100
 type reconcileContext struct {
 	*Reconciler
 	plan       *backupsv1alpha1.Plan
-	scope      scope
+	scope      expiry.Scope
 	unmanaged  unmanaged
 	successor  string
 	unmarked   []target
@@ -45,9 +43,8 @@ type target struct {
 
 // backupInfo is a Candidate, with what the actions need.
 type backupInfo struct {
-	Candidate
+	expiry.Candidate
 	target
-	markedBy string // the Plan that marked it for deletion
 	snapshot string // its EtcdSnapshot; empty if the Backup is damaged
 }
 
@@ -67,14 +64,11 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, p, err
 	}
 	s.Policy, s.DryRun = policy.String(), policy.DryRun
-	known, from := parsePolicy(s.Reported)
-	if s.From = s.Now.Add(noticePeriod); known == s.Policy && from.Before(s.From) {
-		s.From = from
-	}
+	s.From = expiry.EffectiveFrom(s.Policy, s.Reported, s.Now)
 	if err := p.observeScope(ctx); err != nil {
 		return s, p, err
 	}
-	s.Gone = p.scope.cluster == nil
+	s.Gone = p.scope.Cluster == nil
 	if policy.On() {
 		p.unmanaged = unmanaged{}
 	}
@@ -91,17 +85,14 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 
 // policy returns the policy of the Plan's class with the Plan's overrides. It reports an invalid one in s, not as an error.
 func (r *Reconciler) policy(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (backupstrategy.Retention, error) {
-	class, parameters := &backupsv1alpha1.BackupClass{}, map[string]string{}
+	class := &backupsv1alpha1.BackupClass{}
 	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
 		err := r.Get(ctx, types.NamespacedName{Name: plan.Spec.BackupClassName}, class)
 		if client.IgnoreNotFound(err) != nil {
 			return backupstrategy.Retention{}, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
 		}
-		if entry, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
-			parameters = entry.Parameters
-		}
 	}
-	policy, err := backupstrategy.ParseRetention(parameters, plan.Annotations)
+	policy, err := expiry.PolicyOf(plan, class)
 	if err != nil {
 		s.Invalid = err.Error()
 	}
@@ -110,11 +101,11 @@ func (r *Reconciler) policy(ctx context.Context, plan *backupsv1alpha1.Plan, s *
 
 // evaluate applies the policy as if nothing were marked yet, and compares the result with the existing marks.
 func (p *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention, backups []backupInfo) {
-	candidates := make([]Candidate, 0, len(backups))
+	candidates := make([]expiry.Candidate, 0, len(backups))
 	for _, b := range backups {
 		candidates = append(candidates, b.Candidate)
 	}
-	result := Evaluate(policy, p.plan.Name, candidates, s.Now)
+	result := expiry.Evaluate(policy, p.plan.Name, candidates, s.Now)
 	expired := map[string]bool{}
 	for _, c := range result.Expired {
 		expired[c.Name] = true
@@ -122,9 +113,9 @@ func (p *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention
 	}
 	for _, b := range backups {
 		switch {
-		case expired[b.name] && b.markedBy == "":
+		case expired[b.name] && b.MarkedBy == "":
 			p.unmarked = append(p.unmarked, b.target)
-		case b.markedBy == p.plan.Name && (!expired[b.name] || policy.DryRun || s.Gone):
+		case b.MarkedBy == p.plan.Name && (!expired[b.name] || policy.DryRun || s.Gone):
 			p.staleMarks = append(p.staleMarks, b.target)
 		}
 	}
@@ -137,8 +128,8 @@ func (p *reconcileContext) observeScope(ctx context.Context) (err error) {
 	if err := p.List(ctx, &plans, client.InNamespace(p.plan.Namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
 	}
-	p.scope.plans = plans.Items
-	p.scope.cluster, err = lineage.RunningCluster(ctx, p.Reader, p.plan.Namespace, p.plan.Spec.ApplicationRef.Name)
+	p.scope.Plans = plans.Items
+	p.scope.Cluster, err = lineage.RunningCluster(ctx, p.Reader, p.plan.Namespace, p.plan.Spec.ApplicationRef.Name)
 	return err
 }
 
@@ -150,17 +141,17 @@ func (p *reconcileContext) backups(ctx context.Context) ([]backupInfo, error) {
 	}
 	var all []backupInfo
 	err := eachBackup(ctx, p.Reader, p.plan.Namespace, func(b *backupsv1alpha1.Backup) error {
-		f, ours := newBackupInfo(b, p.plan)
-		if !ours {
+		c, evaluated := p.scope.CandidateOf(b, restores.Items)
+		if !evaluated || b.Spec.ApplicationRef.Name != p.plan.Spec.ApplicationRef.Name {
 			return nil
 		}
-		exempt := p.scope.exemptionOf(b)
 		if p.unmanaged != nil {
-			p.unmanaged.add(b, exempt)
+			p.unmanaged.add(b, p.scope.ExemptionOf(b))
 		}
-		needed := slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return mayNeed(&j, b) })
-		f.Protected = f.Protected || needed || exempt.reason != ""
-		f.Good = f.Good && p.scope.current(b) // a released lineage can be deleted, but never displaces the current one
+		f := backupInfo{Candidate: c, target: targetOf(b)}
+		if c.Usable {
+			f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+		}
 		all = append(all, f)
 		return nil
 	})
@@ -169,48 +160,6 @@ func (p *reconcileContext) backups(ctx context.Context) ([]backupInfo, error) {
 
 func targetOf(o client.Object) target {
 	return target{name: o.GetName(), version: o.GetResourceVersion(), uid: o.GetUID()}
-}
-
-// newBackupInfo also reports whether the Backup is to be evaluated. Retention's own marks are ignored, so that the result does not depend
-// on earlier progress. A Backup that a user marked counts as deleted.
-func newBackupInfo(b *backupsv1alpha1.Backup, plan *backupsv1alpha1.Plan) (backupInfo, bool) {
-	f := backupInfo{target: targetOf(b)}
-	if backupsv1alpha1.ToRemove(b) {
-		f.markedBy = b.Annotations[backupsv1alpha1.AnnotationRemoveBy]
-		if f.markedBy == "" {
-			return f, false
-		}
-		delete(b.Annotations, backupsv1alpha1.AnnotationRemove)
-	}
-	if deletionmark.IsUsable(b) {
-		f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
-	}
-	f.Candidate = Candidate{
-		Name: b.Name, TakenAt: b.Spec.TakenAt.Time,
-		Good: deletionmark.CanReplaceOlder(b), Verified: deletionmark.IsVerified(b), Protected: pinned(b),
-	}
-	if c := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil && c.Status == metav1.ConditionFalse {
-		f.FailedAt = c.LastTransitionTime.Time
-	}
-	if f.TakenAt.IsZero() {
-		f.TakenAt = b.CreationTimestamp.Time
-	}
-	if b.Spec.PlanRef != nil {
-		f.Plan, f.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, f.TakenAt)
-	}
-	return f, b.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name && b.DeletionTimestamp.IsZero()
-}
-
-// pinned reports whether a user wants a Backup kept. A misspelling of the annotation counts, because a deletion cannot be undone.
-func pinned(b *backupsv1alpha1.Backup) bool {
-	return backupsv1alpha1.ToKeep(b) || slices.ContainsFunc(spelling.Annotations(b.Annotations), func(m spelling.Mistake) bool {
-		return spelling.Prefix+m.Meant == backupsv1alpha1.AnnotationRemove
-	})
-}
-
-// mayNeed reports whether a restore may need a Backup. A failed restore may be retried.
-func mayNeed(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
-	return deletionmark.RestoreUses(j, b) && (deletionmark.RestoreInProgress(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
 }
 
 // observeSnapshots finds the EtcdSnapshots of finished jobs that have a Backup.
@@ -232,4 +181,24 @@ func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, ba
 	}
 	s.Snapshots = len(p.snapshots)
 	return nil
+}
+
+// eachBackup visits the Backups of etcd applications in a namespace, one page at a time.
+func eachBackup(ctx context.Context, reader client.Reader, namespace string, visit func(*backupsv1alpha1.Backup) error) error {
+	for next := ""; ; {
+		page := &backupsv1alpha1.BackupList{}
+		if err := reader.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next)); err != nil {
+			return fmt.Errorf("list Backups: %w", err)
+		}
+		for i := range page.Items {
+			if b := &page.Items[i]; backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) {
+				if err := visit(b); err != nil {
+					return err
+				}
+			}
+		}
+		if next = page.Continue; next == "" {
+			return nil
+		}
+	}
 }

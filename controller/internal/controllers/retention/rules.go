@@ -13,15 +13,12 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-const (
-	// noticePeriod is how long a new policy is announced before it takes effect, so that a mistake can be corrected.
-	noticePeriod = time.Hour
-	// resync is a fallback for missed events.
-	resync = 24 * time.Hour
-)
+// resync is a fallback for missed events.
+const resync = 24 * time.Hour
 
 // Observed is the state of a Plan's retention.
 type Observed struct {
@@ -80,7 +77,8 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 	{Name: "policy", Rules: []rule{
 		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonApplicationNotFound,
-				"%snothing is deleted while the etcd does not exist: its Backups may be the only copy", formatPolicy(s.Policy, s.From)).With(Pending)
+				"%snothing is deleted while the etcd does not exist: its Backups may be the only copy",
+				expiry.FormatPolicy(s.Policy, s.From)).With(Pending)
 		}),
 		statemachine.On("DryRun", func(s Observed) bool { return s.DryRun }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonWouldRemove, "%s", s.message()).With(Pending)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -55,11 +56,11 @@ func TestDecide(t *testing.T) {
 
 func TestMessageStoresThePolicy(t *testing.T) {
 	s := inEffect()
-	rules, from := parsePolicy(s.Reported)
+	rules, from := expiry.ParsePolicy(s.Reported)
 	require.Equal(t, s.Policy, rules)
 	require.True(t, from.Equal(s.From))
 	for _, unknown := range []string{"", "x", "nothing is deleted: it is from x: y"} {
-		_, from := parsePolicy(unknown)
+		_, from := expiry.ParsePolicy(unknown)
 		require.True(t, from.IsZero(), unknown)
 	}
 	for i := range 100 {

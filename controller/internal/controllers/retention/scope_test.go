@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 )
@@ -52,7 +53,7 @@ func restored(from string) func(*unstructured.Unstructured) {
 func (s *fixture) enforce() []string {
 	s.Helper()
 	s.converge()
-	s.now = s.now.Add(noticePeriod)
+	s.now = s.now.Add(expiry.NoticePeriod)
 	return s.converge()
 }
 
@@ -200,11 +201,4 @@ func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
 	require.NoError(t, s.DeleteAllOf(t.Context(), &backupsv1alpha1.Backup{}, client.InNamespace(s.namespace)))
 	require.NoError(t, s.r.census(t.Context(), s.namespace))
 	require.Zero(t, s.counted(backupsv1alpha1.ReasonPlanNotFound))
-}
-
-func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
-	b := &backupsv1alpha1.Backup{}
-	require.False(t, pinned(b))
-	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
-	require.True(t, pinned(b))
 }

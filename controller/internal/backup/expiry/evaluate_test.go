@@ -1,4 +1,4 @@
-package retention
+package expiry
 
 import (
 	"fmt"
@@ -70,7 +70,7 @@ func TestBackupsThatNoPolicyExpires(t *testing.T) {
 	}{
 		"a bad newer one displaces no other": {func(c []Candidate) { c[0].Good, c[1].Good = false, false }, []string{"0", "1", "2"}},
 		"the last verified one":              {func(c []Candidate) { c[2].Verified = true }, []string{"0", "2"}},
-		"one that a restore uses":            {func(c []Candidate) { c[3].Protected = true }, []string{"0", "3"}},
+		"one that a restore uses":            {func(c []Candidate) { c[3].Protected = "in use" }, []string{"0", "3"}},
 		"those of another Plan":              {func(c []Candidate) { c[3].Plan = "weekly" }, []string{"0", "3"}},
 		"manual ones":                        {func(c []Candidate) { c[3].Plan = "" }, []string{"0", "3"}},
 		"all, if none is good": {func(c []Candidate) {
@@ -106,7 +106,7 @@ func history(r *rand.Rand) (backupstrategy.Retention, []Candidate) {
 		candidates[i] = Candidate{
 			Name: fmt.Sprint(i), TakenAt: now.Add(-time.Duration(r.IntN(120*24)-12) * time.Hour),
 			Plan: []string{"nightly", "nightly", "weekly", ""}[r.IntN(4)],
-			Good: r.IntN(5) > 0, Verified: r.IntN(3) == 0, Protected: r.IntN(12) == 0,
+			Good: r.IntN(5) > 0, Verified: r.IntN(3) == 0, Protected: map[int]string{0: "in use"}[r.IntN(12)],
 		}
 	}
 	return policy, candidates
@@ -143,7 +143,7 @@ func TestEvaluateProperties(t *testing.T) {
 			require.True(t, twins || !slices.Contains(expired, last), "%s: the last good one", why)
 		}
 		for _, c := range result.Expired {
-			require.False(t, c.Protected, "%s: %s is in use", why, c.Name)
+			require.Empty(t, c.Protected, "%s: %s is in use", why, c.Name)
 			require.NotEqual(t, "weekly", c.Plan, why)
 			if c.Plan == "" {
 				require.True(t, policy.OthersMaxAge > 0 && now.Sub(c.TakenAt) >= policy.OthersMaxAge, "%s: %s is a manual Backup", why, c.Name)

@@ -1,0 +1,110 @@
+package expiry
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+var application = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+
+// reportingPlan returns a Plan whose policy has been in effect for a day.
+func reportingPlan(name string, policy backupstrategy.Retention, reason string) backupsv1alpha1.Plan {
+	plan := backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: backupsv1alpha1.PlanSpec{ApplicationRef: application}}
+	plan.Status.Conditions = []metav1.Condition{{
+		Type: backupsv1alpha1.ConditionRetention, Reason: reason, Message: FormatPolicy(policy.String(), now.Add(-day)) + "no Backups to delete",
+	}}
+	return plan
+}
+
+// threeNights returns the scheduled Backups of three nights, newest first.
+func threeNights() []backupsv1alpha1.Backup {
+	backups := make([]backupsv1alpha1.Backup, 3)
+	for i := range backups {
+		b, at := &backups[i], now.Add(-time.Duration(i)*day)
+		b.Name, b.Status.Phase = fmt.Sprint("nightly-", at.Unix()/60), backupsv1alpha1.BackupReady
+		b.Spec = backupsv1alpha1.BackupSpec{
+			ApplicationRef: application, PlanRef: &corev1.LocalObjectReference{Name: "nightly"}, TakenAt: metav1.NewTime(at),
+			DriverMetadata: map[string]string{backupsv1alpha1.MetadataLineage: "running"},
+		}
+	}
+	return backups
+}
+
+func TestForecastOfTheOldestBackup(t *testing.T) {
+	type (
+		backup = *backupsv1alpha1.Backup
+		rules  = backupstrategy.Retention
+	)
+	two := rules{MaxCount: 2}
+	mark := func(by string) func(*Forecast, backup) {
+		return func(_ *Forecast, b backup) {
+			b.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "true", backupsv1alpha1.AnnotationRemoveBy: by}
+		}
+	}
+	for name, c := range map[string]struct {
+		policy rules
+		change func(*Forecast, backup)
+		want   Verdict
+	}{
+		"no policy":        {want: Verdict{Reason: noRule}},
+		"within the count": {policy: rules{MaxCount: 3}, want: Verdict{Reason: "within maxCount"}},
+		"beyond the count": {policy: two, want: Verdict{now, "maxCount"}},
+		"by age":           {policy: rules{MaxAge: 5 * day}, want: Verdict{now.Add(3 * day), "maxAge"}},
+		"by period":        {policy: rules{MaxCount: 1, Daily: 3}, want: Verdict{Reason: "daily"}},
+		"dry run":          {policy: rules{MaxCount: 2, DryRun: true}, want: Verdict{Reason: "would be deleted, but for the dry run"}},
+		"new policy":       {two, func(f *Forecast, _ backup) { f.Plans[0].Status.Conditions = nil }, Verdict{now.Add(time.Hour), "maxCount"}},
+		"no cluster":       {two, func(f *Forecast, _ backup) { f.Cluster = nil }, Verdict{Reason: "the etcd does not exist"}},
+		"stale mark":       {rules{MaxCount: 3}, mark("nightly"), Verdict{Reason: "within maxCount"}},
+		"user's mark":      {rules{MaxCount: 3}, mark(""), Verdict{now, "marked for deletion"}},
+		"orphaned mark":    {rules{MaxCount: 3}, mark("deleted"), Verdict{now, "marked for deletion"}},
+		"earlier lineage": {two, func(_ *Forecast, b backup) { b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage] = "other" },
+			Verdict{Reason: "earlier lineage"}},
+		"in a restore": {two, func(f *Forecast, b backup) {
+			f.Restores = make([]backupsv1alpha1.RestoreJob, 1)
+			f.Restores[0].Name, f.Restores[0].Spec.BackupRef.Name = "r", b.Name
+		}, Verdict{Reason: "RestoreJob r may need it"}},
+		"the earlier of two Plans": {rules{OthersMaxAge: 9 * day}, func(f *Forecast, b backup) {
+			b.Spec.PlanRef, f.Policies["weekly"] = nil, rules{OthersMaxAge: 4 * day}
+			f.Plans = append(f.Plans, reportingPlan("weekly", f.Policies["weekly"], ""))
+		}, Verdict{now.Add(2 * day), "othersMaxAge"}},
+	} {
+		f := Forecast{Policies: map[string]rules{"nightly": c.policy}, Now: now}
+		f.Cluster, f.Plans = etcdv1alpha2.WholeCluster(), []backupsv1alpha1.Plan{reportingPlan("nightly", c.policy, "")}
+		f.Cluster.SetUID("running")
+		backups := threeNights()
+		if c.change != nil {
+			c.change(&f, &backups[2])
+		}
+		before := backups[2].DeepCopy()
+		require.Equal(t, c.want, f.Verdicts(backups)[before.Name], name)
+		require.Equal(t, before, &backups[2], name)
+	}
+}
+
+func TestTheReportedPolicyIsThePolicy(t *testing.T) {
+	policy := backupstrategy.Retention{MaxCount: 1, MaxAge: 36 * time.Hour, Daily: 2, Weekly: 3, Monthly: 4, OthersMaxAge: 14 * day}
+	for _, reason := range []string{backupsv1alpha1.ReasonRemoving, backupsv1alpha1.ReasonWouldRemove} {
+		policy.DryRun = reason == backupsv1alpha1.ReasonWouldRemove
+		reported, err := ReportedPolicyOf(new(reportingPlan("nightly", policy, reason)))
+		require.NoError(t, err)
+		require.Equal(t, policy, reported)
+	}
+	_, err := ReportedPolicyOf(new(reportingPlan("nightly", policy, backupsv1alpha1.ReasonRetentionInvalid)))
+	require.Error(t, err)
+}
+
+func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
+	b := &backupsv1alpha1.Backup{}
+	require.False(t, pinned(b))
+	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
+	require.True(t, pinned(b))
+}
