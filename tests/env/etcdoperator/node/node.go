@@ -5,6 +5,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
@@ -70,6 +71,7 @@ type Node struct {
 	client  client.Client // uncached
 	manager ctrl.Manager
 	peers   *peerNetwork
+	kubelet *httptest.Server
 
 	mu      sync.Mutex
 	runners map[types.UID]*runner
@@ -110,6 +112,10 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if n.peers, err = newPeerNetwork(n); err != nil {
 		return nil, err
 	}
+	if err := n.startKubelet(ctx); err != nil {
+		n.peers.stop()
+		return nil, err
+	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	n.cancel = cancel
 	go func() { n.done <- n.manager.Start(ctx) }()
@@ -131,6 +137,7 @@ func (n *Node) Stop() {
 	n.mu.Unlock()
 	n.wg.Wait()
 	n.peers.stop()
+	n.kubelet.Close()
 	n.releaseAll()
 }
 
