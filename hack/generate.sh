@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Generates the deepcopy functions, the CRDs and role of the controller's chart, the API reference, the chart schemas, and
-# the CRDs of the mirrored types for the local test environment. Run it after editing a type, a marker or a chart value.
+# Generates the deepcopy functions, the CRDs and role of the controller's chart, the API and plugin references, the chart schemas,
+# and the CRDs of the mirrored types for the local test environment. Run it after editing a type, a marker or a chart value.
 # usage: hack/generate.sh [--check]   (--check fails when the tree differs from what would be written)
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -11,7 +11,8 @@ gen=$BIN/controller-gen
 ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1)
 mirrors=(etcdoperator/v1alpha2 flux/v2 kamaji/v1alpha1 cozystack/v1alpha1)
 paths() { local p; for p in "$@"; do printf 'paths=./controller/api/%s\n' "$p"; done; }
-generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md)
+generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md
+  docs/reference/plugin.md controller/internal/cli/check/role.yaml)
 
 "$gen" object paths=./controller/api/...
 
@@ -27,6 +28,10 @@ mapfile -t args < <(paths "${mirrors[@]}")
 # The controller's RBAC permissions, from the +kubebuilder:rbac markers beside the code that needs them.
 rm -f charts/etcd-controller/files/role.yaml
 "$gen" rbac:roleName=etcd-controller paths=./controller/... output:rbac:dir=charts/etcd-controller/files
+# The plugin embeds a copy, to check that the controller has them.
+cp charts/etcd-controller/files/role.yaml controller/internal/cli/check/role.yaml
+
+go run ./controller/internal/cli/plugindocs docs/reference/plugin.md
 
 # The charts' values schemas and the tables of their READMEs, from the comments in values.yaml.
 go run ./hack/chartdocs . charts/etcd charts/etcd-controller

@@ -14,8 +14,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/actions"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/backups"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -81,10 +84,10 @@ func Root(env *command.Env) *cobra.Command {
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 	env.AddFlags(root)
-	addGroup(root, "Inspect:")
+	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), check.Command(env))
 	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
 	addGroup(root, "Read objects in a Backup:", objects.Commands(env)...)
-	root.AddCommand(completionCommand(env))
+	root.AddCommand(completionCommand(env), check.VersionCommand(env))
 	return root
 }
 

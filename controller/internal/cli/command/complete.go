@@ -25,7 +25,7 @@ func (e *Env) CompleteNames(empty client.ObjectList) cobra.CompletionFunc {
 // Complete completes what find returns. Errors yield no suggestions.
 func (e *Env) Complete(find func(ctx context.Context, r client.Reader, namespace string) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		*e.Flags.Timeout = completionTimeout.String() // discovery takes no context
+		e.LimitRequests(completionTimeout) // discovery takes no context
 		c, namespace, err := e.Connect()
 		if err != nil {
 			return matching(nil, prefix)

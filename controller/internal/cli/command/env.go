@@ -50,23 +50,31 @@ func (e *Env) AddFlags(root *cobra.Command) {
 	cobra.CheckErr(root.RegisterFlagCompletionFunc("context", e.completeContexts))
 }
 
-var errNoCluster = errors.New("no cluster is configured. Set KUBECONFIG or --kubeconfig, and select a context with --context")
+// ErrNoCluster means that the kubeconfig is missing or selects no cluster.
+var ErrNoCluster = errors.New("no cluster is configured. Set KUBECONFIG or --kubeconfig, and select a context with --context")
 
 // RESTConfig returns the connection that the flags select. Unlike kubectl, it does not fall back to localhost:8080.
 func (e *Env) RESTConfig() (*rest.Config, error) {
 	config, err := e.Flags.ToRESTConfig()
 	switch {
 	case clientcmd.IsEmptyConfig(err), errors.Is(err, genericclioptions.ErrEmptyConfig):
-		return nil, errNoCluster
+		return nil, ErrNoCluster
 	case err != nil:
 		return nil, fmt.Errorf("read the kubeconfig: %w", err)
 	case config.Host == clientcmd.ClusterDefaults.Server && !e.configures(config.Host):
-		return nil, errNoCluster
+		return nil, ErrNoCluster
 	}
 	config.QPS = -1 // a command makes few requests, and the API server has its own flow control
 	config.UserAgent = FieldManager
 	config.WarningHandler = rest.NewWarningWriter(e.Err, rest.WarningWriterOptions{Deduplicate: true})
 	return config, nil
+}
+
+// LimitRequests sets the default of --request-timeout, for a command that watches nothing. Call it before the client is created.
+func (e *Env) LimitRequests(timeout time.Duration) {
+	if *e.Flags.Timeout == "0" {
+		*e.Flags.Timeout = timeout.String()
+	}
 }
 
 // configures reports whether the user selected the server, by a flag or through the kubeconfig.

@@ -1,0 +1,128 @@
+// Package backups implements the command "backups".
+package backups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+// item is one Backup. Its JSON form is the output of "backups -o json".
+type item struct {
+	Namespace    string    `json:"namespace"`
+	Name         string    `json:"name"`
+	Etcd         string    `json:"etcd"`
+	TakenAt      time.Time `json:"takenAt"`
+	SizeBytes    int64     `json:"sizeBytes"`
+	Verification string    `json:"verification"`
+	HalfRestored bool      `json:"halfRestored,omitempty"`
+	Lineage      string    `json:"lineage"`
+	// CurrentLineage is nil if there is no cluster to compare with.
+	CurrentLineage *bool `json:"currentLineage,omitempty"`
+	// Retention is nil if the user may not read what it depends on.
+	Retention *expiry.Verdict `json:"retention,omitempty"`
+}
+
+type options struct {
+	all    bool
+	etcd   string
+	output command.Output
+}
+
+// Command returns the command "backups".
+func Command(env *command.Env) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "backups",
+		Short: "List Backups with their verification, lineage and retention",
+		Long: `List Backups, newest first, with their size, verification and lineage, and what retention will do with each.
+
+The forecast uses the controller's own rules on today's Backups. Newer Backups can displace one earlier, by maxCount or a daily, weekly or
+monthly rule.`,
+		Example: `  kubectl cozy-etcd backups -n tenant-a
+  kubectl cozy-etcd backups -n tenant-a -o json | jq -r '.items[0].name'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },
+	}
+	cmd.Flags().BoolVarP(&o.all, "all-namespaces", "A", false, "List the Backups of all namespaces")
+	env.AddEtcdFlag(cmd, &o.etcd)
+	command.AddOutputFlag(cmd, &o.output)
+	return cmd
+}
+
+func run(ctx context.Context, env *command.Env, o options) error {
+	c, namespace, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	if o.all {
+		namespace = ""
+	}
+	backups := map[client.ObjectKey][]backupsv1alpha1.Backup{} // by etcd
+	err = command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
+		if ref := b.Spec.ApplicationRef; backupstrategy.IsEtcdApplication(ref) && (o.etcd == "" || o.etcd == ref.Name) {
+			key := client.ObjectKey{Namespace: b.Namespace, Name: ref.Name}
+			b.ManagedFields, b.Status.UnderlyingResources = nil, nil // most of its size
+			backups[key] = append(backups[key], *b)
+		}
+	}, client.InNamespace(namespace))
+	if err != nil {
+		return err
+	}
+	var omitted command.Omissions
+	inputs, err := readInputs(ctx, c, namespace, &omitted)
+	if err != nil {
+		return err
+	}
+	items, now := []item{}, env.Now()
+	for key, ofEtcd := range backups {
+		verdicts := inputs.verdicts(env, key, ofEtcd, now)
+		for i := range ofEtcd {
+			items = append(items, newItem(&ofEtcd[i], inputs.clusters[key], verdicts))
+		}
+	}
+	slices.SortFunc(items, func(a, b item) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Etcd, b.Etcd),
+			b.TakenAt.Compare(a.TakenAt), cmp.Compare(b.Name, a.Name))
+	})
+	defer env.NoteOmissions(&omitted)
+	if o.output != "" {
+		return env.PrintAs(o.output, map[string]any{"items": items})
+	}
+	printTable(env.Terminal, items, namespace, now)
+	return nil
+}
+
+func newItem(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verdicts map[string]expiry.Verdict) item {
+	found := item{
+		Namespace: b.Namespace, Name: b.Name, Etcd: b.Spec.ApplicationRef.Name, TakenAt: b.Spec.TakenAt.UTC(),
+		Verification: cmp.Or(b.Labels[backupsv1alpha1.LabelProof], backupsv1alpha1.ProofPending), Lineage: lineage.OfBackup(b, cluster),
+		HalfRestored: meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored),
+	}
+	if b.Status.Phase == backupsv1alpha1.BackupFailed {
+		found.Verification = backupsv1alpha1.ProofFailed
+	}
+	if b.Status.Artifact != nil {
+		found.SizeBytes = b.Status.Artifact.SizeBytes
+	}
+	if cluster != nil {
+		found.CurrentLineage = new(found.Lineage == lineage.OfCluster(cluster))
+	}
+	if v, known := verdicts[b.Name]; known {
+		v.Expires = v.Expires.UTC().Truncate(time.Second)
+		found.Retention = &v
+	}
+	return found
+}

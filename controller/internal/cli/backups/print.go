@@ -1,0 +1,76 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// printTable shows the namespace and the etcd only if they can differ between rows.
+func printTable(t *terminal.Terminal, items []item, namespace string, now time.Time) {
+	switch {
+	case len(items) == 0 && namespace == "":
+		t.Notef("No Backups found.\n")
+		return
+	case len(items) == 0:
+		t.Notef("No Backups found in namespace %s.\n", namespace)
+		return
+	}
+	several := slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd })
+	table := t.Table()
+	row := func(ofNamespace, ofEtcd string, cells ...any) {
+		if several {
+			cells = slices.Insert(cells, 0, any(ofEtcd))
+		}
+		if namespace == "" {
+			cells = slices.Insert(cells, 0, any(ofNamespace))
+		}
+		table.Row(cells...)
+	}
+	row("NAMESPACE", "ETCD", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
+	for _, b := range items {
+		row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), terminal.Size(b.SizeBytes),
+			b.verification(), b.lineage(), b.retention(now))
+	}
+	table.Print()
+}
+
+func (b item) verification() any {
+	switch {
+	case b.Verification == backupsv1alpha1.ProofFailed:
+		return terminal.Red(b.Verification)
+	case b.HalfRestored:
+		return terminal.Yellow(b.Verification + ", half restored")
+	case b.Verification == backupsv1alpha1.ProofVerified || b.Verification == backupsv1alpha1.ProofRestorable:
+		return terminal.Green(b.Verification)
+	}
+	return b.Verification
+}
+
+func (b item) lineage() any {
+	switch short := lineage.Short(b.Lineage); {
+	case b.CurrentLineage == nil:
+		return short
+	case *b.CurrentLineage:
+		return short + " (current)"
+	default:
+		return terminal.Yellow(short + " (earlier)")
+	}
+}
+
+func (b item) retention(now time.Time) any {
+	switch v := b.Retention; {
+	case v == nil:
+		return "-"
+	case v.Expires.IsZero():
+		return "keep: " + v.Reason
+	case v.Expires.After(now):
+		return fmt.Sprintf("delete in %s: %s", terminal.Duration(v.Expires.Sub(now)), v.Reason)
+	default:
+		return terminal.Yellow("delete now: " + v.Reason)
+	}
+}

@@ -1,0 +1,174 @@
+package check
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+)
+
+const root = "../../../.."
+
+// installation is a fake cluster that passes all checks, until a test changes it. Objects whose name is cleared are left out.
+type installation struct {
+	*fleettest.Tenant
+	controller, operator *appsv1.Deployment
+	class                backupsv1alpha1.BackupClass
+	strategy             strategyv1alpha1.Etcd
+	secret               corev1.Secret
+	store                kamajiv1alpha1.DataStore
+	policies             map[string]*admissionv1.ValidatingAdmissionPolicy
+	bindings             map[string]*admissionv1.ValidatingAdmissionPolicyBinding
+	missingKind, denied  string
+}
+
+func deployment(name, image string, args ...string) *appsv1.Deployment {
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: name}}
+	d.Labels = map[string]string{etcdv1alpha2.LabelName: name}
+	d.Spec.Template.Spec.Containers, d.Status.AvailableReplicas = []corev1.Container{{Image: image, Args: args}}, 1
+	return d
+}
+
+func newInstallation(t *testing.T) *installation {
+	i := &installation{
+		Tenant:     fleettest.NewTenant("a"),
+		controller: deployment(controllerName, "etcd-controller:v1", "--stock-driver-namespace=cozy"),
+		operator:   deployment(operatorName, "etcd-operator:v0.5.4"),
+		policies:   map[string]*admissionv1.ValidatingAdmissionPolicy{},
+		bindings:   map[string]*admissionv1.ValidatingAdmissionPolicyBinding{},
+	}
+	for file, into := range map[string]any{"backupclass.yaml": &i.class, "strategy.yaml": &i.strategy} {
+		raw, err := os.ReadFile(filepath.Join(root, "examples", "backup", file))
+		require.NoError(t, err)
+		require.NoError(t, yaml.Unmarshal(raw, into))
+	}
+	i.Plan.Spec.BackupClassName, i.secret.Namespace, i.secret.Name = i.class.Name, "a", "etcd-backup-credentials"
+	i.secret.Data = map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("id"), etcdv1alpha2.SecretAccessKeyKey: []byte("key")}
+	i.store.Name, i.store.Status.Ready = "a", true
+	i.store.Spec = kamajiv1alpha1.DataStoreSpec{Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"etcd.a.svc:2379"}}
+	for short, action := range policies {
+		name := metav1.ObjectMeta{Name: short + policySuffix}
+		i.policies[short] = &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: name}
+		i.bindings[short] = &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: name}
+		i.bindings[short].Spec.PolicyName, i.bindings[short].Spec.ValidationActions = name.Name, []admissionv1.ValidationAction{action}
+	}
+	return i
+}
+
+func (i *installation) check(t *testing.T) []result {
+	i.Others = append(i.Others, i.controller, i.operator, &i.class, &i.strategy, &i.secret, &i.store)
+	for short := range policies {
+		i.Others = append(i.Others, i.policies[short], i.bindings[short])
+	}
+	i.Others = slices.DeleteFunc(i.Others, func(o client.Object) bool { return o.GetName() == "" })
+	mapper := meta.NewDefaultRESTMapper(nil)
+	for kind := range api.NewScheme().AllKnownTypes() {
+		if kind.Kind != i.missingKind {
+			mapper.Add(kind, meta.RESTScopeNamespace)
+		}
+	}
+	authorize := func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+		review := o.(*authorizationv1.SubjectAccessReview)
+		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != i.denied
+		return nil
+	}
+	c := fleettest.Builder(i.Tenant).WithRESTMapper(mapper).WithInterceptorFuncs(interceptor.Funcs{Create: authorize}).Build()
+	return newChecker(t.Context(), c, fleettest.Source(c), "").run(t.Context())
+}
+
+func TestASoundInstallationPasses(t *testing.T) {
+	i := newInstallation(t)
+	i.policies["etcd-takeover"].Name = "" // not needed without Cozystack's driver
+	for _, r := range i.check(t) {
+		require.Equal(t, passed, r.Outcome, "%+v", r)
+		require.NotEmpty(t, r.Summary, r.Name)
+	}
+}
+
+func TestEachFaultIsFound(t *testing.T) {
+	type in = *installation
+	for _, c := range []struct {
+		check, outcome, finding string
+		change                  func(in)
+	}{
+		{"CRDs", failed, "EtcdSnapshot. Install the etcd-operator", func(i in) { i.missingKind = "EtcdSnapshot" }},
+		{"CRDs", warning, "crds.ops=true", func(i in) { i.missingKind = "EtcdOpsRequest" }},
+		{"Controller", failed, "Install or upgrade", func(i in) { i.controller.Name = "" }},
+		{"Controller", failed, "kubectl -n system describe", func(i in) { i.controller.Status.AvailableReplicas = 0 }},
+		{"Operator", failed, "was not found", func(i in) { i.operator.Name = "" }},
+		{"Operator", failed, "no available replica", func(i in) { i.operator.Status.AvailableReplicas = 0 }},
+		{"Operator", failed, "v0.5.4 or later", func(i in) { i.operator = deployment(operatorName, "etcd-operator:v0.4.9") }},
+		{"Operator", warning, "not a version", func(i in) { i.operator = deployment(operatorName, "etcd-operator:latest") }},
+		{"Operator", failed, "a/etcd runs etcd 3.5.1, but only 3.6", func(i in) { i.Cluster.Spec.Version = "3.5.1" }},
+		{"Policies", failed, "etcd-in-use.cozy-etcd.io is missing", func(i in) { i.policies["etcd-in-use"].Name = "" }},
+		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
+		{"Policies", failed, "takeover.enabled=true", func(i in) {
+			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy", Name: backupsv1alpha1.CozystackStrategyLease}}
+			lease.Spec.RenewTime = &metav1.MicroTime{Time: fleettest.Now}
+			i.policies["etcd-takeover"].Name, i.Others = "", []client.Object{lease}
+		}},
+		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
+		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
+		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},
+		{"Store", failed, "not an existing Etcd strategy", func(i in) { i.strategy.Name = "" }},
+		{"Store", failed, "bucket", func(i in) { delete(i.class.Spec.Strategies[0].Parameters, "bucket") }},
+		{"Store", failed, "correct backupClassName", func(i in) { i.Plan.Spec.BackupClassName = "other" }},
+		{"Store", failed, "a/etcd-backup-credentials with the store's credentials is missing", func(i in) { i.secret.Name = "" }},
+		{"Store", failed, "has a line break", func(i in) { i.secret.Data[etcdv1alpha2.AccessKeyIDKey] = []byte("id\n") }},
+		{"Store", failed, "cannot read Backup a/last-night: refused", func(i in) {
+			i.Backup.Status.Conditions = []metav1.Condition{{Type: "Stored", Reason: backupsv1alpha1.ReasonStoreUnavailable, Message: "refused"}}
+		}},
+		{"Store", warning, "untested", func(i in) { i.Backup = nil }},
+		{"DataStores", failed, "DataStore a is not ready", func(i in) { i.store.Status.Ready = false }},
+		{"DataStores", failed, "which does not exist", func(i in) { i.Cluster = nil }},
+		{"Plans", failed, "a/etcd has no Plan", func(i in) { i.Plan = nil }},
+		{"Plans", failed, "starts no runs: spec.schedule.cron", func(i in) { i.Plan.Spec.Schedule.Cron = "x" }},
+		{"Plans", failed, "why plan/nightly", func(i in) { i.Backup.Spec.TakenAt.Time = fleettest.Now.AddDate(0, 0, -2) }},
+		{"Plans", warning, "backup --wait", func(i in) { i.Backup = nil }},
+	} {
+		i := newInstallation(t)
+		c.change(i)
+		results := i.check(t)
+		r := results[slices.IndexFunc(results, func(r result) bool { return r.Name == c.check })]
+		require.Equal(t, c.outcome, r.Outcome, "%s: %+v", c.finding, r)
+		require.Contains(t, r.Summary+strings.Join(slices.Concat(r.Failures, r.Warnings), "\n"), c.finding)
+	}
+}
+
+func TestThePoliciesAreThoseOfTheChart(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join(root, "charts", "etcd-controller", "templates", "*.yaml"))
+	require.NoError(t, err)
+	declared := regexp.MustCompile(`kind: ValidatingAdmissionPolicy\nmetadata:\n  name: ([a-z-]+)`)
+	count := 0
+	for _, file := range files {
+		raw, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, match := range declared.FindAllStringSubmatch(string(raw), -1) {
+			require.Contains(t, policies, match[1])
+			count++
+		}
+	}
+	require.Len(t, policies, count)
+}

@@ -1,0 +1,204 @@
+// Package fleet summarizes the health and the backups of etcds. It makes the same few lists for one namespace as for thousands.
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
+)
+
+// Health is the state of an etcd's members.
+type Health string
+
+// Values of Health.
+const (
+	Healthy      Health = "Healthy"
+	ScaledToZero Health = "ScaledToZero"
+	Starting     Health = "Starting"
+	Restoring    Health = "Restoring"
+	Degraded     Health = "Degraded"    // some members are down, but there is a quorum
+	Unavailable  Health = "Unavailable" // no quorum, or an alarm: the operator cannot tell which
+	NoQuorum     Health = "NoQuorum"    // according to the members themselves
+	Alarm        Health = "Alarm"       // according to the members themselves
+	Missing      Health = "Missing"     // it has Plans or Backups, but no EtcdCluster
+	// HealthUnknown means that the user may not read EtcdClusters.
+	HealthUnknown Health = "Unknown"
+)
+
+// Bad reports whether the state needs attention.
+func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero && h != HealthUnknown }
+
+// Protection is the state of an etcd's backups.
+type Protection string
+
+// Values of Protection.
+const (
+	Protected    Protection = "Protected"
+	NoBackup     Protection = "NoBackup" // no usable Backup has the data of the running cluster
+	NoPlan       Protection = "NoPlan"
+	PlanNotReady Protection = "PlanNotReady"
+	Overdue      Protection = "Overdue" // a scheduled run left no usable Backup
+	// ProtectionUnknown means that the user may not read Backups or Plans.
+	ProtectionUnknown Protection = "Unknown"
+)
+
+// Bad reports whether the state needs attention.
+func (p Protection) Bad() bool { return p != Protected && p != ProtectionUnknown }
+
+// Etcd is the summary of one etcd. Its JSON form is the output of "status -o json".
+type Etcd struct {
+	Namespace    string     `json:"namespace"`
+	Name         string     `json:"name"`
+	Health       Health     `json:"health"`
+	Replicas     int        `json:"replicas"`
+	ReadyMembers int        `json:"readyMembers"`
+	Version      string     `json:"version,omitempty"`
+	Protection   Protection `json:"protection"`
+	// NewestBackup and NewestVerifiedBackup are usable, and of the running cluster's lineage.
+	NewestBackup         *Backup     `json:"newestBackup,omitempty"`
+	NewestVerifiedBackup *Backup     `json:"newestVerifiedBackup,omitempty"`
+	NextRun              *Run        `json:"nextRun,omitempty"`
+	Operations           []Operation `json:"operations,omitempty"`
+	PendingApprovals     []Operation `json:"pendingApprovals,omitempty"`
+	// Plans has the Plans that back it up.
+	Plans []Plan `json:"-"`
+
+	cluster *unstructured.Unstructured // only what determines the lineage; nil if there is none
+}
+
+// Backup describes a Backup.
+type Backup struct {
+	Name         string    `json:"name"`
+	TakenAt      time.Time `json:"takenAt"`
+	SizeBytes    int64     `json:"sizeBytes"`
+	Verification string    `json:"verification,omitempty"`
+	// StoreError is why the controller's last check of the object could not reach or read the store.
+	StoreError string `json:"storeError,omitempty"`
+}
+
+// Plan describes a Plan.
+type Plan struct {
+	Name, Class string
+	// Problem is why it starts no runs.
+	Problem string
+
+	schedule cron.Schedule
+	created  time.Time
+}
+
+// Run is a scheduled run of a Plan.
+type Run struct {
+	Plan string    `json:"plan"`
+	Time time.Time `json:"time"`
+}
+
+// Operation is an unfinished BackupJob, RestoreJob or EtcdOpsRequest.
+type Operation struct {
+	Kind    string    `json:"kind"`
+	Name    string    `json:"name"`
+	Type    string    `json:"type"`
+	Phase   string    `json:"phase"`
+	Since   time.Time `json:"since"`
+	Message string    `json:"message,omitempty"`
+
+	started bool
+}
+
+// Values of Operation.Type, beside the types of EtcdOpsRequests.
+const (
+	typeBackup  = "Backup"
+	typeRestore = "Restore"
+)
+
+// NeedsAttention reports whether the etcd is unhealthy or unprotected.
+func (e *Etcd) NeedsAttention() bool { return e.Health.Bad() || e.Protection.Bad() }
+
+// Command returns a command line of the plugin for this etcd's namespace.
+func (e *Etcd) Command(args string) string {
+	return fmt.Sprintf("%s -n %s %s", command.Name, terminal.ShellQuote(e.Namespace), args)
+}
+
+// Advice says why the etcd is unprotected and what to do. It is empty if the etcd is protected.
+func (e *Etcd) Advice() string {
+	switch e.Protection {
+	case NoBackup:
+		return "No usable Backup has its data. Run: " + e.Command("backup --wait")
+	case NoPlan:
+		return "No Plan backs it up. Create one, as in examples/backup/plan.yaml."
+	case PlanNotReady:
+		return fmt.Sprintf("Plan %s starts no runs: %s", e.Plans[0].Name, e.Plans[0].Problem)
+	case Overdue:
+		return "A scheduled run left no usable Backup. See: " + e.Command("why plan/"+e.NextRun.Plan)
+	}
+	return ""
+}
+
+// grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.
+const grace = 2 * time.Hour
+
+// conclude derives what depends on several kinds of objects.
+func (e *Etcd) conclude(now time.Time) {
+	for _, list := range [][]Operation{e.Operations, e.PendingApprovals} {
+		slices.SortFunc(list, func(a, b Operation) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
+	}
+	if e.Health.Bad() && slices.ContainsFunc(e.Operations, func(o Operation) bool { return o.Type == typeRestore && o.started }) &&
+		e.Health != Degraded {
+		e.Health = Restoring
+	}
+	overdue := false
+	for _, p := range e.Plans {
+		if p.Problem != "" || e.Health == ScaledToZero {
+			continue
+		}
+		if next := p.schedule.After(now); e.NextRun == nil || next.Before(e.NextRun.Time) {
+			e.NextRun = &Run{p.Name, next}
+		}
+		overdue = overdue || e.NewestBackup != nil && e.missedRun(p, now)
+	}
+	switch {
+	case e.NewestBackup == nil:
+		e.Protection = NoBackup
+	case e.Health == ScaledToZero: // its data cannot change
+		e.Protection = Protected
+	case len(e.Plans) == 0:
+		e.Protection = NoPlan
+	case e.NextRun == nil:
+		e.Protection = PlanNotReady
+	case overdue:
+		e.Protection = Overdue
+	default:
+		e.Protection = Protected
+	}
+}
+
+// missedRun reports whether the Plan's first run after the newest Backup should have finished. A job may wait for hours in its
+// schedule.window, so one in progress excuses one run.
+func (e *Etcd) missedRun(p Plan, now time.Time) bool {
+	due := p.schedule.After(slices.MaxFunc([]time.Time{e.NewestBackup.TakenAt, p.created}, time.Time.Compare))
+	if slices.ContainsFunc(e.Operations, func(o Operation) bool { return o.Type == typeBackup }) {
+		due = p.schedule.After(due)
+	}
+	return now.After(due.Add(grace))
+}
+
+// compare puts what needs attention first.
+func compare(a, b *Etcd) int {
+	urgency := func(e *Etcd) (n int) {
+		for _, applies := range []bool{
+			e.Health.Bad() && e.Health != Degraded, e.Protection == NoBackup, e.Health.Bad(), e.Protection.Bad(), len(e.PendingApprovals) > 0,
+		} {
+			if n *= 2; applies {
+				n++
+			}
+		}
+		return n
+	}
+	return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}

@@ -1,0 +1,84 @@
+// Package fleettest builds the objects of a tenant, and a fake cluster that holds them.
+package fleettest
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+)
+
+// Now is noon, ten hours after the last run of a Tenant's Plan.
+var Now = time.Date(2026, 11, 20, 12, 0, 0, 0, time.UTC)
+
+// Tenant is a healthy and protected etcd, until a test changes it. Objects that are set to nil are left out.
+type Tenant struct {
+	Cluster *etcdv1alpha2.EtcdCluster
+	Plan    *backupsv1alpha1.Plan
+	Backup  *backupsv1alpha1.Backup
+	Others  []client.Object
+}
+
+// NewTenant returns a Tenant in a namespace.
+func NewTenant(namespace string) *Tenant {
+	named := func(name string) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Namespace: namespace, Name: name, CreationTimestamp: metav1.NewTime(Now.AddDate(0, -1, 0))}
+	}
+	ref := corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+	t := &Tenant{
+		Cluster: &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd"), Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"}},
+		Plan:    &backupsv1alpha1.Plan{ObjectMeta: named("nightly")},
+		Backup:  &backupsv1alpha1.Backup{ObjectMeta: named("last-night")},
+	}
+	t.Cluster.UID = "running"
+	t.Cluster.Status = etcdv1alpha2.EtcdClusterStatus{ClusterID: "1", ReadyMembers: 3, Conditions: True(etcdv1alpha2.ConditionAvailable)}
+	t.Plan.Spec = backupsv1alpha1.PlanSpec{ApplicationRef: ref, BackupClassName: "s3"}
+	t.Plan.Spec.Schedule.Cron = "0 2 * * *"
+	t.Backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified}
+	t.Backup.Spec = backupsv1alpha1.BackupSpec{
+		ApplicationRef: ref, TakenAt: metav1.NewTime(Now.Add(-10 * time.Hour)),
+		DriverMetadata: map[string]string{backupsv1alpha1.MetadataLineage: "running"},
+	}
+	t.Backup.Status = backupsv1alpha1.BackupStatus{Phase: backupsv1alpha1.BackupReady, Conditions: True(backupsv1alpha1.ConditionVerified)}
+	return t
+}
+
+// True returns a list with one condition that is True.
+func True(condition string) []metav1.Condition {
+	return []metav1.Condition{{Type: condition, Status: metav1.ConditionTrue}}
+}
+
+// Builder returns a builder of a fake client with the tenants' objects.
+func Builder(tenants ...*Tenant) *fake.ClientBuilder {
+	b := fake.NewClientBuilder().WithScheme(api.NewScheme())
+	for _, t := range tenants {
+		if t.Cluster != nil {
+			b.WithObjects(t.Cluster)
+		}
+		if t.Plan != nil {
+			b.WithObjects(t.Plan)
+		}
+		if t.Backup != nil {
+			b.WithObjects(t.Backup)
+		}
+		b.WithObjects(t.Others...)
+	}
+	return b
+}
+
+// Source returns a Source that reads everything through a client.
+func Source(c client.Reader) fleet.Source {
+	each := func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
+		return command.Each(ctx, c, &backupsv1alpha1.BackupList{}, visit, client.InNamespace(namespace))
+	}
+	return fleet.Source{Reader: c, Now: Now, EachBackup: each}
+}

@@ -1,0 +1,118 @@
+package fleet_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+)
+
+type tenant = *fleettest.Tenant
+
+func load(t *testing.T, tenants ...tenant) []*fleet.Etcd {
+	t.Helper()
+	etcds, err := fleettest.Source(fleettest.Builder(tenants...).Build()).Load(t.Context(), "", &command.Omissions{})
+	require.NoError(t, err)
+	require.Len(t, etcds, len(tenants))
+	return etcds
+}
+
+func older(days int) func(tenant) {
+	return func(t tenant) { t.Backup.Spec.TakenAt.Time = t.Backup.Spec.TakenAt.AddDate(0, 0, -days) }
+}
+
+func backingUp(t tenant) {
+	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: t.Plan.Namespace, Name: "job"}}
+	job.Spec.ApplicationRef = t.Plan.Spec.ApplicationRef
+	t.Others = append(t.Others, job)
+}
+
+func restoring(conditions []metav1.Condition) func(tenant) {
+	return func(t tenant) {
+		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: t.Plan.Namespace, Name: "job"}}
+		job.Spec.BackupRef.Name, job.Status.Conditions = t.Backup.Name, conditions
+		t.Others = append(t.Others, job)
+	}
+}
+
+func TestHealthAndProtection(t *testing.T) {
+	type changes = []func(tenant)
+	deleted := func(t tenant) { t.Cluster = nil }
+	fenced := restoring(fleettest.True(backupsv1alpha1.ConditionFenced))
+	for name, c := range map[string]struct {
+		changes    changes
+		health     fleet.Health
+		protection fleet.Protection
+	}{
+		"as it should be": {nil, fleet.Healthy, fleet.Protected},
+		"one member down": {changes{func(t tenant) { t.Cluster.Status.ReadyMembers = 2 }}, fleet.Degraded, fleet.Protected},
+		"no quorum": {changes{func(t tenant) {
+			t.Cluster.Status.ReadyMembers, t.Cluster.Status.Conditions[0].Status = 1, metav1.ConditionFalse
+		}}, fleet.Unavailable, fleet.Protected},
+		"starting": {changes{func(t tenant) {
+			t.Cluster.Status.ReadyMembers, t.Cluster.Status.ClusterID, t.Backup = 0, "", nil
+		}}, fleet.Starting, fleet.NoBackup},
+		"scaled to zero": {changes{older(9), func(t tenant) { t.Cluster.Spec.Replicas = new(int32(0)) }},
+			fleet.ScaledToZero, fleet.Protected},
+		"deleted":            {changes{deleted}, fleet.Missing, fleet.Protected},
+		"deleted, dry run":   {changes{deleted, restoring(nil)}, fleet.Missing, fleet.Protected},
+		"deleted by restore": {changes{deleted, fenced}, fleet.Restoring, fleet.Protected},
+		"restore, no Backup": {changes{deleted, fenced, func(t tenant) { t.Backup = nil }}, fleet.Restoring, fleet.NoBackup},
+		"damaged Backup":     {changes{func(t tenant) { t.Backup.Status.Phase = backupsv1alpha1.BackupFailed }}, fleet.Healthy, fleet.NoBackup},
+		"recreated empty":    {changes{func(t tenant) { t.Cluster.UID = "another" }}, fleet.Healthy, fleet.NoBackup},
+		"no Plan":            {changes{func(t tenant) { t.Plan = nil }}, fleet.Healthy, fleet.NoPlan},
+		"invalid schedule":   {changes{func(t tenant) { t.Plan.Spec.Schedule.Cron = "x" }}, fleet.Healthy, fleet.PlanNotReady},
+		"a run is missing":   {changes{older(1)}, fleet.Healthy, fleet.Overdue},
+		"a run is late":      {changes{older(1), backingUp}, fleet.Healthy, fleet.Protected},
+		"two runs are late":  {changes{older(2), backingUp}, fleet.Healthy, fleet.Overdue},
+		"a weekly Plan":      {changes{older(4), func(t tenant) { t.Plan.Spec.Schedule.Cron = "0 2 * * MON" }}, fleet.Healthy, fleet.Protected},
+		"a new Plan": {changes{older(9), func(t tenant) { t.Plan.CreationTimestamp.Time = fleettest.Now }},
+			fleet.Healthy, fleet.Protected},
+	} {
+		a := fleettest.NewTenant("a")
+		for _, change := range c.changes {
+			change(a)
+		}
+		e := load(t, a)[0]
+		require.Equal(t, []any{c.health, c.protection}, []any{e.Health, e.Protection}, name)
+		require.Equal(t, c.protection.Bad(), e.Advice() != "", name)
+	}
+}
+
+func TestSummary(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	unverified := a.Backup.DeepCopy()
+	unverified.Name, unverified.Spec.TakenAt.Time, unverified.Status.Conditions = "newer", fleettest.Now, nil
+	a.Others = append(a.Others, unverified)
+	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Proposed, opsv1alpha1.Progressing, opsv1alpha1.Successful} {
+		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: string(phase)}}
+		r.Spec.ClusterRef.Name, r.Status.Phase = "etcd", phase
+		if phase == opsv1alpha1.Proposed {
+			r.Labels = map[string]string{opsv1alpha1.LabelEdited: "etcd"}
+		}
+		a.Others = append(a.Others, r)
+	}
+	e := load(t, a)[0]
+	require.Equal(t, []string{"newer", "last-night"}, []string{e.NewestBackup.Name, e.NewestVerifiedBackup.Name})
+	require.Equal(t, &fleet.Run{Plan: "nightly", Time: fleettest.Now.Add(14 * time.Hour)}, e.NextRun)
+	require.Len(t, e.Operations, 1)
+	require.Len(t, e.PendingApprovals, 1)
+	require.Equal(t, []string{"Progressing", "Proposed"}, []string{e.Operations[0].Name, e.PendingApprovals[0].Name})
+}
+
+func TestWhatNeedsAttentionComesFirst(t *testing.T) {
+	a, b, c, d := fleettest.NewTenant("a"), fleettest.NewTenant("b"), fleettest.NewTenant("c"), fleettest.NewTenant("d")
+	b.Plan, c.Backup, d.Cluster = nil, nil, nil
+	var order string
+	for _, e := range load(t, a, b, c, d) {
+		order += e.Namespace
+	}
+	require.Equal(t, "dcba", order)
+}

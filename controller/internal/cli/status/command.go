@@ -1,0 +1,123 @@
+// Package status implements the command "status".
+package status
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+)
+
+// requestTimeout is the default of --request-timeout.
+const requestTimeout = 30 * time.Second
+
+type options struct {
+	all    bool
+	etcd   string
+	output command.Output
+}
+
+// Command returns the command "status".
+func Command(env *command.Env) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health and the backups of one etcd, or of all",
+		Long: `Show an etcd's members, control planes, newest Backups, next run, running operations and pending approvals.
+
+Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
+With -A, each etcd gets one line from the API server alone, and those that need attention come first.
+
+The exit code is 3 if an etcd is unhealthy or unprotected. It is protected if it has a usable Backup of the running cluster's lineage,
+and a Plan whose last run is not more than 2 hours overdue.`,
+		Example: `  kubectl cozy-etcd status -n tenant-a
+  kubectl cozy-etcd status -A
+  kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			env.LimitRequests(requestTimeout)
+			if o.all {
+				return runAll(cmd.Context(), env, o)
+			}
+			return runOne(cmd.Context(), env, o)
+		},
+	}
+	cmd.Flags().BoolVarP(&o.all, "all-namespaces", "A", false, "Show one line for each etcd in any namespace")
+	env.AddEtcdFlag(cmd, &o.etcd)
+	command.AddOutputFlag(cmd, &o.output)
+	cmd.MarkFlagsMutuallyExclusive("all-namespaces", "etcd")
+	return cmd
+}
+
+func runAll(ctx context.Context, env *command.Env, o options) error {
+	source, err := fleet.NewSource(env)
+	if err != nil {
+		return err
+	}
+	env.Progressf("Reading all namespaces…")
+	var omitted command.Omissions
+	etcds, err := source.Load(ctx, "", &omitted)
+	if err != nil {
+		return err
+	}
+	if o.output == "" {
+		printAll(env.Terminal, etcds, source.Now)
+	} else if err := env.PrintAs(o.output, map[string]any{"items": append([]*fleet.Etcd{}, etcds...)}); err != nil {
+		return err
+	}
+	env.NoteOmissions(&omitted)
+	if slices.ContainsFunc(etcds, (*fleet.Etcd).NeedsAttention) {
+		return command.Exit(command.ExitFailed)
+	}
+	return nil
+}
+
+func runOne(ctx context.Context, env *command.Env, o options) error {
+	c, namespace, err := env.Connect()
+	if err != nil {
+		return err
+	}
+	name, err := command.FindEtcd(ctx, c, namespace, o.etcd)
+	if err != nil {
+		return err
+	}
+	source, err := fleet.NewSource(env)
+	if err != nil {
+		return err
+	}
+	config, err := env.RESTConfig()
+	if err != nil {
+		return err
+	}
+	env.Progressf("Reading the status of %s/%s…", namespace, name)
+	r := &reader{Reader: c, config: config, now: source.Now}
+	etcds, err := source.Load(ctx, namespace, &r.omitted)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name })
+	if i < 0 {
+		return command.Errorf(command.ExitNotFound, "namespace %s has no etcd %q", namespace, name)
+	}
+	report := r.read(ctx, etcds[i])
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if o.output == "" {
+		report.print(env.Terminal, source.Now)
+	} else if err := env.PrintAs(o.output, report); err != nil {
+		return err
+	}
+	for _, e := range report.Errors {
+		env.Notef("Not shown: %s\n", e)
+	}
+	env.NoteOmissions(&r.omitted)
+	if len(report.Problems) > 0 {
+		return command.Exit(command.ExitFailed)
+	}
+	return nil
+}

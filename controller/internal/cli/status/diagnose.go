@@ -1,0 +1,125 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+// nearQuota is the percentage of the quota at which a database needs attention.
+const nearQuota = 80
+
+// diagnose corrects the health with the members' own answers, and lists the problems.
+func (s *report) diagnose() {
+	s.correctHealth()
+	s.explainHealth()
+	for _, m := range s.Members {
+		switch {
+		case m.Problem != "" && s.Health != fleet.Restoring && s.Health != fleet.ScaledToZero:
+			s.problemf("Member %s: %s", m.Name, m.Problem)
+		case m.Status != nil && len(s.Alarms) == 0 && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
+			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.Command("ops defrag"))
+		}
+	}
+	for _, p := range s.ControlPlanes {
+		if p.State == halfRestored && len(s.Operations) == 0 {
+			s.problemf("Control plane %s is half restored. Restore it again to finish.", p.Name)
+		}
+	}
+	if advice := s.Advice(); advice != "" {
+		s.problemf("%s", advice)
+	}
+	if j := s.failedBackup; j != nil {
+		s.problemf("The last backup failed. See: %s", s.Command("why backupjob/"+j.Name))
+	}
+	if b := s.NewestBackup; b != nil && b.StoreError != "" {
+		s.problemf("Backup %s cannot be read: %s", b.Name, b.StoreError)
+	}
+}
+
+func (s *report) problemf(format string, args ...any) {
+	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
+}
+
+func (s *report) correctHealth() {
+	var ready, answered, led, down int
+	for _, m := range s.Members {
+		switch {
+		case m.down:
+			down++
+		case m.Status != nil && m.Status.HasLeader:
+			led++
+			fallthrough
+		case m.Status != nil:
+			answered++
+		}
+		if m.Ready {
+			ready++
+		}
+	}
+	if len(s.Members) > 0 {
+		s.ReadyMembers = ready
+	}
+	switch {
+	case s.Health == fleet.Restoring || s.Health == fleet.Starting || s.Health == fleet.ScaledToZero:
+	case answered > 0 && led == 0, down > 0 && s.votersDown():
+		s.Health = fleet.NoQuorum
+	case len(s.Alarms) > 0:
+		s.Health = fleet.Alarm
+	case down > 0 && s.Health == fleet.Healthy, led > 0 && s.Health == fleet.Unavailable:
+		s.Health = fleet.Degraded
+	}
+}
+
+// votersDown reports whether too few voters are left for a quorum. A leader proves the opposite: it steps down without one.
+func (s *report) votersDown() bool {
+	voters := slices.DeleteFunc(slices.Clone(s.Members), func(m *member) bool { return m.Learner })
+	up := slices.DeleteFunc(slices.Clone(voters), func(m *member) bool { return m.down })
+	return len(up) <= len(voters)/2 && !slices.ContainsFunc(up, func(m *member) bool { return m.Status != nil && m.Status.HasLeader })
+}
+
+func (s *report) explainHealth() {
+	s.explainAlarms()
+	switch s.Health {
+	case fleet.NoQuorum:
+		s.problemf("There is no quorum, so etcd serves no requests. Bring the members back, or create an EtcdOpsRequest of type " +
+			"RecoverFromQuorumLoss.")
+	case fleet.Unavailable:
+		s.problemf("etcd is unavailable: %s. An alarm such as NOSPACE also makes all members unready.",
+			cmp.Or(s.unavailable, "no member is ready"))
+	case fleet.Degraded:
+		s.problemf("%d of %d members are ready.", s.ReadyMembers, s.Replicas)
+	case fleet.Starting:
+		s.problemf("etcd has not started yet.")
+	case fleet.Restoring:
+		s.problemf("etcd is being restored, and is unavailable until that ends.")
+	case fleet.Missing:
+		if j := s.failedRestore; j != nil {
+			s.problemf("There is no EtcdCluster, and a restore has failed. See: %s", s.Command("why restorejob/"+j.Name))
+		} else {
+			s.problemf("There is no EtcdCluster. To find a Backup to restore, run: %s", s.Command("backups"))
+		}
+	}
+}
+
+func (s *report) explainAlarms() {
+	full := false
+	for _, a := range s.Alarms {
+		switch {
+		case a.Type == observed.AlarmNoSpace:
+			full = true // each member may raise its own
+		case a.Type == observed.AlarmCorrupt && a.Member != "":
+			s.problemf("Alarm CORRUPT: the data of member %s differs from the others. Run: %s", a.Member,
+				s.Command("ops replace-member "+a.Member))
+		default:
+			s.problemf("Alarm %s: etcd rejects writes, and names no current member. Restore a Backup if the data is damaged.", a.Type)
+		}
+	}
+	if full {
+		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes or, if much of the size is not in use, run: %s",
+			s.Command("ops defrag"))
+	}
+}

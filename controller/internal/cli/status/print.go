@@ -1,0 +1,223 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+const (
+	none = "-"
+	// maxMessage and maxRows keep the status on one screen. The JSON output has everything.
+	maxMessage = 200
+	maxRows    = 10
+)
+
+func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
+	if len(etcds) == 0 {
+		t.Notef("No etcds found.\n")
+		return
+	}
+	age := func(b *fleet.Backup) string {
+		if b == nil {
+			return none
+		}
+		return terminal.Age(now, b.TakenAt)
+	}
+	table := t.Table("NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
+	for _, e := range etcds {
+		next := none
+		if e.NextRun != nil {
+			next = terminal.Duration(e.NextRun.Time.Sub(now))
+		}
+		table.Row(e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none), protection(e.Protection),
+			age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
+	}
+	table.Print()
+}
+
+func health(h fleet.Health) any {
+	switch {
+	case h == fleet.Healthy:
+		return terminal.Green(string(h))
+	case h == fleet.Degraded || h == fleet.Starting || h == fleet.Restoring:
+		return terminal.Yellow(string(h))
+	case h.Bad():
+		return terminal.Red(string(h))
+	}
+	return h
+}
+
+func protection(p fleet.Protection) any {
+	switch {
+	case p == fleet.Protected:
+		return terminal.Green(string(p))
+	case p.Bad():
+		return terminal.Red(string(p))
+	}
+	return p
+}
+
+func ready(e *fleet.Etcd) string {
+	if e.Version == "" { // there is no EtcdCluster
+		return none
+	}
+	return fmt.Sprintf("%d/%d", e.ReadyMembers, e.Replicas)
+}
+
+func operations(e *fleet.Etcd) string {
+	var types []string
+	for _, o := range e.Operations {
+		if !slices.Contains(types, o.Type) {
+			types = append(types, o.Type)
+		}
+	}
+	if n := len(e.PendingApprovals); n > 0 {
+		types = append(types, fmt.Sprintf("%d to approve", n))
+	}
+	return cmp.Or(strings.Join(types, ", "), none)
+}
+
+func (s *report) print(t *terminal.Terminal, now time.Time) {
+	s.printSummary(t, now)
+	s.printMembers(t)
+	s.printControlPlanes(t)
+	printOperations(t, "OPERATION", s.Operations, now)
+	printOperations(t, "PENDING APPROVAL", s.PendingApprovals, now)
+	if len(s.PendingApprovals) > 0 {
+		t.Printf("To approve: %s\n", s.Command("ops approve "+s.PendingApprovals[0].Name))
+	}
+	if len(s.Problems) > 0 {
+		t.Printf("\n%s\n", terminal.Red("Needs attention:"))
+	}
+	for _, problem := range s.Problems {
+		t.Printf("- %s\n", problem)
+	}
+}
+
+func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
+	backup := func(b *fleet.Backup) string {
+		if b == nil {
+			return "none"
+		}
+		return fmt.Sprintf("%s, %s ago, %s, %s", b.Name, terminal.Age(now, b.TakenAt), terminal.Size(b.SizeBytes), cmp.Or(b.Verification, none))
+	}
+	table := t.Table()
+	table.Row("Etcd:", terminal.Bold(s.Namespace+"/"+s.Name))
+	table.Row("Health:", health(s.Health))
+	if slices.ContainsFunc(s.Members, func(m *member) bool { return m.Status != nil }) {
+		table.Row("Alarms:", s.alarms())
+	}
+	table.Row("Protection:", protection(s.Protection))
+	if s.Protection != fleet.ProtectionUnknown {
+		if s.NewestBackup != s.NewestVerifiedBackup {
+			table.Row("Newest Backup:", backup(s.NewestBackup))
+		}
+		table.Row("Verified Backup:", backup(s.NewestVerifiedBackup))
+		next := "none"
+		if r := s.NextRun; r != nil {
+			next = fmt.Sprintf("in %s (%s, Plan %s)", terminal.Duration(r.Time.Sub(now)), r.Time.Format(time.RFC3339), r.Plan)
+		}
+		table.Row("Next run:", next)
+	}
+	table.Print()
+}
+
+func (s *report) alarms() any {
+	var types []string
+	for _, a := range s.Alarms {
+		types = append(types, a.Type)
+	}
+	if len(types) == 0 {
+		return "none"
+	}
+	slices.Sort(types)
+	return terminal.Red(strings.Join(slices.Compact(types), ", "))
+}
+
+func (s *report) printMembers(t *terminal.Terminal) {
+	if len(s.Members) == 0 {
+		return
+	}
+	t.Printf("\n")
+	table := t.Table("MEMBER", "NODE", "READY", "ROLE", "VERSION", "SIZE", "IN USE", "QUOTA")
+	for _, m := range s.Members {
+		isReady, size, inUse, quota := terminal.Red("no"), none, none, terminal.Size(m.QuotaBytes)
+		if m.Ready {
+			isReady = terminal.Green("yes")
+		}
+		if m.Status != nil {
+			size, inUse = terminal.Size(m.Status.SizeBytes), terminal.Size(m.Status.InUseBytes)
+			quota = fmt.Sprintf("%d%% of %s", 100*m.Status.SizeBytes/m.QuotaBytes, quota)
+		}
+		table.Row(m.Name, cmp.Or(m.Node, none), isReady, m.role(), cmp.Or(m.Version, none), size, inUse, quota)
+	}
+	table.Print()
+}
+
+func (m *member) role() string {
+	switch {
+	case m.Learner:
+		return "learner"
+	case m.Status == nil:
+		return "voter"
+	case m.Status.Leader:
+		return "leader"
+	case m.Status.HasLeader:
+		return "follower"
+	}
+	return "no leader"
+}
+
+// printControlPlanes prints those that are not ready first, and then the largest.
+func (s *report) printControlPlanes(t *terminal.Terminal) {
+	if len(s.ControlPlanes) == 0 {
+		return
+	}
+	order := func(p *controlPlane) (n int64) {
+		if p.Keys != nil {
+			n = *p.Keys
+		}
+		if p.State != "Ready" {
+			n += s.Keys + 1
+		}
+		return n
+	}
+	sorted := slices.SortedStableFunc(slices.Values(s.ControlPlanes), func(a, b *controlPlane) int { return cmp.Compare(order(b), order(a)) })
+	t.Printf("\n")
+	table := t.Table("CONTROL PLANE", "VERSION", "STATE", "KEYS", "SHARE")
+	for _, p := range sorted[:min(len(sorted), maxRows)] {
+		keys, share := none, none
+		if p.Keys != nil {
+			keys, share = fmt.Sprint(*p.Keys), fmt.Sprintf("%.0f%%", 100*float64(*p.Keys)/float64(max(s.Keys, 1)))
+		}
+		table.Row(p.Name, cmp.Or(p.Version, none), cmp.Or(p.State, "in the newest Backup"), keys, share)
+	}
+	table.Print()
+	printRest(t, len(sorted))
+}
+
+func printOperations(t *terminal.Terminal, title string, all []fleet.Operation, now time.Time) {
+	if len(all) == 0 {
+		return
+	}
+	t.Printf("\n")
+	table := t.Table(title, "TYPE", "PHASE", "AGE", "MESSAGE")
+	for _, o := range all[:min(len(all), maxRows)] {
+		table.Row(strings.ToLower(o.Kind)+"/"+o.Name, o.Type, o.Phase, terminal.Age(now, o.Since), text.Truncate(o.Message, maxMessage))
+	}
+	table.Print()
+	printRest(t, len(all))
+}
+
+func printRest(t *terminal.Terminal, rows int) {
+	if rows > maxRows {
+		t.Printf("… and %d more; -o yaml shows all\n", rows-maxRows)
+	}
+}

@@ -1,0 +1,230 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+)
+
+// report is the status of one etcd. Its JSON form is the output of "status -o json".
+type report struct {
+	*fleet.Etcd
+	Members       []*member       `json:"members,omitempty"`
+	Alarms        []alarm         `json:"alarms,omitempty"`
+	ControlPlanes []*controlPlane `json:"controlPlanes,omitempty"`
+	// Keys is the number of all keys, if the control planes' keys were counted.
+	Keys int64 `json:"keys,omitempty"`
+	// Problems says what needs attention, and what to do.
+	Problems []string `json:"problems,omitempty"`
+	// Errors and Omitted say what could not be read.
+	Errors  []string           `json:"errors,omitempty"`
+	Omitted []command.Omission `json:"omitted,omitempty"`
+
+	unavailable   string // the operator's explanation
+	failedBackup  *backupsv1alpha1.BackupJob
+	failedRestore *backupsv1alpha1.RestoreJob
+}
+
+type member struct {
+	Name    string `json:"name"`
+	Node    string `json:"node,omitempty"`
+	Ready   bool   `json:"ready"`
+	Learner bool   `json:"learner,omitempty"`
+	Version string `json:"version,omitempty"`
+	// QuotaBytes is the quota that the member was started with.
+	QuotaBytes int64 `json:"quotaBytes"`
+	// Problem is why it does not run or does not respond.
+	Problem string `json:"problem,omitempty"`
+	// Status is the member's own answer. It is nil if the member was not asked or did not respond.
+	Status *memberStatus `json:"status,omitempty"`
+
+	host, id string
+	pod      string // empty unless the Pod's etcd is running
+	down     bool   // it is known not to run or not to respond
+}
+
+type memberStatus struct {
+	Leader     bool  `json:"leader"`
+	HasLeader  bool  `json:"hasLeader"`
+	Revision   int64 `json:"revision"`
+	SizeBytes  int64 `json:"sizeBytes"`
+	InUseBytes int64 `json:"inUseBytes"`
+}
+
+type alarm struct {
+	Type   string `json:"type"`
+	Member string `json:"member,omitempty"`
+}
+
+type controlPlane struct {
+	Name    string `json:"name"` // namespace/name
+	Version string `json:"version,omitempty"`
+	// State is empty for a control plane that is known only from the newest Backup.
+	State string `json:"state,omitempty"`
+	Keys  *int64 `json:"keys,omitempty"`
+
+	prefix string
+}
+
+// States of a control plane, beside those that Kamaji reports.
+const (
+	halfRestored = "HalfRestored"
+	scaledToZero = "ScaledToZero"
+)
+
+// reader adds the details to a summary. None of them is essential, so each failure only leaves a note.
+type reader struct {
+	client.Reader
+	config  *rest.Config
+	now     time.Time
+	omitted command.Omissions
+	errors  []string
+}
+
+// ok records an error, and reports whether there was none.
+func (r *reader) ok(what string, err error) bool {
+	if other := r.omitted.Tolerate(what, err); other != nil {
+		r.errors = append(r.errors, what+": "+command.Explain(other))
+	}
+	return err == nil
+}
+
+func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
+	s := &report{Etcd: summary}
+	r.readControlPlanes(ctx, s)
+	r.readFailedJobs(ctx, s)
+	if cluster, err := lineage.RunningCluster(ctx, r, s.Namespace, s.Name); r.ok("members", err) && cluster != nil {
+		r.readCluster(ctx, s, cluster)
+	}
+	s.diagnose()
+	s.Errors, s.Omitted = r.errors, r.omitted.List()
+	return s
+}
+
+func (r *reader) readCluster(ctx context.Context, s *report, u *unstructured.Unstructured) {
+	cluster, err := etcdv1alpha2.ClusterOf(u)
+	if !r.ok("members", err) {
+		return
+	}
+	c := meta.FindStatusCondition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	if c != nil && c.Status != metav1.ConditionTrue {
+		s.unavailable = cmp.Or(c.Message, c.Reason)
+	}
+	in := []client.ListOption{client.InNamespace(s.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: s.Name}}
+	members, podList := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}
+	if !r.ok("members", r.List(ctx, members, in...)) {
+		return
+	}
+	podsKnown := r.ok("nodes, leader, sizes and alarms", r.List(ctx, podList, in...))
+	for i := range members.Items {
+		m := specdiff.Member{EtcdMember: &members.Items[i]}
+		if !metav1.IsControlledBy(m, cluster) || m.Spec.Dormant {
+			continue
+		}
+		if at := slices.IndexFunc(podList.Items, func(p corev1.Pod) bool { return metav1.IsControlledBy(&p, m) }); at >= 0 {
+			m.Pod = &podList.Items[at]
+		}
+		s.Members = append(s.Members, newMember(m, podsKnown, r.now))
+	}
+	r.askMembers(ctx, s, u)
+}
+
+func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
+	found := &member{
+		Name: m.Name, Ready: meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady), Learner: !m.Status.IsVoter,
+		Version: m.RunningVersion(), QuotaBytes: m.RunningQuota(), host: m.Host(), id: m.Status.MemberID,
+	}
+	if m.Pod != nil {
+		found.Node = m.Pod.Spec.NodeName
+	}
+	running := func(c corev1.ContainerStatus) bool { return c.Name == "etcd" && c.State.Running != nil }
+	switch {
+	case !podsKnown:
+	case m.Pod == nil:
+		found.setDown("it has no Pod")
+	case !specdiff.PodEnded(m.Pod) && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, running):
+		found.pod = m.Pod.Name
+	default:
+		found.setDown(cmp.Or(pods.Diagnose(m.Pod, now), "etcd is not running; its Pod is "+string(m.Pod.Status.Phase)))
+	}
+	return found
+}
+
+// setDown overrides the operator's view, which lags.
+func (m *member) setDown(why string) { m.down, m.Ready, m.Problem = true, false, why }
+
+func (r *reader) readControlPlanes(ctx context.Context, s *report) {
+	finder := kamaji.Finder{Reader: r}
+	_, users, err := finder.ControlPlanes(ctx, s.Namespace, s.Name)
+	if !r.ok("current control planes", err) {
+		r.readRecordedControlPlanes(ctx, s)
+		return
+	}
+	for i := range users {
+		p := &users[i]
+		found := &controlPlane{
+			Name: kamaji.QualifiedName(p), Version: cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version),
+			State: cmp.Or(p.Status.Kubernetes.Version.Status, "Unknown"), prefix: "/" + kamaji.SchemaOf(p) + "/",
+		}
+		if _, half := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]; half {
+			found.State = halfRestored
+		} else if ptr.Deref(p.Spec.ControlPlane.Deployment.Replicas, 1) == 0 {
+			found.State = scaledToZero
+		}
+		s.ControlPlanes = append(s.ControlPlanes, found)
+	}
+}
+
+// readRecordedControlPlanes uses the list in the newest Backup, which a tenant may read.
+func (r *reader) readRecordedControlPlanes(ctx context.Context, s *report) {
+	b := &backupsv1alpha1.Backup{}
+	if s.NewestBackup == nil || r.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.NewestBackup.Name}, b) != nil {
+		return
+	}
+	recorded, _ := backupstrategy.ControlPlanesOf(b)
+	for _, p := range recorded {
+		s.ControlPlanes = append(s.ControlPlanes,
+			&controlPlane{Name: p.Namespace + "/" + p.Name, Version: p.KubernetesVersion, prefix: "/" + p.DataStoreSchema + "/"})
+	}
+}
+
+// readFailedJobs finds the failures that explain the present: a backup after the newest Backup, and a restore that left no cluster.
+// The summary has already reported the errors of these lists.
+func (r *reader) readFailedJobs(ctx context.Context, s *report) {
+	_ = command.Each(ctx, r, &backupsv1alpha1.BackupJobList{}, func(j *backupsv1alpha1.BackupJob) {
+		ours := backupstrategy.IsEtcdApplication(j.Spec.ApplicationRef) && j.Spec.ApplicationRef.Name == s.Name
+		superseded := s.NewestBackup != nil && !j.CreationTimestamp.After(s.NewestBackup.TakenAt) ||
+			s.failedBackup != nil && j.CreationTimestamp.Before(&s.failedBackup.CreationTimestamp)
+		if ours && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
+			s.failedBackup = j.DeepCopy()
+		}
+	}, client.InNamespace(s.Namespace))
+	if s.Health != fleet.Missing {
+		return
+	}
+	_ = command.Each(ctx, r, &backupsv1alpha1.RestoreJobList{}, func(j *backupsv1alpha1.RestoreJob) {
+		superseded := s.failedRestore != nil && j.CreationTimestamp.Before(&s.failedRestore.CreationTimestamp)
+		if !superseded && j.Status.Phase == backupsv1alpha1.RestoreJobFailed {
+			s.failedRestore = j.DeepCopy()
+		}
+	}, client.InNamespace(s.Namespace))
+}

@@ -1,0 +1,95 @@
+package status
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+func printed(s *report) string {
+	var out strings.Builder
+	s.print(terminal.New(strings.NewReader(""), &out, &out), fleettest.Now)
+	return out.String()
+}
+
+func TestStatusWithoutMembers(t *testing.T) {
+	restore := func(phase backupsv1alpha1.RestoreJobPhase) func(*fleettest.Tenant) {
+		return func(a *fleettest.Tenant) {
+			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+			job.Spec.BackupRef.Name = a.Backup.Name
+			job.Status = backupsv1alpha1.RestoreJobStatus{Phase: phase, Message: "wait\x1b\n"}
+			job.Status.Conditions = fleettest.True(backupsv1alpha1.ConditionFenced)
+			a.Cluster, a.Others = nil, append(a.Others, job)
+		}
+	}
+	for _, c := range []struct {
+		change   func(*fleettest.Tenant)
+		output   string
+		problems int
+	}{
+		{restore(backupsv1alpha1.RestoreJobRunning), `(?s)Health: +Restoring.*restorejob/r +Restore +Running .*wait\\x1b\\n\n`, 1},
+		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*-n a why restorejob/r`, 1},
+		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Verified Backup: +last-night, 10h ago`, 0},
+		{func(a *fleettest.Tenant) {
+			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "j"}}
+			job.CreationTimestamp.Time = fleettest.Now
+			job.Spec.ApplicationRef, job.Status.Phase = a.Plan.Spec.ApplicationRef, backupsv1alpha1.BackupJobFailed
+			a.Others = append(a.Others, job)
+		}, `The last backup failed.*why backupjob/j`, 1},
+	} {
+		a := fleettest.NewTenant("a")
+		c.change(a)
+		r := &reader{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
+		etcds, err := fleettest.Source(r).Load(t.Context(), "a", &r.omitted)
+		require.NoError(t, err)
+		s := r.read(t.Context(), etcds[0])
+		require.Regexp(t, c.output, printed(s))
+		require.Len(t, s.Problems, c.problems, printed(s))
+		require.Empty(t, s.Errors)
+	}
+}
+
+// The operator's status still says that all is well.
+func TestTheMembersAnswersDecide(t *testing.T) {
+	type answer = *observed.MemberStatus
+	led, leaderless := &observed.MemberStatus{HasLeader: true}, &observed.MemberStatus{}
+	corrupt := &observed.MemberStatus{HasLeader: true, Alarms: []string{"memberID:11 alarm:CORRUPT "}}
+	for _, c := range []struct {
+		answers []answer
+		health  fleet.Health
+		problem string
+	}{
+		{[]answer{led, led, led}, fleet.Healthy, ""},
+		{[]answer{led, led, nil}, fleet.Degraded, "Member c: no response: timeout"},
+		{[]answer{led, nil, nil}, fleet.Degraded, "1 of 3 members are ready"},
+		{[]answer{leaderless, nil, nil}, fleet.NoQuorum, "RecoverFromQuorumLoss"},
+		{[]answer{leaderless, leaderless, leaderless}, fleet.NoQuorum, "no quorum"},
+		{[]answer{corrupt, corrupt, corrupt}, fleet.Alarm, "replace-member b"},
+		{[]answer{led, led, {HasLeader: true, DBSize: 90}}, fleet.Healthy, "Member c is near its quota"},
+	} {
+		s := &report{Etcd: &fleet.Etcd{Health: fleet.Healthy, Protection: fleet.Protected, Replicas: 3}}
+		for _, name := range []string{"a", "b", "c"} {
+			s.Members = append(s.Members, &member{Name: name, id: name, Ready: true, QuotaBytes: 100})
+		}
+		for i, a := range c.answers {
+			if a == nil {
+				s.record(s.Members[i], observed.MemberStatus{}, errors.New("timeout"))
+			} else {
+				s.record(s.Members[i], *a, nil)
+			}
+		}
+		s.diagnose()
+		require.Equal(t, c.health, s.Health, printed(s))
+		require.Contains(t, printed(s), c.problem)
+		require.Equal(t, c.problem == "", len(s.Problems) == 0, printed(s))
+	}
+}
