@@ -1,15 +1,14 @@
-// Package lastbackup maintains the metric with the time of each application's last successful backup.
+// Package lastbackup maintains the metrics with the time and size of each application's last successful backup.
 package lastbackup
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
@@ -23,7 +22,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -34,7 +32,7 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
-// Tracker records the last successful backup of each application, and exports it for those in use. The zero value supports only Succeeded.
+// Tracker records the last backups of each application, and exports them for those in use. The zero value supports only Succeeded.
 type Tracker struct {
 	client.Client // reads from a cache
 	// Reader reads from the API server.
@@ -43,142 +41,136 @@ type Tracker struct {
 	Flux   bool // HelmReleases are served
 
 	mu   sync.Mutex
-	last map[client.ObjectKey]age
+	last map[client.ObjectKey]application
+	// loads counts the lists of Backups that were started.
+	loads int
 }
 
-type age struct {
-	since time.Time
-	idle  bool // deleted or scaled to zero, so no backups are expected
+type application struct {
+	history
+	idle bool // deleted or scaled to zero, so no backups are expected
+	// succeededIn is the value of Tracker.loads at the last successful job. That list may have missed its Backup.
+	succeededIn int
 }
 
-// Succeeded records a successful backup.
-func (a *Tracker) Succeeded(application client.ObjectKey, at time.Time) {
-	a.update(application, at, false, at)
+// Succeeded records a successful BackupJob and the size of its snapshot, which may be nil.
+func (a *Tracker) Succeeded(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) {
+	a.update(client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.ApplicationRef.Name}, func(known *application) {
+		known.setIdle(false, job.Status.CompletedAt.Time)
+		known.completedAt(job.Status.CompletedAt.Time)
+		known.succeededIn = a.loads
+		if snapshot != nil && snapshot.Status.Artifact != nil && job.Status.BackupRef != nil {
+			known.addSize(size{job.Status.BackupRef.Name, snapshot.CreationTimestamp.Time, snapshot.Status.Artifact.SizeBytes})
+		}
+	})
 }
 
-// update records the state of an application and, unless completed is zero, a backup. For an application that comes back into use the age
-// restarts at zero: its data has not changed meanwhile, and it would otherwise alert at once.
-func (a *Tracker) update(application client.ObjectKey, completed time.Time, idle bool, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	known := a.last[application]
+// setIdle restarts the age of an application that comes back into use: its data has not changed meanwhile, and it would otherwise alert at
+// once.
+func (known *application) setIdle(idle bool, now time.Time) {
 	if known.idle && !idle {
-		known.since = now
-	}
-	if completed.After(known.since) {
-		known.since = completed
-	}
-	if a.last == nil {
-		a.last = map[client.ObjectKey]age{}
+		known.completed = now
 	}
 	known.idle = idle
-	a.last[application] = known
-	if idle {
-		metrics.LastBackup.DeleteLabelValues(application.Namespace, application.Name)
-		return
-	}
-	metrics.LastBackup.WithLabelValues(application.Namespace, application.Name).Set(float64(known.since.Unix()))
 }
 
-// drop deletes the metric of each application in a namespace that has no Backup left, as after an uninstall. It would alert forever.
-func (a *Tracker) drop(namespace string, left []backupsv1alpha1.Backup) {
+// update changes the state of an application and exports it.
+func (a *Tracker) update(key client.ObjectKey, change func(*application)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	kept := map[string]bool{}
-	for i := range left {
-		if backupstrategy.IsEtcdApplication(left[i].Spec.ApplicationRef) {
-			kept[left[i].Spec.ApplicationRef.Name] = true
-		}
+	if a.last == nil {
+		a.last = map[client.ObjectKey]application{}
 	}
-	for application := range a.last {
-		if application.Namespace == namespace && !kept[application.Name] {
-			delete(a.last, application)
-			metrics.LastBackup.DeleteLabelValues(application.Namespace, application.Name)
+	known := a.last[key]
+	change(&known)
+	a.last[key] = known
+	if known.idle {
+		history{}.export(key)
+		return
+	}
+	known.export(key)
+}
+
+// drop deletes the metrics of each application in a namespace that has no Backup left, as after an uninstall. They would alert forever.
+func (a *Tracker) drop(namespace string, left map[client.ObjectKey]history, load int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for key, known := range a.last {
+		if _, kept := left[key]; key.Namespace == namespace && !kept && known.succeededIn != load {
+			delete(a.last, key)
+			history{}.export(key)
 		}
 	}
 }
 
 // knows reports whether an application is tracked.
-func (a *Tracker) knows(application client.ObjectKey) bool {
+func (a *Tracker) knows(key client.ObjectKey) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, known := a.last[application]
+	_, known := a.last[key]
 	return known
 }
 
-// pageSize bounds the memory for listing all Backups.
-const pageSize = 500
-
-// loadAll reads all Backups at startup. Jobs get deleted, and a restart must not hide an application whose backups have stopped.
-func (a *Tracker) loadAll(ctx context.Context) error {
-	last := map[client.ObjectKey]time.Time{}
-	for next := ""; ; {
-		page := &backupsv1alpha1.BackupList{}
-		if err := a.Reader.List(ctx, page, client.Limit(pageSize), client.Continue(next)); err != nil {
-			return fmt.Errorf("list Backups: %w", err)
-		}
-		for i := range page.Items {
-			keepLatest(last, &page.Items[i])
-		}
-		if next = page.Continue; next == "" {
-			break
-		}
-	}
-	return a.updateAll(ctx, last)
+func (a *Tracker) startLoad() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.loads++
+	return a.loads
 }
 
-func (a *Tracker) updateAll(ctx context.Context, last map[client.ObjectKey]time.Time) error {
-	for key, completed := range last {
-		if err := a.updateUsage(ctx, key, completed); err != nil {
+// load reads the Backups of one namespace or of all. Jobs get deleted, and a restart must not hide an application whose backups have
+// stopped.
+func (a *Tracker) load(ctx context.Context, namespace string) error {
+	load := a.startLoad()
+	found, err := readHistories(ctx, a.Reader, namespace)
+	if err != nil {
+		return err
+	}
+	a.drop(namespace, found, load)
+	for key, listed := range found {
+		if listed.completed.IsZero() && !a.knows(key) {
+			continue // none of its Backups is usable
+		}
+		err := a.updateUsage(ctx, key, func(known *application) {
+			known.completedAt(listed.completed)
+			if known.succeededIn == load {
+				listed.addSize(known.previous)
+				listed.addSize(known.newest)
+			}
+			known.newest, known.previous = listed.newest, listed.previous
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func keepLatest(last map[client.ObjectKey]time.Time, backup *backupsv1alpha1.Backup) {
-	if backup.Status.Phase != backupsv1alpha1.BackupReady || !backup.DeletionTimestamp.IsZero() ||
-		!backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef) {
-		return
-	}
-	at := backup.Spec.TakenAt.Time
-	if c := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil {
-		at = c.LastTransitionTime.Time
-	}
-	if key := (client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}); at.After(last[key]) {
-		last[key] = at
-	}
-}
-
 // updateUsage is update with the application's current state.
-func (a *Tracker) updateUsage(ctx context.Context, key client.ObjectKey, completed time.Time) error {
+func (a *Tracker) updateUsage(ctx context.Context, key client.ObjectKey, change func(*application)) error {
 	state, err := cozystack.StateOf(ctx, a.Client, key, a.Flux)
 	if err != nil {
 		return err
 	}
-	a.update(key, completed, state != cozystack.InUse, a.Now())
+	a.update(key, func(known *application) {
+		known.setIdle(state != cozystack.InUse, a.Now())
+		change(known)
+	})
 	return nil
 }
 
 // refresh updates the metrics of a namespace after Backups were deleted or imported.
 func (a *Tracker) refresh(ctx context.Context, namespace string) error {
 	metrics.ForgetTenant(ctx, a.Reader, namespace)
-	var backups backupsv1alpha1.BackupList
-	if err := a.Reader.List(ctx, &backups, client.InNamespace(namespace)); err != nil {
-		return fmt.Errorf("list Backups of %s: %w", namespace, err)
-	}
-	a.drop(namespace, backups.Items)
-	last := map[client.ObjectKey]time.Time{}
-	for i := range backups.Items {
-		keepLatest(last, &backups.Items[i])
-	}
-	return a.updateAll(ctx, last)
+	return a.load(ctx, namespace)
 }
 
-// SetupWithManager adds the controller, wrapped by wrap. There are three kinds of requests. An empty one loads all Backups at startup. One
-// with only a namespace refreshes it, so that deleting many Backups costs one list. One with a name means that an application was created,
-// deleted, or scaled to or from zero.
-func (a *Tracker) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
+// SetupWithManager adds the controller. It only reads, so it also runs while jobs are blocked: every etcd would otherwise seem to have no
+// backup.
+//
+// There are three kinds of requests. An empty one loads all Backups at startup. One with only a namespace refreshes it, so that deleting
+// many Backups costs one list. One with a name means that an application was created, deleted, or scaled to or from zero.
+func (a *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	everything := source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		queue.Add(reconcile.Request{})
 		return nil
@@ -206,15 +198,15 @@ func (a *Tracker) SetupWithManager(mgr ctrl.Manager, wrap func(reconcile.Reconci
 		b = b.Watches(fluxv2.WholeRelease(), &handler.EnqueueRequestForObject{}, used)
 	}
 	return ratelimit.Complete(b, controller.Options{},
-		wrap(reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+		reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 			switch {
 			case request.Namespace == "":
-				return reconcile.Result{}, a.loadAll(ctx)
+				return reconcile.Result{}, a.load(ctx, metav1.NamespaceAll)
 			case request.Name == "":
 				return reconcile.Result{}, a.refresh(ctx, request.Namespace)
 			case !a.knows(request.NamespacedName):
 				return reconcile.Result{}, nil
 			}
-			return reconcile.Result{}, a.updateUsage(ctx, request.NamespacedName, time.Time{})
-		})))
+			return reconcile.Result{}, a.updateUsage(ctx, request.NamespacedName, func(*application) {})
+		}))
 }

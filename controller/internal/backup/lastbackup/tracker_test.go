@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -60,7 +59,7 @@ func newFixture(t *testing.T) *fixture {
 	s.tracker = &Tracker{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: func() time.Time { return time.Now().Add(72 * time.Hour) }, Flux: true,
 	}
-	require.NoError(t, s.tracker.SetupWithManager(mgr, func(r reconcile.Reconciler) reconcile.Reconciler { return r }))
+	require.NoError(t, s.tracker.SetupWithManager(mgr))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
@@ -124,7 +123,7 @@ func TestNoMetricForDeletedOrScaledDownCluster(t *testing.T) {
 
 	require.NoError(t, s.Delete(t.Context(), cluster))
 	s.await(false, "uninstalled")
-	require.NoError(t, s.tracker.loadAll(t.Context()))
+	require.NoError(t, s.tracker.load(t.Context(), metav1.NamespaceAll))
 	require.True(t, s.metric().IsZero(), "after a restart")
 	s.install()
 	s.await(true, "installed again")

@@ -53,7 +53,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		b = b.WatchesRawSource(r.leaseSource())
 	}
 	r.lastBackups.Client, r.lastBackups.Reader, r.lastBackups.Now, r.lastBackups.Flux = r.Client, r.APIReader, r.Now, r.flux
-	if err := r.lastBackups.SetupWithManager(mgr, r.wrap); err != nil {
+	if err := r.lastBackups.SetupWithManager(mgr); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r))

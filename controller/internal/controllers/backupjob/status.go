@@ -7,7 +7,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
@@ -87,7 +86,7 @@ func updateStatus(job *backupsv1alpha1.BackupJob, s Observed, _ *reconcileContex
 }
 
 // report emits the events and metrics for a saved status.
-func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, _ *reconcileContext, d Decision, changed bool) {
+func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, p *reconcileContext, d Decision, changed bool) {
 	if !changed {
 		return
 	}
@@ -99,7 +98,7 @@ func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, _ *reconci
 		if d.Reason == backupsv1alpha1.ReasonClusterParked {
 			return // the run was skipped
 		}
-		r.lastBackups.Succeeded(client.ObjectKey{Namespace: after.Namespace, Name: after.Spec.ApplicationRef.Name}, after.Status.CompletedAt.Time)
+		r.lastBackups.Succeeded(after, p.snapshot)
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Succeeded).Inc()
 		metrics.BackupSeconds.Observe(after.Status.CompletedAt.Sub(after.Status.StartedAt.Time).Seconds())
 		r.event(after, corev1.EventTypeNormal, d)

@@ -1,4 +1,4 @@
-// Package metrics defines the controller's Prometheus metrics.
+// Package metrics defines the Prometheus metrics that controllers set. Package state has those that are computed for each scrape.
 package metrics
 
 import (
@@ -35,6 +35,14 @@ var (
 	LastBackup = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "last_successful_backup_timestamp_seconds",
 		Help: "When the last successful backup of an application completed.",
+	}, []string{"namespace", "application"})
+	// LastBackupSize is the size of an application's newest Backup.
+	LastBackupSize = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "last_backup_size_bytes", Help: "Size of the newest Backup of an application.",
+	}, []string{"namespace", "application"})
+	// PreviousBackupSize is the size of the Backup before the newest.
+	PreviousBackupSize = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "previous_backup_size_bytes", Help: "Size of the Backup before the newest one of an application.",
 	}, []string{"namespace", "application"})
 	// PlanRunsSkipped counts scheduled runs that created no BackupJob, by reason.
 	PlanRunsSkipped = prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -76,7 +84,7 @@ var (
 
 func init() {
 	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds,
-		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups)
+		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups, LastBackupSize, PreviousBackupSize)
 }
 
 // ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.

@@ -1,0 +1,107 @@
+package lastbackup
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+)
+
+// sizes is a Tracker on a fake API server with one etcd.
+type sizes struct {
+	*testing.T
+	tracker   *Tracker
+	afterList func()
+}
+
+func newSizes(t *testing.T) *sizes {
+	s := &sizes{T: t, afterList: func() {}}
+	list := func(ctx context.Context, c client.WithWatch, l client.ObjectList, _ ...client.ListOption) error {
+		defer s.afterList()
+		return c.List(ctx, l)
+	}
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(s.cluster()).WithInterceptorFuncs(interceptor.Funcs{List: list}).Build()
+	s.tracker = &Tracker{Client: c, Reader: c, Now: time.Now}
+	return s
+}
+
+func (s *sizes) cluster() *etcdv1alpha2.EtcdCluster {
+	return &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.Name(), Name: "etcd"}}
+}
+
+func (s *sizes) store(name string, takenAt, bytes int64, phase backupsv1alpha1.BackupPhase) *backupsv1alpha1.Backup {
+	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: s.Name(), Name: name}}
+	b.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
+	b.Spec.StrategyRef, b.Spec.TakenAt = backupstrategy.StrategyRef("x"), metav1.Unix(takenAt, 0)
+	b.Status.Phase, b.Status.Artifact = phase, &backupsv1alpha1.BackupArtifact{SizeBytes: bytes}
+	require.NoError(s, s.tracker.Create(s.Context(), b))
+	return b
+}
+
+// succeed reports the job of a Backup.
+func (s *sizes) succeed(b *backupsv1alpha1.Backup) {
+	job := &backupsv1alpha1.BackupJob{ObjectMeta: b.ObjectMeta, Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: b.Spec.ApplicationRef}}
+	job.Status.CompletedAt, job.Status.BackupRef = &b.Spec.TakenAt, &corev1.LocalObjectReference{Name: b.Name}
+	snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: b.Spec.TakenAt}}
+	snapshot.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{SizeBytes: b.Status.Artifact.SizeBytes}
+	s.tracker.Succeeded(job, snapshot)
+}
+
+func (s *sizes) load() { require.NoError(s, s.tracker.load(s.Context(), s.Name())) }
+
+func (s *sizes) expect(previous, newest float64, when string) {
+	s.Helper()
+	require.Equal(s, previous, testutil.ToFloat64(metrics.PreviousBackupSize.WithLabelValues(s.Name(), "etcd")), when)
+	require.Equal(s, newest, testutil.ToFloat64(metrics.LastBackupSize.WithLabelValues(s.Name(), "etcd")), when)
+}
+
+func TestSizesAreThoseOfTheTwoNewestUsableBackups(t *testing.T) {
+	s := newSizes(t)
+	s.store("a", 20, 200, backupsv1alpha1.BackupReady)
+	s.store("b", 30, 300, backupsv1alpha1.BackupReady)
+	s.store("c", 10, 100, backupsv1alpha1.BackupReady)
+	s.store("damaged", 35, 1, backupsv1alpha1.BackupFailed)
+	s.load()
+	s.expect(200, 300, "after a restart")
+
+	small := s.store("small", 40, 4, backupsv1alpha1.BackupReady)
+	s.succeed(small)
+	s.expect(300, 4, "after a job")
+	require.NoError(t, s.tracker.Delete(t.Context(), small))
+	s.load()
+	s.expect(200, 300, "after a deletion")
+
+	require.NoError(t, s.tracker.Delete(t.Context(), s.cluster()))
+	s.load()
+	require.False(t, metrics.LastBackupSize.DeleteLabelValues(t.Name(), "etcd"), "after an uninstall")
+	require.False(t, metrics.PreviousBackupSize.DeleteLabelValues(t.Name(), "etcd"), "after an uninstall")
+}
+
+func TestAJobAndAListMayOverlap(t *testing.T) {
+	s := newSizes(t)
+	s.afterList = func() { s.succeed(s.store("first", 10, 100, backupsv1alpha1.BackupReady)) }
+	s.load()
+	s.expect(0, 100, "the list missed the only Backup")
+	s.afterList = func() { s.succeed(s.store("second", 20, 200, backupsv1alpha1.BackupReady)) }
+	s.load()
+	s.expect(100, 200, "the list missed the newest Backup")
+
+	s.afterList = func() {}
+	third := s.store("third", 30, 3, backupsv1alpha1.BackupReady)
+	s.load()
+	s.succeed(third)
+	s.expect(200, 3, "the list had the Backup before its job ended")
+}
