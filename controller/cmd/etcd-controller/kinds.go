@@ -20,6 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
@@ -52,12 +53,13 @@ func optionalKinds() []schema.GroupVersionKind {
 			Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
 			Kind: backupsv1alpha1.EtcdApplicationKind,
 		},
-	}, slices.Concat(opsKinds, gitopsKinds)...)
+	}, slices.Concat(opsKinds, gitopsKinds, kamajiKinds)...)
 }
 
 var (
 	opsKinds    = []schema.GroupVersionKind{opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest")}
 	gitopsKinds = []schema.GroupVersionKind{gitopsv1alpha1.GroupVersion.WithKind("Etcd")}
+	kamajiKinds = []schema.GroupVersionKind{kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")}
 )
 
 // missingKinds returns the kinds that the API server does not serve. A kind whose discovery fails counts as served.

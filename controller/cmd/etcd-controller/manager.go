@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -17,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics/state"
 )
 
 // leaderElectionID names the Lease in the controller's namespace.
@@ -81,6 +84,14 @@ func setupResourceChecks(mgr ctrl.Manager) error {
 	return errors.Join(mgr.Add(m), mgr.AddReadyzCheck("memory", m.check), mgr.Add(f), mgr.AddReadyzCheck("caches", f.check))
 }
 
+// setupStateMetrics adds the metrics that are computed from the cache.
+func setupStateMetrics(mgr ctrl.Manager) error {
+	served := func(kinds []schema.GroupVersionKind) bool { return len(missingKinds(mgr.GetRESTMapper(), kinds)) == 0 }
+	return mgr.Add(&state.Collector{
+		Cache: mgr.GetCache(), Registry: ctrlmetrics.Registry, Ops: served(opsKinds), GitOps: served(gitopsKinds), Kamaji: served(kamajiKinds),
+	})
+}
+
 // add registers a controller with the manager.
 func add(mgr ctrl.Manager, name string, c interface{ SetupWithManager(ctrl.Manager) error }) error {
 	if err := c.SetupWithManager(mgr); err != nil {
@@ -131,7 +142,7 @@ func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 		return err
 	}
 	v.Credentials = copier(mgr, o)
-	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr), setupEndedPods(mgr, o)); err != nil {
+	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr), setupEndedPods(mgr, o), setupStateMetrics(mgr)); err != nil {
 		return err
 	}
 	if err := setupVerification(mgr, o, v, g.Wrap); err != nil {

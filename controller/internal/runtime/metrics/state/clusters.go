@@ -1,0 +1,52 @@
+package state
+
+import (
+	"cmp"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+var (
+	clusterCreated = newDesc("cluster_created_timestamp_seconds", "When an EtcdCluster was created.", "namespace", "application")
+	membersDesired = newDesc("cluster_members_desired", "The spec.replicas of an EtcdCluster.", "namespace", "application")
+	membersReady   = newDesc("cluster_members_ready", "The status.readyMembers of an EtcdCluster.", "namespace", "application")
+	gitOpsStatus   = newDesc("gitops_status", "The rollout status of a GitOps Etcd, and the reason of its Ready condition. Always 1.",
+		"namespace", "application", "status", "reason")
+)
+
+func (o *objects) collectClusters(emit emitFunc) {
+	for i := range o.clusters.Items {
+		c := &o.clusters.Items[i]
+		if c.GetDeletionTimestamp() != nil {
+			continue
+		}
+		desired, _, _ := unstructured.NestedInt64(c.Object, "spec", "replicas") // the CRD has a default
+		ready, _, _ := unstructured.NestedInt64(c.Object, "status", "readyMembers")
+		emit(clusterCreated, c.GetCreationTimestamp().Unix(), c.GetNamespace(), c.GetName())
+		emit(membersDesired, desired, c.GetNamespace(), c.GetName())
+		emit(membersReady, ready, c.GetNamespace(), c.GetName())
+	}
+}
+
+func (o *objects) collectGitOps(emit emitFunc) {
+	for i := range o.etcds.Items {
+		e := &o.etcds.Items[i]
+		rollout, reason := cmp.Or(e.Status.GitOps.ChangeRequestStatus, gitopsv1alpha1.Pending), readyReason(e.Status.Conditions)
+		if e.Status.ObservedGeneration != e.Generation { // the status is that of an earlier commit
+			rollout, reason = gitopsv1alpha1.Pending, ""
+		}
+		emit(gitOpsStatus, 1, e.Namespace, e.Name, string(rollout), reason)
+	}
+}
+
+func readyReason(conditions []metav1.Condition) string {
+	if c := meta.FindStatusCondition(conditions, status.Ready); c != nil {
+		return c.Reason
+	}
+	return ""
+}

@@ -1,0 +1,121 @@
+// Package state exports the state of clusters, EtcdOpsRequests, GitOps Etcds and control planes as metrics. They are computed from the
+// cache for each scrape, so they need no API calls, survive a restart, and disappear with their objects.
+//
+// The label for an etcd's name is "application", as in the backup metrics. Monitoring stacks use "cluster" for the Kubernetes cluster.
+package state
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=list;watch
+
+const (
+	// syncRetry is the polling interval for a kind that is not served yet.
+	syncRetry = 10 * time.Second
+	// readTimeout is Prometheus' default scrape timeout. A cache that has synced answers at once.
+	readTimeout = 10 * time.Second
+)
+
+// Collector is a prometheus.Collector, and a manager.Runnable that registers it while the process is the leader.
+type Collector struct {
+	Cache    client.Reader
+	Registry prometheus.Registerer
+	// Ops, GitOps and Kamaji report whether EtcdOpsRequests, GitOps Etcds and TenantControlPlanes are served.
+	Ops, GitOps, Kamaji bool
+}
+
+// Start implements manager.Runnable. It registers the collector once the cache has synced, so that no scrape waits for that.
+func (c *Collector) Start(ctx context.Context) error {
+	synced := func(ctx context.Context) (bool, error) {
+		_, err := c.read(ctx)
+		return err == nil, nil // the readiness checks report missing kinds and permissions
+	}
+	if wait.Interrupted(wait.PollUntilContextCancel(ctx, syncRetry, true, synced)) {
+		return nil
+	}
+	if err := c.Registry.Register(c); err != nil {
+		return fmt.Errorf("register the state metrics: %w", err)
+	}
+	<-ctx.Done()
+	c.Registry.Unregister(c)
+	return nil
+}
+
+// Describe implements prometheus.Collector.
+func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{
+		clusterCreated, membersDesired, membersReady, requestCount, requestFailed, requestProposed, requestProgress, gitOpsStatus, scaledToZero,
+	} {
+		descriptions <- d
+	}
+}
+
+// Collect implements prometheus.Collector. A read error fails the scrape, because missing series would resolve alerts unnoticed.
+func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	defer cancel()
+	o, err := c.read(ctx)
+	if err != nil {
+		metrics <- prometheus.NewInvalidMetric(clusterCreated, err)
+		return
+	}
+	emit := func(d *prometheus.Desc, value int64, labels ...string) {
+		m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
+		if err != nil {
+			m = prometheus.NewInvalidMetric(d, err)
+		}
+		metrics <- m
+	}
+	o.collectClusters(emit)
+	o.collectRequests(emit)
+	o.collectGitOps(emit)
+	o.collectControlPlanes(emit)
+}
+
+// emitFunc adds one gauge to a scrape.
+type emitFunc func(d *prometheus.Desc, value int64, labels ...string)
+
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("cozy_etcd_"+name, help, labels, nil)
+}
+
+// objects share their memory with the cache, and must not be modified.
+type objects struct {
+	clusters      unstructured.UnstructuredList
+	restores      backupsv1alpha1.RestoreJobList
+	requests      opsv1alpha1.EtcdOpsRequestList
+	etcds         gitopsv1alpha1.EtcdList
+	controlPlanes metav1.PartialObjectMetadataList
+}
+
+func (c *Collector) read(ctx context.Context) (*objects, error) {
+	o := &objects{}
+	o.clusters.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	o.controlPlanes.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlaneList"))
+	for list, served := range map[client.ObjectList]bool{
+		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.controlPlanes: c.Kamaji,
+	} {
+		if !served {
+			continue
+		}
+		if err := c.Cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+			return nil, fmt.Errorf("read the cache for the state metrics: %w", err)
+		}
+	}
+	return o, nil
+}
