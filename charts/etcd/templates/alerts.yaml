@@ -28,6 +28,8 @@ spec:
           for: {{ index . 2 }}
           labels:
             severity: {{ index . 1 }}
+            {{- /* Alertmanager would merge the alerts of all tenants whose expression yields no labels. */}}
+            namespace: {{ $.Release.Namespace | quote }}
           annotations:
             summary: {{ printf "etcd of %s: %s" $.Release.Namespace (index . 4) | quote }}
             runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#{{ index . 0 | lower }}
