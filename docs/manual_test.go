@@ -45,9 +45,16 @@ func TestFlagsAreDocumented(t *testing.T) {
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	metrics := sourceStrings(t, "../controller/internal/runtime/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
+	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
+		metrics = append(metrics, sourceStrings(t, "../controller/internal/runtime/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
+	}
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
 	alerts := sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`)
-	assert.ElementsMatch(t, alerts, firstColumn(t, "Alert", "reference/alerts.md"))
+	assert.ElementsMatch(t, alerts, sourceStrings(t, "reference/alerts.md", `(?m)^### (\w+)$`), "each alert has a runbook")
+	for _, file := range []string{"alerts.yaml", "dashboards/fleet.yaml", "dashboards/tenant.yaml"} {
+		used := sourceStrings(t, "../charts/etcd-controller/files/"+file, `cozy_etcd_(\w+?)(?:_bucket)?\b`)
+		assert.Subset(t, metrics, used, "%s uses a metric that does not exist", file)
+	}
 }
 
 func TestRestoreOptionsAreDocumented(t *testing.T) {

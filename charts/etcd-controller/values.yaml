@@ -103,7 +103,7 @@ serviceMonitor:
   # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
   labels: {}
 
-# A PrometheusRule with the alerts of backups and restores. The cluster must serve monitoring.coreos.com/v1.
+# A PrometheusRule with the [alerts](../../docs/reference/alerts.md) of backups, restores and changes. The cluster must serve monitoring.coreos.com/v1.
 prometheusRule:
   # Create it.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
@@ -112,6 +112,28 @@ prometheusRule:
   # @type map
   # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
   labels: {}
+
+# Two [Grafana dashboards](../../docs/reference/metrics.md#dashboards): one for the fleet, and one for a tenant.
+dashboards:
+  # Create them as ConfigMaps for Grafana's sidecar, as kube-prometheus-stack runs it.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  configMaps: false
+  # Create them as GrafanaDashboards, as Cozystack uses them. The cluster must serve grafana.integreatly.org/v1beta1.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  grafanaOperator: false
+  # Namespace of the Grafana that gets them, such as `tenant-root` on Cozystack. If empty, they are created in the release's namespace, and the Grafanas of all namespaces import the GrafanaDashboards.
+  # @schema {"pattern": "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$"}
+  namespace: ""
+  # Grafana folder. The ConfigMaps have it in the annotation `grafana_folder`.
+  folder: cozy-etcd
+  # Labels that the sidecar selects ConfigMaps by. Empty means `grafana_dashboard: "1"`.
+  # @type map
+  # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
+  labels: {}
+  # Labels of the Grafanas that import the GrafanaDashboards. Empty means Cozystack's `dashboards: grafana`. To change them, disable `grafanaOperator` for one upgrade: the field is immutable.
+  # @type map
+  # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
+  instanceSelector: {}
 
 # @section Custom resources
 # The CRDs of backups.cozystack.io and strategy.backups.cozystack.io.

@@ -12,5 +12,9 @@ spec:
   groups:
     - name: cozy-etcd
       rules:
-        {{- .Files.Get "files/alerts.yaml" | nindent 8 }}
+        {{- $rules := .Files.Get "files/alerts.yaml" | replace "cozy-etcd-system" .Release.Namespace | fromYamlArray }}
+        {{- range $rules }}
+        {{- $_ := set .annotations "runbook_url" (print "https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#" (lower .alert)) }}
+        {{- end }}
+        {{- toYaml $rules | nindent 8 }}
 {{- end }}
