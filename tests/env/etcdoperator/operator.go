@@ -75,7 +75,7 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	}
 	op.node, err = node.Start(ctx, node.Options{
 		Config: o.Config, Scheme: op.scheme, Router: o.Router, Agent: fakeAgent, Bin: o.Bin, Dir: filepath.Join(o.Dir, "node"),
-		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified,
+		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified, Fsync: o.Fsync,
 		Timing: o.Timing.Node, Hooks: op.hooks(), Log: op.log.WithName("node"),
 	})
 	if err != nil {
@@ -173,6 +173,11 @@ func (o *Operator) KillMember(namespace, member string) error { return o.node.Ki
 // MemberAddress returns the loopback address of a member's client port.
 func (o *Operator) MemberAddress(namespace, member string) (string, bool) {
 	return o.node.ClientAddress(namespace, member)
+}
+
+// MetricsAddress returns the loopback address of a member's metrics port.
+func (o *Operator) MetricsAddress(namespace, member string) (string, bool) {
+	return o.node.MetricsAddress(namespace, member)
 }
 
 // PodLog returns the output of a snapshot or restore Pod.

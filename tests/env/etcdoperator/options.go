@@ -50,7 +50,9 @@ type Options struct {
 	Mutant Mutant // default none
 	// ClusterDomain is the domain in reverse DNS names; default cluster.local.
 	ClusterDomain string
-	Timing        Timing
+	// Fsync makes members sync their writes. That is slower, but etcd has no metrics of its log's latency otherwise.
+	Fsync  bool
+	Timing Timing
 }
 
 // Timing sets the fake's delays. The defaults are much shorter than those of a real operator and kubelet.

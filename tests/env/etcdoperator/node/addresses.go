@@ -40,6 +40,14 @@ func (n *Node) ClientAddress(namespace, pod string) (string, bool) {
 	return ports.Join(a.client), ok
 }
 
+// MetricsAddress returns the loopback address of a member's metrics port, if the node knows the member.
+func (n *Node) MetricsAddress(namespace, pod string) (string, bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	a, ok := n.addrs[types.NamespacedName{Namespace: namespace, Name: pod}]
+	return ports.Join(a.metrics), ok
+}
+
 func (n *Node) peerAddress(key types.NamespacedName) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -94,8 +94,11 @@ func (r *runner) etcdArgs(c corev1.Container, a addresses) []string {
 		// Every member connects from loopback, so etcd's own reverse lookup is useless. peerNetwork checks the real names instead.
 		args = append(args, sanFlag(c.Image))
 	}
+	if !r.opts.Fsync {
+		args = append(args, "--unsafe-no-fsync")
+	}
 	// Without the strict check, etcd accepts another member immediately instead of after five seconds. The fake operator checks quorum itself.
-	return append(args, "--unsafe-no-fsync", "--strict-reconfig-check=false", "--logger=zap")
+	return append(args, "--strict-reconfig-check=false", "--logger=zap")
 }
 
 func sanFlag(image string) string {

@@ -38,6 +38,7 @@ type Options struct {
 	ClusterDomain string
 	// TrustAnyName disables the check of a peer's certificate against its reverse DNS name.
 	TrustAnyName bool
+	Fsync        bool // members sync their writes
 	Timing       Timing
 	Hooks        Hooks
 	Log          logr.Logger

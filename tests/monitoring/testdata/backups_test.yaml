@@ -1,0 +1,137 @@
+# Unit tests for promtool. alerts_test.go renders the rule file from the chart.
+rule_files: [etcd-controller.yaml]
+evaluation_interval: 1m
+tests:
+  - name: an etcd alerts from 26 hours after its creation until its first backup, unless it is scaled to zero
+    interval: 5m
+    input_series:
+      - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="a", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="backed-up", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="zero", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_cluster_members_desired{namespace="a", application="etcd"}', values: '3x400'}
+      - {series: 'cozy_etcd_cluster_members_desired{namespace="backed-up", application="etcd"}', values: '3x400'}
+      - {series: 'cozy_etcd_cluster_members_desired{namespace="zero", application="etcd"}', values: '0x400'}
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '_x336 100800x64'}
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="backed-up", application="etcd"}', values: '60x400'}
+    alert_rule_test:
+      - {alertname: EtcdNeverBackedUp, eval_time: 26h}
+      - alertname: EtcdNeverBackedUp
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd}
+            exp_annotations:
+              summary: etcd a/etcd has no usable Backup
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdneverbackedup
+      - {alertname: EtcdNeverBackedUp, eval_time: 28h1m}
+
+  - name: an old backup alerts until the next one, across a change of the leader
+    interval: 5m
+    input_series:
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="old"}', values: '0x322 stale'}
+      - series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="new"}'
+        values: '_x323 0x12 100800x10'
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="b", application="etcd"}', values: '0+300x400'}
+    alert_rule_test:
+      - {alertname: EtcdBackupTooOld, eval_time: 26h}
+      - alertname: EtcdBackupTooOld
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd}
+            exp_annotations:
+              summary: etcd a/etcd has had no backup for more than 26 hours
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackuptooold
+      - {alertname: EtcdBackupTooOld, eval_time: 28h1m}
+
+  - name: the first failed job and each later one alert for an hour
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_backupjobs_total{namespace="a", result="failed"}', values: '_x10 1x109 2x100'}
+      - {series: 'cozy_etcd_backupjobs_total{namespace="b", result="succeeded"}', values: '0+1x220'}
+    alert_rule_test:
+      - {alertname: EtcdBackupFailed, eval_time: 9m}
+      - alertname: EtcdBackupFailed
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, result: failed}
+            exp_annotations:
+              summary: A BackupJob in a failed in the last hour
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupfailed
+      - {alertname: EtcdBackupFailed, eval_time: 80m}
+      - alertname: EtcdBackupFailed
+        eval_time: 121m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, result: failed}
+            exp_annotations:
+              summary: A BackupJob in a failed in the last hour
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupfailed
+      - {alertname: EtcdBackupFailed, eval_time: 190m}
+
+  - name: less than half the size alerts until the next Backup, except for a tiny or a first one
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_last_backup_size_bytes{namespace="a", application="etcd"}', values: '1e7x30'}
+      - {series: 'cozy_etcd_previous_backup_size_bytes{namespace="a", application="etcd"}', values: '1e8x19 1e7x10'}
+      - {series: 'cozy_etcd_last_backup_size_bytes{namespace="half", application="etcd"}', values: '5e7x30'}
+      - {series: 'cozy_etcd_previous_backup_size_bytes{namespace="half", application="etcd"}', values: '1e8x30'}
+      - {series: 'cozy_etcd_last_backup_size_bytes{namespace="tiny", application="etcd"}', values: '2e4x30'}
+      - {series: 'cozy_etcd_previous_backup_size_bytes{namespace="tiny", application="etcd"}', values: '9e4x30'}
+      - {series: 'cozy_etcd_last_backup_size_bytes{namespace="first", application="etcd"}', values: '2e4x30'}
+    alert_rule_test:
+      - alertname: EtcdBackupMuchSmaller
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd}
+            exp_annotations:
+              summary: The newest Backup of etcd a/etcd has 10% of the size of the previous one
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupmuchsmaller
+      - {alertname: EtcdBackupMuchSmaller, eval_time: 21m}
+
+  - name: a damaged Backup alerts until it is gone
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_backups_damaged{namespace="a", application="etcd"}', values: '2x5 stale'}
+    alert_rule_test:
+      - alertname: EtcdBackupDamaged
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd}
+            exp_annotations:
+              summary: etcd a/etcd has Backups whose snapshot is missing or corrupt
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupdamaged
+      - {alertname: EtcdBackupDamaged, eval_time: 7m}
+
+  - name: blocked verifications alert until one succeeds
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_backup_proofs_total{pod="p", result="hindered"}', values: '1+1x60'}
+      - {series: 'cozy_etcd_backup_proofs_total{pod="p", result="Verified"}', values: '5x29 6x30'}
+    alert_rule_test:
+      - alertname: EtcdBackupsNotProven
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, pod: p, result: hindered}
+            exp_annotations:
+              summary: Verification of Backups is blocked, and none was verified in the last day
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupsnotproven
+      - {alertname: EtcdBackupsNotProven, eval_time: 31m}
+
+  - name: the first lost run and each later one alert for a day
+    interval: 5m
+    input_series:
+      - {series: 'cozy_etcd_plan_runs_skipped_total{namespace="a", plan="daily", reason="RunMissed"}', values: '1x311 2x10'}
+    alert_rule_test:
+      - alertname: EtcdPlanRunsLost
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, plan: daily, reason: RunMissed}
+            exp_annotations:
+              summary: "A run of Plan a/daily created no BackupJob in the last day: RunMissed"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdplanrunslost
+      - {alertname: EtcdPlanRunsLost, eval_time: 25h}
+      - alertname: EtcdPlanRunsLost
+        eval_time: 26h1m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, plan: daily, reason: RunMissed}
+            exp_annotations:
+              summary: "A run of Plan a/daily created no BackupJob in the last day: RunMissed"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdplanrunslost

@@ -1,0 +1,108 @@
+# Unit tests for promtool. alerts_test.go renders the rule file from the chart.
+rule_files: [etcd.yaml]
+evaluation_interval: 1m
+tests:
+  - name: one missing member is a warning, and two are a lost quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1x50'}
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '1x29 0x9 1x10'}
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m3"}', values: '1x4 0x34 1x10'}
+      - {series: 'up{job="tenant-b/etcd-pod-scrape", pod="m1"}', values: '1x50'}
+    alert_rule_test:
+      - {alertname: EtcdMemberMissing, eval_time: 19m}
+      - alertname: EtcdMemberMissing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: tenant-a}
+            exp_annotations:
+              summary: "etcd of tenant-a: fewer than 3 members respond: the next failure may stop all writes"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdmembermissing
+      - {alertname: EtcdQuorumLost, eval_time: 32m}
+      - alertname: EtcdQuorumLost
+        eval_time: 34m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: tenant-a}
+            exp_annotations:
+              summary: "etcd of tenant-a: too few of 3 members respond, so writes fail"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdquorumlost
+      - {alertname: EtcdQuorumLost, eval_time: 41m}
+      - {alertname: EtcdMemberMissing, eval_time: 41m}
+
+  - name: no Pod at all is a lost quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenant-b/etcd-pod-scrape", pod="m1"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: EtcdQuorumLost
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: tenant-a}
+            exp_annotations:
+              summary: "etcd of tenant-a: too few of 3 members respond, so writes fail"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdquorumlost
+
+  - name: a member without a leader alerts
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1 0x4 1x3'}
+      - {series: 'etcd_server_has_leader{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '1x9'}
+      - {series: 'etcd_server_has_leader{job="tenant-b/etcd-pod-scrape", pod="m1"}', values: '0x9'}
+    alert_rule_test:
+      - alertname: EtcdNoLeader
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: tenant-a, job: tenant-a/etcd-pod-scrape, pod: m1}
+            exp_annotations:
+              summary: "etcd of tenant-a: member m1 has no leader"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdnoleader
+      - {alertname: EtcdNoLeader, eval_time: 7m}
+
+  - name: frequent elections alert, and those of a rolling update do not
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_leader_changes_seen_total{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '0+1x30 30x30'}
+      - {series: 'etcd_server_leader_changes_seen_total{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '0+1x3 3x57'}
+    alert_rule_test:
+      - alertname: EtcdLeaderChanges
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: tenant-a, job: tenant-a/etcd-pod-scrape, pod: m1}
+            exp_annotations:
+              summary: "etcd of tenant-a: member m1 saw more than 3 leader changes in 15 minutes"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcdleaderchanges
+      - {alertname: EtcdLeaderChanges, eval_time: 50m}
+
+  - name: a database above 80% of its quota alerts until it shrinks
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '81x14 40x5'}
+      - {series: 'etcd_server_quota_backend_bytes{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '100x20'}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '80x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '100x20'}
+    alert_rule_test:
+      - alertname: EtcdDatabaseNearlyFull
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: tenant-a, job: tenant-a/etcd-pod-scrape, pod: m1}
+            exp_annotations:
+              summary: "etcd of tenant-a: the database of member m1 takes more than 80 % of its quota; at 100 % writes stop"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcddatabasenearlyfull
+      - {alertname: EtcdDatabaseNearlyFull, eval_time: 16m}
+
+  - name: slow writes alert until they are fast again
+    interval: 1m
+    input_series:
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="tenant-a/etcd-pod-scrape", pod="m1", le="0.256"}'
+        values: '0x20 100+100x10'
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="tenant-a/etcd-pod-scrape", pod="m1", le="1.024"}', values: '0+100x31'}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="tenant-a/etcd-pod-scrape", pod="m1", le="+Inf"}', values: '0+100x31'}
+    alert_rule_test:
+      - alertname: EtcdDiskSlow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: tenant-a, job: tenant-a/etcd-pod-scrape, pod: m1}
+            exp_annotations:
+              summary: "etcd of tenant-a: the disk of member m1 takes more than half a second for a write"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/alerts.md#etcddiskslow
+      - {alertname: EtcdDiskSlow, eval_time: 30m}
