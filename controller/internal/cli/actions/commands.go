@@ -1,4 +1,4 @@
-// Package actions has the plugin's commands that create and follow operations.
+// Package actions has the plugin's commands that create, follow and explain operations.
 package actions
 
 import (
@@ -8,4 +8,6 @@ import (
 )
 
 // Commands returns the commands of this package.
-func Commands(*command.Env) []*cobra.Command { return nil }
+func Commands(env *command.Env) []*cobra.Command {
+	return []*cobra.Command{backupCommand(env), restoreCommand(env), opsCommand(env), followCommand(env), whyCommand(env)}
+}

@@ -1,0 +1,192 @@
+package actions
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+// restoration is one run of the restore command.
+type restoration struct {
+	*session
+	backup          *backupsv1alpha1.Backup
+	jobOptions      restoreflags.Options
+	yes, skipDryRun bool
+}
+
+func restoreCommand(env *command.Env) *cobra.Command {
+	var (
+		o options
+		r restoration
+	)
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP",
+		Short: "Restore an etcd, or one of its control planes, from a Backup",
+		Long: `Restore an etcd, or one of its control planes, from a Backup. Everything written after the Backup is lost.
+
+The command runs a dry run, prints its report, and asks you to type the cluster's name. Then it creates the RestoreJob and prints each
+phase with its time. Ctrl-C only detaches. The exit code is 3 if the dry run or the restore fails.
+
+With -o, it prints the RestoreJob, or the report of --dry-run.`,
+		Example: `  kubectl cozy-etcd restore before-upgrade -n tenant-a --dry-run
+  kubectl cozy-etcd restore before-upgrade -n tenant-a
+  kubectl cozy-etcd restore before-upgrade -n tenant-a --control-plane tenant-a/kubernetes-prod
+  kubectl cozy-etcd restore before-upgrade -n tenant-a --yes --keep-old-volumes 72h`,
+		Args:              oneArg("the Backup to restore", "backups"),
+		ValidArgsFunction: command.FirstArg(env.CompleteNames(kinds.Backup.NewList())),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ref, err := kinds.Parse(args, kinds.Backup)
+			if err != nil {
+				return err
+			}
+			if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
+				return command.Errorf(command.ExitUsage, "%w", err)
+			}
+			if r.skipDryRun && r.jobOptions[restoreflags.DryRun] == true {
+				return command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: give one of them")
+			}
+			if r.session, err = connect(env, o); err != nil {
+				return err
+			}
+			return r.run(cmd.Context(), ref)
+		},
+	}
+	o.addCreateFlags(cmd, kinds.RestoreJob, true)
+	restoreflags.Add(cmd.Flags())
+	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
+	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false, "Save the time of the dry run. The restore runs the same checks")
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", env.Complete(controlPlanes)))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("method", fixed("Replace", "Live")))
+	return cmd
+}
+
+// oneArg requires one argument, and names the command that lists the choices.
+func oneArg(what, lister string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return fmt.Errorf("give exactly one argument: %s. '%s %s' lists the choices", what, command.Name, lister)
+		}
+		return nil
+	}
+}
+
+func fixed(values ...string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
+}
+
+func controlPlanes(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
+	add := func(o client.Object) { names = append(names, client.ObjectKeyFromObject(o).String()) }
+	// A control plane can use the etcd of another namespace.
+	if err = command.Each(ctx, r, &kamajiv1alpha1.TenantControlPlaneList{}, add); apierrors.IsForbidden(err) {
+		err = command.Each(ctx, r, &kamajiv1alpha1.TenantControlPlaneList{}, add, client.InNamespace(namespace))
+	}
+	return names, err
+}
+
+func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
+	if err := r.readBackup(ctx, ref); err != nil {
+		return err
+	}
+	if r.jobOptions[restoreflags.DryRun] == true {
+		findings, err := r.dryRun(ctx)
+		if findings != nil && r.output != "" {
+			return cmp.Or(r.PrintAs(r.output, findings), err)
+		}
+		return err
+	}
+	delete(r.jobOptions, restoreflags.DryRun)
+	job, err := r.newJob(r.nameOr("restore"), r.jobOptions)
+	if err != nil {
+		return err
+	}
+	if _, err := r.get(ctx, kinds.RefOf(job)); err == nil {
+		return nameTaken(kinds.RefOf(job))
+	}
+	var findings *report.Report
+	if !r.skipDryRun {
+		if findings, err = r.dryRun(ctx); err != nil {
+			return err
+		}
+	}
+	r.warn(findings)
+	if !r.yes {
+		if err := r.confirm(ctx, "the cluster's name", r.cluster()); err != nil {
+			return err
+		}
+	}
+	return r.start(ctx, job, "")
+}
+
+func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
+	o, err := r.get(ctx, ref)
+	if apierrors.IsNotFound(err) {
+		return command.Errorf(command.ExitNotFound, "namespace %s has no %s. List its Backups with: %s",
+			r.namespace, ref, r.hints.Plugin("backups"))
+	}
+	if err != nil {
+		return err
+	}
+	r.backup = o.(*backupsv1alpha1.Backup)
+	if app := r.backup.Spec.ApplicationRef; !backupstrategy.IsEtcdApplication(app) { // the controller would ignore the job
+		return command.Errorf(command.ExitUsage, "%s is of %s %q, which is not an etcd", ref, app.Kind, app.Name)
+	}
+	return nil
+}
+
+// cluster includes the namespace, because the etcds of all tenants usually have the same name.
+func (r *restoration) cluster() string { return r.namespace + "/" + r.backup.Spec.ApplicationRef.Name }
+
+func (r *restoration) newJob(name string, options restoreflags.Options) (*backupsv1alpha1.RestoreJob, error) {
+	raw, err := options.Raw()
+	return &backupsv1alpha1.RestoreJob{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: r.backup.Name}, Options: raw},
+	}, err
+}
+
+// warn says what the restore destroys, on stderr like the prompt. findings may be nil.
+func (r *restoration) warn(findings *report.Report) {
+	target, downtime := "all of "+r.cluster(), ""
+	switch controlPlane, prefix := r.jobOptions[restoreflags.ControlPlane], r.jobOptions[restoreflags.Prefix]; {
+	case controlPlane != nil:
+		target = fmt.Sprintf("control plane %s on %s", controlPlane, r.cluster())
+	case prefix != nil:
+		target = fmt.Sprintf("the keys below %s in %s", prefix, r.cluster())
+	case findings != nil && findings.Scope != nil:
+		target = "all control planes on " + r.cluster()
+	case findings != nil:
+		downtime = " The cluster is recreated, and is unavailable meanwhile."
+	}
+	if findings != nil && findings.Scope != nil {
+		downtime = " The affected API servers are stopped meanwhile."
+		if r.jobOptions[restoreflags.PauseControlPlane] == false || findings.Scope.ControlPlane == "" && findings.Scope.Prefix != "/" {
+			downtime = " No client is stopped."
+		}
+	}
+	taken := r.backup.Spec.TakenAt.Time
+	r.Notef("\nThis restores %s from Backup %s.%s\n", target, r.backup.Name, downtime)
+	r.Notef("%s\n", terminal.Yellow(fmt.Sprintf("Everything written there since %s UTC (%s ago) is lost.",
+		taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))))
+	switch {
+	case r.jobOptions[restoreflags.SafetySnapshot] == false:
+		r.Notef("%s\n", terminal.Yellow("No safety snapshot is taken, so this cannot be undone."))
+	case findings != nil && findings.Live.Error != "":
+		r.Notef("%s\n", terminal.Yellow("The current data could not be read. Without a safety snapshot of it, this cannot be undone."))
+	}
+}

@@ -1,0 +1,36 @@
+package follow
+
+import (
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+)
+
+// HowToFollow returns the command that follows an operation.
+func HowToFollow(o client.Object, hints hint.Scope) hint.Step {
+	return hint.Step{Text: "To follow it:", Command: hints.Plugin("follow", kinds.RefOf(o).Arg())}
+}
+
+// HowToAbort says what deleting an unfinished operation does in its current state. The command is empty if that would not stop it.
+func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
+	ref, s := kinds.RefOf(o), kinds.StateOf(o)
+	step := hint.Step{Command: hints.Kubectl("delete", ref.Arg())}
+	switch {
+	case s.Committed:
+		return hint.Step{Text: "It can no longer be aborted: it runs to its end even if you delete " + ref.String() + "."}
+	case o.GetDeletionTimestamp() != nil:
+		return hint.Step{Text: ref.String() + " is already being deleted, and stops as soon as that is safe."}
+	case ref.Kind == kinds.BackupJob:
+		step.Text = "To abort " + ref.String() + ", delete it. Its unfinished snapshot is discarded:"
+	case ref.Kind == kinds.RestoreJob:
+		step.Text = "To abort " + ref.String() + ", delete it. That works only until it begins to delete the cluster or write keys:"
+	case o.GetLabels()[opsv1alpha1.LabelEdited] != "":
+		step.Text = "To abort " + ref.String() + ", revert the change that it rolls out. Deleting it stops it after the current member, " +
+			"but the controller creates another:"
+	default:
+		step.Text = "To abort " + ref.String() + ", delete it. It stops after the current member, and undoes nothing:"
+	}
+	return step
+}

@@ -1,0 +1,79 @@
+package restoreflags
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+)
+
+func raw(s string) *runtime.RawExtension { return &runtime.RawExtension{Raw: []byte(s)} }
+
+func parse(args ...string) (*runtime.RawExtension, error) {
+	flags := pflag.NewFlagSet("restore", pflag.ContinueOnError)
+	Add(flags)
+	if err := flags.Parse(args); err != nil {
+		return nil, err
+	}
+	set, err := FromFlags(flags)
+	if err != nil {
+		return nil, err
+	}
+	return set.Raw()
+}
+
+func TestEveryOptionOfTheControllerHasAFlag(t *testing.T) {
+	_, problem := state.ParseOptions(raw(`{"nothingLikeIt": 1}`), "")
+	_, known, found := strings.Cut(problem.Message, "the known options are: ")
+	require.True(t, found, problem.Message)
+	var names []string
+	for _, o := range options {
+		names = append(names, o.name)
+	}
+	require.ElementsMatch(t, strings.Split(known, ", "), names)
+}
+
+func TestFlagsRepeatTheOptionsOfAJob(t *testing.T) {
+	for _, written := range []string{
+		`{}`,
+		`{"controlPlane": "a/b", "pauseControlPlane": false, "dryRun": true, "restoreTimeoutSeconds": 604800}`,
+		`{"prefix": "/it's here/", "safetySnapshot": "false", "allowUnknownEncryptionKeys": true, "includeControlPlanes": ["a/b", "c/d"]}`,
+		`{"method": "Replace", "allowOtherMinor": true, "restartConsumers": false, "keepOldVolumes": "30d", "unwritten": true}`,
+		`{"storageClassName": "fast", "storageSize": "8Gi", "tls": {"peer":{"secretRef":{"name":"p"}}}, "restoreTimeoutSeconds": "45m"}`,
+	} {
+		want, problem := state.ParseOptions(raw(written), "")
+		require.Nil(t, problem, written)
+		args, ok := ToFlags(raw(written))
+		require.True(t, ok, written)
+		again, err := parse(args...)
+		require.NoError(t, err, args)
+		got, problem := state.ParseOptions(again, "")
+		require.Nil(t, problem, args)
+		require.Equal(t, want, got, args)
+	}
+}
+
+func TestOptionsThatFlagsCannotRepeat(t *testing.T) {
+	for _, written := range []string{`{"controlplane": "a/b"}`, `{"controlPlane": null}`, `{"dryRun": "yes"}`, `{"prefix": true}`, `[]`} {
+		_, ok := ToFlags(raw(written))
+		require.False(t, ok, written)
+	}
+}
+
+func TestOnlyGivenFlagsBecomeOptions(t *testing.T) {
+	options, err := parse()
+	require.NoError(t, err)
+	require.Nil(t, options, "the controller refuses the options of the other method, even with their default values")
+	_, err = parse("--control-plane", " ")
+	require.ErrorContains(t, err, "--control-plane is empty")
+	_, err = parse("--tls", "[")
+	require.ErrorContains(t, err, "--tls is invalid")
+}
+
+func TestReword(t *testing.T) {
+	require.Equal(t, "--deadline is 1, see spec.options.other", Reword("spec.options.restoreTimeoutSeconds is 1, see spec.options.other"))
+}

@@ -1,0 +1,190 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+)
+
+// States that several kinds have.
+const (
+	stateMissing = "does not exist"
+	stateNew     = "no status"
+)
+
+// conditionMembersCurrent of an EtcdCluster names the request that its members wait for.
+const conditionMembersCurrent = "MembersCurrent"
+
+// maxMembers is the size of the largest supported cluster.
+const maxMembers = 7
+
+const checkOperator = "Check that the etcd-operator is running:"
+
+// clusterNamed explains an EtcdCluster that may not exist.
+func (w *walker) clusterNamed(ctx context.Context, name string) *Finding {
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	err := w.get(ctx, name, cluster)
+	if err == nil {
+		return w.explain(ctx, cluster)
+	}
+	ref := kinds.Ref{Kind: kinds.Cluster, Name: name}
+	if !apierrors.IsNotFound(err) || slices.Contains(w.visited, ref) {
+		return nil
+	}
+	w.visited = append(w.visited, ref)
+	f := &Finding{Kind: ref.Kind.Name, Name: name, State: stateMissing}
+	if !w.disrupting {
+		f.because(w.runningOn(ctx, name))
+	}
+	if w.disrupting {
+		f.because(w.members(ctx, name)...)
+		return f
+	}
+	f.Problem = true
+	if lease := (&coordinationv1.Lease{}); w.get(ctx, lock.Name(name), lease) == nil && lease.Labels[lock.LabelFence] == lock.LabelFenceValue {
+		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.RestoreJob, Name: lease.Annotations[lock.AnnotationFenceJob]}))
+		f.advise("A failed restore left no cluster, and its fence prevents an empty one. Restore a Backup:", w.Hints.Plugin("backups"))
+	}
+	f.because(w.helmRelease(ctx, name))
+	f.fallback = []hint.Step{{Text: "Install the etcd, or restore one of its Backups:", Command: w.Hints.Plugin("backups")}}
+	return f
+}
+
+// runningOn explains the restore or request that is working on an etcd, if there is one.
+func (w *walker) runningOn(ctx context.Context, etcd string) *Finding {
+	if o := w.running(ctx, etcd, nil); o != nil && kinds.RefOf(o).Kind != kinds.BackupJob {
+		return w.explain(ctx, o)
+	}
+	return nil
+}
+
+func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCluster) {
+	replicas := ptr.Deref(c.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
+	available := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	f.State, f.Reason, f.Message = fmt.Sprintf("%d of %d members ready", c.Status.ReadyMembers, replicas), available.Reason, available.Message
+	healthy := c.Status.ReadyMembers >= replicas && available.Status == metav1.ConditionTrue && c.DeletionTimestamp.IsZero()
+	if !healthy && !w.disrupting {
+		f.because(w.runningOn(ctx, c.Name))
+	}
+	members := w.members(ctx, c.Name)
+	f.because(members...)
+	switch {
+	case !c.DeletionTimestamp.IsZero():
+		f.State, f.Problem = "being deleted", w.Now.Sub(c.DeletionTimestamp.Time) > slow
+		f.detail("finalizers: " + strings.Join(c.Finalizers, ", "))
+	case replicas == 0:
+		f.State = "scaled to zero"
+	case len(c.Status.Conditions) == 0 && w.Now.Sub(c.CreationTimestamp.Time) > slow:
+		f.State = stateNew
+		f.advise(checkOperator, w.Hints.Plugin("check"))
+	case !w.disrupting && (!healthy || len(members) > 0):
+		f.Problem = true
+		w.adviseOnMembers(f, c.Name, available, members)
+	}
+	progress := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	if progress.Reason != etcdv1alpha2.ReasonReconciled && progress.Message != f.Message {
+		f.detail(progress.Message)
+	}
+	// An operation further up in the chain is the cause of outdated members, not their effect.
+	waits := slices.ContainsFunc(w.visited, func(r kinds.Ref) bool { return slices.Contains(kinds.Operations, r.Kind) })
+	if current := kinds.Condition(c.Status.Conditions, conditionMembersCurrent); current.Status == metav1.ConditionFalse && !waits {
+		f.because(w.follow(ctx, operationIn(current.Message)))
+	}
+}
+
+// adviseOnMembers chooses the remedy for the cluster as a whole. The operator reports QuorumLost under an alarm too.
+func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condition, members []*Finding) {
+	logged := func(alarm string) bool {
+		return slices.ContainsFunc(members, func(m *Finding) bool { return len(m.Causes) > 0 && m.Causes[0].Reason == alarm })
+	}
+	f.fallback = []hint.Step{{Text: "Look at the members and their alarms:", Command: w.Hints.Plugin("status", "--etcd="+etcd)}}
+	switch {
+	case logged(alarmCorrupt):
+		w.apply(f, corrupt, etcd, nil)
+	case logged(alarmNoSpace):
+		w.apply(f, databaseFull, etcd, nil)
+	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
+		f.lastSteps = []hint.Step{{Text: "Bring back enough members, and do not restart the remaining ones. " +
+			"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md."}}
+	case available.Status == metav1.ConditionTrue:
+		for _, m := range members {
+			if m.needsAttention() {
+				f.lastSteps = append(f.lastSteps, hint.Step{
+					Text:    "If member " + m.Name + " cannot be repaired, replace it and its volume. The new one gets its data from the others:",
+					Command: w.Hints.Plugin("ops", "replace-member", m.Name, "--etcd="+etcd),
+				})
+			}
+		}
+	}
+}
+
+// members explains the members of a cluster that are not ready.
+func (w *walker) members(ctx context.Context, cluster string) (findings []*Finding) {
+	unready, _ := list(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
+		return m.Spec.ClusterName == cluster && !m.Spec.Dormant &&
+			(kinds.Ready(m.Status.Conditions).Status != metav1.ConditionTrue || !m.DeletionTimestamp.IsZero())
+	})
+	for _, m := range unready[:min(len(unready), maxMembers)] {
+		findings = append(findings, w.member(ctx, m))
+	}
+	return findings
+}
+
+func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Finding {
+	ready := kinds.Ready(m.Status.Conditions)
+	f := &Finding{Kind: "EtcdMember", Name: m.Name, State: "Not ready", Reason: ready.Reason, Message: ready.Message}
+	since := m.CreationTimestamp.Time
+	if m.DeletionTimestamp != nil {
+		f.State, since = "being deleted", m.DeletionTimestamp.Time
+	} else if ready.Type != "" {
+		since = ready.LastTransitionTime.Time
+	}
+	f.Problem = w.Now.Sub(since) > slow
+	pod := &corev1.Pod{}
+	switch err := w.get(ctx, cmp.Or(m.Status.PodName, m.Name), pod); {
+	case err == nil:
+		f.because(w.pod(ctx, pod))
+	case apierrors.IsNotFound(err) && f.Problem:
+		f.detail("It has no Pod.")
+		f.advise(checkOperator, w.Hints.Plugin("check"))
+	}
+	return f
+}
+
+// helmRelease explains the HelmRelease of an etcd, if there is one.
+func (w *walker) helmRelease(ctx context.Context, name string) *Finding {
+	release := &fluxv2.HelmRelease{}
+	if w.get(ctx, name, release) != nil {
+		return nil
+	}
+	f := &Finding{Kind: "HelmRelease", Name: name}
+	f.fromReady(release.Status.Conditions)
+	f.Message = redact(f.Message) // Helm's errors can quote values
+	if release.Spec.Suspend {
+		f.State += ", suspended"
+	}
+	if kinds.Ready(release.Status.Conditions).Status == metav1.ConditionFalse {
+		f.advise("Fix the release, so that Flux can install it:", w.Hints.Kubectl("describe", "helmrelease", name))
+	}
+	return f
+}
+
+// labeled selects objects in a namespace by one label.
+func labeled(namespace, key, value string) []client.ListOption {
+	return []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{key: value}}
+}

@@ -1,0 +1,220 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+)
+
+// operation describes what BackupJobs, RestoreJobs and EtcdOpsRequests have in common.
+type operation struct {
+	client.Object
+	etcd string
+	// again are the plugin's arguments that create the same operation, if there are any.
+	again []string
+	// advice returns the advice for a reason.
+	advice func(reason string) (advice, bool)
+}
+
+// operation fills in the state, the advice for its reason, the lock holder and the controller.
+func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.State {
+	s := kinds.StateOf(op.Object)
+	f.State, f.Reason, f.Message, f.Problem = cmp.Or(s.Phase, stateNew), s.Reason, s.Message, s.Ended && !s.Succeeded
+	a, known := op.advice(s.Reason)
+	if known && !s.Succeeded {
+		w.apply(f, a, op.etcd, op.again)
+	}
+	switch {
+	case s.Succeeded:
+	case s.Ended && op.again != nil && !a.noRetry:
+		f.retry = []hint.Step{{Text: "A finished operation never runs again. To start another:", Command: w.Hints.Plugin(op.again...)}}
+	case !s.Ended:
+		f.because(w.controller(ctx, f, op.Object, s.Reason == ""))
+		if s.Reason == backupsv1alpha1.ReasonWaitingForLock {
+			f.because(w.lockHolder(ctx, op, s.Message))
+		}
+		f.retry = []hint.Step{follow.HowToFollow(op.Object, w.Hints)}
+	}
+	return s
+}
+
+// Reasons whose cause is in the snapshot, or in the cluster.
+var (
+	snapshotReasons = []string{
+		backupsv1alpha1.ReasonSnapshotPending, backupsv1alpha1.ReasonSnapshotRunning, backupsv1alpha1.ReasonSnapshotFailed,
+		backupsv1alpha1.ReasonSafetySnapshotFailed,
+	}
+	clusterReasons = []string{
+		backupsv1alpha1.ReasonWaitingForQuorum, backupsv1alpha1.ReasonQuorumLost, backupsv1alpha1.ReasonClusterNotFound,
+		backupsv1alpha1.ReasonCorruptAlarm, backupsv1alpha1.ReasonNotRunning, backupsv1alpha1.ReasonSafetySnapshotFailed,
+		backupsv1alpha1.ReasonWaitingForMembers, backupsv1alpha1.ReasonVerifying, backupsv1alpha1.ReasonWaitingForDeletion,
+		backupsv1alpha1.ReasonRollingBack, backupsv1alpha1.ReasonIncomplete, backupsv1alpha1.ReasonBootstrapFailed,
+		backupsv1alpha1.ReasonMemberPodStuck, backupsv1alpha1.ReasonDeadlineExceeded,
+		opsv1alpha1.ReasonWaitingForMember, opsv1alpha1.ReasonOthersNotHealthy, opsv1alpha1.ReasonMemberNotBack, opsv1alpha1.ReasonNotInTime,
+		opsv1alpha1.ReasonNobodyAnswers, opsv1alpha1.ReasonPodsEnded,
+	}
+)
+
+// jobCauses adds the store, the snapshot and the cluster, if the job's state points to them.
+func (w *walker) jobCauses(ctx context.Context, f *Finding, job client.Object, etcd string) {
+	if a, ok := storeAdviceIn(f.Message); ok {
+		later := f.remedy // such as skipping the safety snapshot that could not be stored
+		f.remedy = nil
+		w.apply(f, a, etcd, nil)
+		f.remedy = append(f.remedy, later...)
+	}
+	if slices.Contains(snapshotReasons, f.Reason) {
+		f.because(w.snapshotOf(ctx, job))
+	}
+	if slices.Contains(clusterReasons, f.Reason) && etcd != "" {
+		f.because(w.clusterNamed(ctx, etcd))
+	}
+}
+
+// missingSecret matches the message of ReasonWaitingForCredentials.
+var missingSecret = regexp.MustCompile(`^Secret "([a-z0-9][-a-z0-9.]*)" with the (S3)?`)
+
+func (w *walker) backupJob(ctx context.Context, f *Finding, job *backupsv1alpha1.BackupJob) {
+	app := job.Spec.ApplicationRef
+	if !backupstrategy.IsEtcdApplication(app) {
+		notAnEtcd(f, app.Kind, job.Status.Message)
+		return
+	}
+	again := []string{"backup", "--wait", "--etcd=" + app.Name, "--class=" + job.Spec.BackupClassName}
+	s := w.operation(ctx, f, operation{job, app.Name, again, jobAdviceFor})
+	switch secret := missingSecret.FindStringSubmatch(s.Message); {
+	case s.Succeeded && job.Status.BackupRef != nil:
+		if backup := w.follow(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Status.BackupRef.Name}); backup.needsAttention() {
+			f.because(backup)
+		}
+	case s.Reason == backupsv1alpha1.ReasonWaitingForCredentials && secret != nil:
+		keys := []string{"--from-file=password=FILE"}
+		if secret[2] != "" {
+			keys = []string{"--from-literal=AWS_ACCESS_KEY_ID=ID", "--from-file=AWS_SECRET_ACCESS_KEY=FILE"}
+		}
+		missing := &Finding{Kind: "Secret", Name: secret[1], State: stateMissing}
+		missing.advise("Create the Secret from a file that does not end in a line break. The job then continues:",
+			w.Hints.Kubectl(append([]string{"create", "secret", "generic", secret[1]}, keys...)...))
+		f.because(missing)
+	case !s.Succeeded:
+		w.jobCauses(ctx, f, job, app.Name)
+	}
+}
+
+func notAnEtcd(f *Finding, kind, message string) {
+	f.State, f.Message = "not for an etcd", message
+	f.advise("The controller ignores applications of kind "+kind+". For an etcd, use kind Etcd and apiGroup apps.cozystack.io.", "")
+}
+
+func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha1.RestoreJob) {
+	op, backup := operation{Object: job, advice: restoreAdviceFor}, &backupsv1alpha1.Backup{}
+	if w.get(ctx, job.Spec.BackupRef.Name, backup) == nil {
+		if !backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
+			notAnEtcd(f, backup.Spec.ApplicationRef.Kind, job.Status.Message)
+			return
+		}
+		op.etcd = backup.Spec.ApplicationRef.Name
+		// A migration's Backup lacks all later writes, so its RestoreJob is repeated through the request.
+		if flags, ok := restoreflags.ToFlags(job.Spec.Options); ok && !slices.Contains(flags, "--unwritten") {
+			op.again = append([]string{"restore", backup.Name}, flags...)
+		}
+	}
+	s := w.operation(ctx, f, op)
+	w.disrupting = w.disrupting || s.Committed && !s.Ended
+	if s.Ended && !s.Succeeded {
+		f.Details = append(f.Details, leftBehind(job.Status.Conditions)...)
+	}
+	switch restart := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted); {
+	case s.Succeeded && restart.Reason == backupsv1alpha1.ReasonConsumersNotRestarted:
+		f.detail(restart.Message)
+		f.advise("Delete the remaining Pods of the tenant API servers one at a time. They still cache what the restore undid.", "")
+	case s.Reason == backupsv1alpha1.ReasonBackupNotReady:
+		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Spec.BackupRef.Name}))
+	case s.Reason == backupsv1alpha1.ReasonSuspending:
+		f.because(w.helmRelease(ctx, op.etcd))
+	case !s.Succeeded:
+		w.jobCauses(ctx, f, job, op.etcd)
+	}
+}
+
+// leftBehind describes what a failed restore has left: the safety snapshot, the suspension and the fence.
+func leftBehind(conditions []metav1.Condition) (lines []string) {
+	for _, c := range conditions {
+		if c.Reason == backupsv1alpha1.ReasonLeftBehind || c.Reason == backupsv1alpha1.ReasonSafetySnapshotStored {
+			lines = append(lines, c.Message)
+		}
+	}
+	return lines
+}
+
+func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOpsRequest) {
+	etcd := r.Spec.ClusterRef.Name
+	s := w.operation(ctx, f, operation{r, etcd, requestArgs(r), requestAdviceFor})
+	w.disrupting = w.disrupting || s.Started && !s.Ended
+	if r.Status.WaitingSince != nil && w.Now.Sub(r.Status.WaitingSince.Time) > slow && !s.Ended {
+		f.Problem = true
+	}
+	switch edited := r.Labels[opsv1alpha1.LabelEdited] != ""; {
+	case r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord():
+		w.proposal(f, r)
+	case r.Status.Phase == opsv1alpha1.Skipped:
+		f.Problem, f.retry = false, nil
+		f.because(w.follow(ctx, operationIn(s.Message)))
+	case edited && r.Status.Phase == opsv1alpha1.Failed:
+		f.retry = []hint.Step{{
+			Text: "Correct the values, or delete the request to retry them:", Command: w.Hints.Kubectl("delete", kinds.RefOf(r).Arg()),
+		}}
+	case edited && r.Status.Phase == opsv1alpha1.Denied:
+		f.retry = []hint.Step{{Text: "The controller creates the request again, at the latest ten minutes after the denial."}}
+	case f.Problem && s.Ended && f.retry == nil && requestArgs(r) == nil:
+		f.retry = []hint.Step{{Text: "A finished operation never runs again. Create another EtcdOpsRequest."}}
+	}
+	switch {
+	case s.Succeeded:
+	case r.Status.RestoreJob != "":
+		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.RestoreJob, Name: r.Status.RestoreJob}))
+	case slices.Contains(clusterReasons, s.Reason):
+		f.because(w.clusterNamed(ctx, etcd))
+	}
+}
+
+func (w *walker) proposal(f *Finding, r *opsv1alpha1.EtcdOpsRequest) {
+	f.retry, f.Problem = nil, true
+	f.Message = kinds.Proposal(r)
+	if kinds.Approvable(r) {
+		f.advise("The request waits for approval:", w.Hints.Plugin("ops", "approve", r.Name))
+	}
+}
+
+// requestArgs returns the plugin's arguments that create the same request, or nil.
+func requestArgs(r *opsv1alpha1.EtcdOpsRequest) []string {
+	args := map[opsv1alpha1.Type][]string{
+		opsv1alpha1.Restart:       {"ops", "restart"},
+		opsv1alpha1.Defragment:    {"ops", "defrag"},
+		opsv1alpha1.ReplaceMember: {"ops", "replace-member", r.Spec.Member},
+	}[r.Spec.Type]
+	if args == nil || r.Labels[opsv1alpha1.LabelEdited] != "" {
+		return nil
+	}
+	args = append(args, "--etcd="+r.Spec.ClusterRef.Name)
+	if r.Spec.AllowDowntime {
+		args = append(args, "--allow-downtime")
+	}
+	if r.Spec.Apply == opsv1alpha1.ApplyAlways {
+		args = append(args, "--apply="+strings.ToLower(string(r.Spec.Apply)))
+	}
+	return args
+}
