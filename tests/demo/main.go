@@ -1,5 +1,5 @@
-// Command demo installs a tenant's etcd in the local environment, fills it, backs it up to S3, damages it and restores it in place. It
-// exits with 0 only if every check passed.
+// Command demo installs a tenant's etcd in the local environment, fills it, backs it up to S3, damages it and restores it in place,
+// using the kubectl plugin. It exits with 0 only if every check passed.
 package main
 
 import (
@@ -31,7 +31,10 @@ func main() {
 }
 
 func run(ctx context.Context, out io.Writer) error {
-	d := &demo{report: report{out: out, began: time.Now()}}
+	d := &demo{report: report{out: out, began: time.Now()}, plugin: os.Getenv("COZY_ETCD_PLUGIN")}
+	if d.plugin == "" {
+		return errors.New("COZY_ETCD_PLUGIN is not set: run make demo, or set it to the path of kubectl-cozy_etcd")
+	}
 	defer d.stop()
 	for _, s := range d.stages() {
 		if err := d.report.stage(s.title, func() error { return s.do(ctx) }); err != nil {

@@ -17,15 +17,8 @@ func (d *demo) restore(ctx context.Context) error {
 		return err
 	}
 	before := last.Header.Revision
-	if _, err := d.tenant.Restore(ctx, "repair", "before-damage", nil); err != nil {
+	if _, err := d.kubectl(ctx, tenantNamespace+"/"+harness.ReleaseName, "restore", backupName); err != nil {
 		return err
-	}
-	job, err := d.tenant.AwaitRestore(ctx, "repair", 90*time.Second)
-	if err != nil {
-		return err
-	}
-	for _, c := range job.Status.Conditions {
-		d.report.note("%-14s %-5s %s", c.Type, c.Status, c.Reason)
 	}
 	cluster, err := d.tenant.AwaitWhole(ctx, 3, time.Minute)
 	if err != nil {

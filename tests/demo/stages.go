@@ -5,13 +5,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
@@ -22,11 +25,14 @@ import (
 const (
 	tenantNamespace = "tenant-demo"
 	fluxInterval    = 2 * time.Second
+	className       = "etcd-s3"
+	backupName      = "before-damage"
 	keyCount        = 300
 )
 
 type demo struct {
 	report   report
+	plugin   string // the path of the binary
 	env      *env.Env
 	platform *harness.Platform
 	tenant   *harness.Tenant
@@ -48,9 +54,10 @@ func (d *demo) stages() []stage {
 		{"controller: the binary with its chart's RBAC permissions", d.startController},
 		{"install: HelmRelease etcd of charts/etcd, 3 members", d.install},
 		{"connect: a client built only from the live DataStore", d.connect},
-		{"back up: keys written, BackupJob to S3", d.backUp},
+		{"back up: keys written, kubectl cozy-etcd backup", d.backUp},
+		{"inspect: kubectl cozy-etcd status", d.status},
 		{"damage: keys deleted, changed and added", d.damage},
-		{"restore: RestoreJob in place", d.restore},
+		{"restore: kubectl cozy-etcd restore, in place", d.restore},
 		{"stability: three Flux intervals change nothing", d.checkStable},
 		{"upgrade: scaling from 3 to 1 members still works", d.scaleDown},
 	}
@@ -85,6 +92,12 @@ func (d *demo) startController(ctx context.Context) error {
 	if err := d.platform.InstallBackupClass(ctx); err != nil {
 		return err
 	}
+	// The tests' class only checks that a snapshot exists.
+	level := `[{"op": "add", "path": "/spec/strategies/0/parameters/` + proving.ParameterLevel + `", "value": "Verified"}]`
+	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}}
+	if err := d.env.Client.Patch(ctx, class, client.RawPatch(types.JSONPatchType, []byte(level))); err != nil {
+		return err
+	}
 	d.report.passed("ready; the strategy and BackupClass from examples/ were accepted")
 	return nil
 }
@@ -100,6 +113,14 @@ func (d *demo) install(ctx context.Context) error {
 		return err
 	}
 	d.oldUID = cluster.UID
+	plan, err := harness.Example(d.platform.Root, "backup", "plan.yaml")
+	if err != nil {
+		return err
+	}
+	plan[0].SetNamespace(tenantNamespace)
+	if err := d.platform.Apply(ctx, plan[0]); err != nil {
+		return err
+	}
 	d.report.passed("3 of 3 members ready, etcd %s, cluster ID %s", cluster.Spec.Version, cluster.Status.ClusterID)
 	return nil
 }
@@ -173,15 +194,11 @@ func (d *demo) backUp(ctx context.Context) error {
 		return err
 	}
 	d.report.note("%d keys written", len(d.backedUp))
-	if _, err := d.tenant.Backup(ctx, "before-damage"); err != nil {
-		return err
-	}
-	job, err := d.tenant.AwaitBackup(ctx, "before-damage", time.Minute)
-	if err != nil {
+	if _, err := d.kubectl(ctx, "", "backup", "--name", backupName, "--wait"); err != nil {
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{}
-	if err := d.env.Client.Get(ctx, types.NamespacedName{Namespace: tenantNamespace, Name: job.Status.BackupRef.Name}, backup); err != nil {
+	if err := d.env.Client.Get(ctx, types.NamespacedName{Namespace: tenantNamespace, Name: backupName}, backup); err != nil {
 		return err
 	}
 	artifact := backup.Status.Artifact
@@ -200,6 +217,21 @@ func (d *demo) backUp(ctx context.Context) error {
 		return fmt.Errorf("the object has %d bytes, but the Backup records %d", len(stored), artifact.SizeBytes)
 	}
 	d.report.passed("Backup %s is Ready: %s, %d bytes, %.19s…", backup.Name, artifact.URI, artifact.SizeBytes, artifact.Checksum)
+	return nil
+}
+
+func (d *demo) status(ctx context.Context) error {
+	if err := d.tenant.AwaitProof(ctx, backupName, backupsv1alpha1.ProofVerified, time.Minute); err != nil {
+		return err
+	}
+	output, err := d.kubectl(ctx, "", "status")
+	if err != nil {
+		return err
+	}
+	if !strings.Contains(output, backupName) {
+		return fmt.Errorf("the status does not name Backup %s", backupName)
+	}
+	d.report.passed("the etcd is healthy, and its newest verified Backup is %s", backupName)
 	return nil
 }
 
