@@ -56,7 +56,15 @@ linters:
           list-mode: strict
           files: ["**/controller/internal/etcd/quorum/**", "**/controller/fault/**", "!$test"]
           allow: [$gostd]
-        # Each group imports only the groups below it: controllers, restore, backup, platform, etcd, runtime.
+        # Each group imports only the groups below it: cli, controllers, restore, backup, platform, etcd, runtime.
+        layer-cli:
+          files: ["**/controller/internal/cli/**", "**/controller/cmd/kubectl-cozy_etcd/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        below-cli:
+          files: ["**/controller/**", "!**/controller/internal/cli/**", "!**/controller/cmd/kubectl-cozy_etcd/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/cli, desc: only cmd/kubectl-cozy_etcd imports cli}
         layer-controllers:
           files:
             - "**/controller/internal/controllers/**"
