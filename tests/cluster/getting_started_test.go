@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"net"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,8 +23,24 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// TestGettingStarted runs the commands of docs/getting-started.md with the real kubectl and helm, and compares their output with the page.
-// It replaces only the first block, in which the reader sets variables.
+// recoverObjects continues the page. It deletes objects of three kinds and recreates them from a Backup: their content must be the same.
+const recoverObjects = `
+tenant apply -f "$TESTDATA/crd.yaml"
+tenant wait crd/widgets.example.com --for=condition=Established
+tenant apply -f "$TESTDATA/objects.yaml"
+objects=(configmap/web deployment/web widget/web)
+content() { tenant -n shop get "${objects[@]}" -o jsonpath='{range .items[*]}{.kind} {.metadata.labels} {.data} {.spec}{"\n"}{end}'; }
+content > before
+backup=$(kubectl cozy-etcd backup -n "$NAMESPACE" --wait)
+tenant -n shop delete "${objects[@]}"
+remaining=$(tenant -n shop get "${objects[@]}" --ignore-not-found -o name)
+test -z "$remaining"
+kubectl cozy-etcd get "$backup" -n "$NAMESPACE" "${objects[@]}" -N shop | tenant apply -f -
+content > after
+`
+
+// TestGettingStarted runs the commands of docs/getting-started.md with the real kubectl, helm and plugin, and compares their output with
+// the page. It replaces only the first block, in which the reader sets variables.
 func TestGettingStarted(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
@@ -30,8 +49,8 @@ func TestGettingStarted(t *testing.T) {
 			t.Skipf("needs %s on the PATH", program)
 		}
 	}
-	if setting("CREDENTIALS", "") == "" {
-		t.Skip("needs CREDENTIALS")
+	if setting("CREDENTIALS", "") == "" || setting("CHARTS", "") == "" {
+		t.Skip("needs CREDENTIALS and CHARTS")
 	}
 	tn := c.newTenant(t)
 	t.Cleanup(func() {
@@ -42,18 +61,66 @@ func TestGettingStarted(t *testing.T) {
 	})
 	t.Cleanup(tn.remove) // first, because deleting the Backups needs their strategy
 
-	dir := t.TempDir()
-	charts, err := filepath.Abs("../../charts")
-	require.NoError(t, err)
-	require.NoError(t, os.Symlink(charts, filepath.Join(dir, "charts")))
-	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", strings.Join(codeBlocks(t, "sh")[1:], ""))
-	script.Dir, script.Env = dir, append(os.Environ(), tn.pageVariables()...)
+	commands := helmForRegistry(t) + strings.Join(codeBlocks(t, "sh")[1:], "") + recoverObjects
+	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", commands)
+	script.Dir, script.Env = t.TempDir(), append(os.Environ(), tn.pageVariables()...)
+	script.Stdin = strings.NewReader(tn.namespace + "/" + release + "\n") // the answer to the restore's prompt
 	output, err := script.CombinedOutput()
 	t.Logf("%s", output)
 	require.NoError(t, err)
+
+	printed := withoutNumbers(strings.ReplaceAll(string(output), tn.namespace, "tenant-a"))
 	for _, block := range codeBlocks(t, "text") {
-		require.Contains(t, withoutNumbers(string(output)), withoutNumbers(block))
+		for _, part := range strings.Split(block, "…\n") {
+			assert.Contains(t, printed, withoutNumbers(part))
+		}
 	}
+	assert.Contains(t, tn.controller().Spec.Template.Spec.Containers[0].Image, registry(t)+"/etcd-controller@sha256:",
+		"the release's values must not override the chart's image")
+
+	before, err := os.ReadFile(filepath.Join(script.Dir, "before"))
+	require.NoError(t, err)
+	after, err := os.ReadFile(filepath.Join(script.Dir, "after"))
+	require.NoError(t, err)
+	require.Regexp(t, `^ConfigMap .*"greeting".*\nDeployment .*"containers".*\nWidget .*"sizes".*\n$`, string(before))
+	assert.Equal(t, string(before), string(after))
+}
+
+// registry returns the REGISTRY that "make push" was given.
+func registry(t *testing.T) string {
+	charts := setting("CHARTS", "")
+	match := regexp.MustCompile(`^oci://(.+)/charts/?$`).FindStringSubmatch(charts)
+	require.NotNil(t, match, "CHARTS=%s: write oci://REGISTRY/charts", charts)
+	return match[1]
+}
+
+// helmForRegistry returns shell code that makes Helm use plain HTTP on loopback, as "make push" does.
+func helmForRegistry(t *testing.T) string {
+	address, err := url.Parse("oci://" + registry(t))
+	require.NoError(t, err)
+	if host := address.Hostname(); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return `helm() { command helm "$@" --plain-http; }` + "\n"
+}
+
+// pluginDir returns a directory with the plugin: the one that COZY_ETCD_PLUGIN names, or else a new build.
+func pluginDir(t *testing.T) string {
+	dir := t.TempDir()
+	if plugin := os.Getenv("COZY_ETCD_PLUGIN"); plugin != "" {
+		require.True(t, filepath.IsAbs(plugin), "COZY_ETCD_PLUGIN=%s: give an absolute path", plugin)
+		require.NoError(t, os.Symlink(plugin, filepath.Join(dir, "kubectl-cozy_etcd")))
+		return dir
+	}
+	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir, "../../controller/cmd/kubectl-cozy_etcd").CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return dir
+}
+
+func (tn *tenant) controller() *appsv1.Deployment {
+	deployment := &appsv1.Deployment{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Namespace: "cozy-etcd-system", Name: "etcd-controller"}, deployment))
+	return deployment
 }
 
 // codeBlocks returns the page's blocks in one language.
@@ -72,20 +139,23 @@ func withoutNumbers(text string) string {
 	return strings.Join(strings.Fields(regexp.MustCompile(`\S*\d\S*`).ReplaceAllString(text, "")), " ")
 }
 
-// pageVariables takes the image from the installed controller, and the store from the parameters of the suite's BackupClass.
+// pageVariables takes the version from the checkout, and the store from the parameters of the suite's BackupClass.
 func (tn *tenant) pageVariables() []string {
 	t := tn.t
-	deployment, class := &appsv1.Deployment{}, &backupsv1alpha1.BackupClass{}
-	require.NoError(t, tn.Get(t.Context(), types.NamespacedName{Namespace: "cozy-etcd-system", Name: "etcd-controller"}, deployment))
+	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, tn.Get(t.Context(), types.NamespacedName{Name: setting("BACKUP_CLASS", "etcd-s3")}, class))
-	image, store, credentials := deployment.Spec.Template.Spec.Containers[0].Image, class.Spec.Strategies[0].Parameters, tn.credentials()
-	colon := strings.LastIndex(image, ":")
+	store, credentials := class.Spec.Strategies[0].Parameters, tn.credentials()
+	version, err := exec.CommandContext(t.Context(), "../../hack/version.sh").CombinedOutput()
+	require.NoError(t, err, "%s", version)
+	testdata, err := filepath.Abs("testdata")
+	require.NoError(t, err)
 	return []string{
-		"KUBECONFIG=" + explicitKubeconfig(t), "IMAGE=" + image[:colon], "TAG=" + image[colon+1:], "NAMESPACE=" + tn.namespace,
+		"KUBECONFIG=" + explicitKubeconfig(t), "PATH=" + pluginDir(t) + ":" + os.Getenv("PATH"), "TESTDATA=" + testdata,
+		"REGISTRY=" + registry(t), "VERSION=" + strings.TrimPrefix(strings.TrimSpace(string(version)), "v"), "NAMESPACE=" + tn.namespace,
 		"CLUSTER_DOMAIN=" + setting("CLUSTER_DOMAIN", "cluster.local"), "KUBERNETES_VERSION=" + setting("KUBERNETES_VERSION", "v1.34.3"),
 		"S3_ENDPOINT=" + store["endpoint"], "S3_BUCKET=" + store["bucket"], "S3_REGION=" + store["region"],
 		"AWS_ACCESS_KEY_ID=" + string(credentials.Data["AWS_ACCESS_KEY_ID"]),
-		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]),
+		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]), "AWS_SESSION_TOKEN=",
 	}
 }
 
