@@ -66,6 +66,22 @@ func TestOnlyRealErrorsAreReturned(t *testing.T) {
 	}
 }
 
+func TestOccasionalRacesDoNotAddUp(t *testing.T) {
+	conflict := fault.Conflictf("Changed", "changed")
+	for _, between := range []error{nil, fault.Waitingf("Quorum", "no quorum")} {
+		now, request := time.Now(), reconcile.Request{}
+		p := newBackoff(func() time.Time { return now })
+		for range 2 * raceRetries {
+			for _, cause := range []error{conflict, between} {
+				_, err := p.enforce(failingWith(cause)).Reconcile(t.Context(), request)
+				require.NoError(t, err)
+				now = now.Add(max(0, p.remaining(request)))
+			}
+		}
+		require.Empty(t, p.failures)
+	}
+}
+
 func TestShutdownIsNotAnError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -37,15 +37,19 @@ type backoff struct {
 	now    func() time.Time
 	delays workqueue.TypedRateLimiter[reconcile.Request]
 
-	mu      sync.Mutex
-	ends    map[reconcile.Request]time.Time
-	sweepAt int
+	mu       sync.Mutex
+	ends     map[reconcile.Request]time.Time
+	sweepAt  int
+	failures map[reconcile.Request]int // in a row
 }
 
 const minSweep = 64
 
 func newBackoff(now func() time.Time) *backoff {
-	return &backoff{now: now, delays: NewLimiter[reconcile.Request](), ends: map[reconcile.Request]time.Time{}, sweepAt: minSweep}
+	return &backoff{
+		now: now, delays: NewLimiter[reconcile.Request](), ends: map[reconcile.Request]time.Time{}, sweepAt: minSweep,
+		failures: map[reconcile.Request]int{},
+	}
 }
 
 // enforce wraps a reconciler so that it is not called before the object's delay has elapsed.
@@ -58,6 +62,7 @@ func (p *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
 		if err != nil {
 			return p.retry(ctx, request, err)
 		}
+		p.countFailures(request, nil)
 		return result, nil
 	})
 }
