@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/go-logr/logr"
+	"go.uber.org/zap/zapcore"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -32,7 +33,8 @@ func run() error {
 	var o options
 	o.register(flag.CommandLine)
 	printVersion := flag.Bool("version", false, "print the version and exit")
-	logOptions := zap.Options{}
+	// The stack of a logged error shows only the work queue. --zap-stacktrace-level overrides this.
+	logOptions := zap.Options{StacktraceLevel: zapcore.PanicLevel}
 	logOptions.BindFlags(flag.CommandLine)
 	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]",
 		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
