@@ -16,6 +16,8 @@ import (
 const (
 	tenantChart     = "etcd"
 	quickStartChart = "cozy-etcd"
+	// digestAnnotation lets the templates tell the default of image.digest from a user's value.
+	digestAnnotation = "cozy-etcd.io/image-digest"
 )
 
 var chartNames = []string{controllerName, tenantChart, quickStartChart}
@@ -66,7 +68,7 @@ func (r *release) stamp(name string, files []file, digest v1.Hash) (err error) {
 	for i, f := range files {
 		switch {
 		case f.name == "Chart.yaml":
-			files[i].data, err = r.stampMetadata(f.data)
+			files[i].data, err = r.stampMetadata(f.data, digest)
 		case f.name == "values.yaml" && name == controllerName:
 			files[i].data, err = setImage(f.data, r.registry.image(), digest.String())
 		}
@@ -77,7 +79,7 @@ func (r *release) stamp(name string, files []file, digest v1.Hash) (err error) {
 	return nil
 }
 
-func (r *release) stampMetadata(data []byte) ([]byte, error) {
+func (r *release) stampMetadata(data []byte, digest v1.Hash) ([]byte, error) {
 	var m chart.Metadata
 	if err := yaml.UnmarshalStrict(data, &m); err != nil {
 		return nil, err
@@ -85,6 +87,12 @@ func (r *release) stampMetadata(data []byte) ([]byte, error) {
 	m.Version, m.Sources = r.version, []string{r.sourceURL}
 	if m.Name != tenantChart { // whose application is etcd
 		m.AppVersion = r.version
+	}
+	if m.Name == controllerName {
+		if m.Annotations == nil {
+			m.Annotations = map[string]string{}
+		}
+		m.Annotations[digestAnnotation] = digest.String()
 	}
 	for _, dependency := range m.Dependencies {
 		dependency.Version = r.version

@@ -90,6 +90,14 @@ func TestDist(t *testing.T) {
 		c, err := loader.Load(filepath.Join(root, "dist", "etcd-controller-1.2.3.tgz"))
 		require.NoError(t, err)
 		assert.Contains(t, images(t, "etcd-controller", c), "ghcr.io/cozy-etcd/etcd-controller@"+entry.Digest.String())
+		other := "sha256:" + strings.Repeat("a", 64)
+		for set, want := range map[string]string{
+			"image.tag=own":                       ":own",
+			"image.tag=1.2.3":                     "@" + entry.Digest.String(),
+			"image.tag=own,image.digest=" + other: "@" + other,
+		} {
+			assert.Contains(t, images(t, "etcd-controller", c, set), "ghcr.io/cozy-etcd/etcd-controller"+want, set)
+		}
 	})
 
 	t.Run("the SBOM describes the image's binaries", func(t *testing.T) {

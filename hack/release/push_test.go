@@ -25,6 +25,7 @@ import (
 	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	helmregistry "helm.sh/helm/v3/pkg/registry"
+	"helm.sh/helm/v3/pkg/strvals"
 )
 
 // testRegistry is go-containerregistry's registry on loopback. Writes need a password.
@@ -76,13 +77,15 @@ func pullChart(t *testing.T, ref string) *chart.Chart {
 	return loaded
 }
 
-// images renders a chart without values, and returns the controller's images in its objects and hooks.
-func images(t *testing.T, releaseName string, c *chart.Chart) (found []string) {
+// images renders a chart with optional values, and returns the controller's images in its objects and hooks.
+func images(t *testing.T, releaseName string, c *chart.Chart, set ...string) (found []string) {
 	require.NoError(t, action.CheckDependencies(c, c.Metadata.Dependencies))
 	install := action.NewInstall(&action.Configuration{Log: func(string, ...any) {}})
 	install.ClientOnly, install.DryRun, install.ReleaseName, install.Namespace = true, true, releaseName, "tenant-a"
 	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.33.0", Major: "1", Minor: "33"}
-	rendered, err := install.Run(c, nil)
+	values, err := strvals.ParseString(strings.Join(set, ","))
+	require.NoError(t, err)
+	rendered, err := install.Run(c, values)
 	require.NoError(t, err)
 	text := rendered.Manifest
 	for _, hook := range rendered.Hooks {

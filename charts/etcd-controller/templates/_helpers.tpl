@@ -21,9 +21,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- if eq .Release.Name "etcd-controller" }}etcd-controller{{ else }}{{ printf "%s-etcd-controller" .Release.Name | trunc 55 | trimSuffix "-" }}{{ end }}
 {{- end }}
 
+{{- /* A packaged chart has its image's digest as a default, and in an annotation. That default must not override the user's tag. */}}
 {{- define "etcd-controller.image" -}}
 {{- with .Values.image }}
-{{- if .digest }}{{ .repository }}@{{ .digest }}{{ else }}{{ .repository }}:{{ .tag | default $.Chart.AppVersion | replace "+" "_" }}{{ end }}
+{{- $packaged := eq (.digest | default "") (index $.Chart.Annotations "cozy-etcd.io/image-digest") }}
+{{- $otherTag := and .tag (ne .tag ($.Chart.AppVersion | replace "+" "_")) }}
+{{- if and .digest (not (and $packaged $otherTag)) }}{{ .repository }}@{{ .digest }}{{ else }}{{ .repository }}:{{ .tag | default $.Chart.AppVersion | replace "+" "_" }}{{ end }}
 {{- end }}
 {{- end }}
 
