@@ -1,11 +1,14 @@
 package manifest
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -36,6 +39,7 @@ func (o *Object) PrepareForApply(d *Definition) (warnings []string) {
 	}
 	o.remove("metadata", "ownerReferences")
 	o.RemoveServerFields(d)
+	warnings = append(warnings, o.checkSize()...)
 	if d != nil {
 		return append(warnings, o.useServedVersion(d)...)
 	}
@@ -43,6 +47,18 @@ func (o *Object) PrepareForApply(d *Definition) (warnings []string) {
 		warnings = append(warnings, prepare(o)...)
 	}
 	return append(warnings, o.checkBuiltInVersion()...)
+}
+
+// checkSize warns if the copy of the object that client-side apply adds to its annotations would exceed their limit.
+func (o *Object) checkSize() []string {
+	annotations := map[string]string{}
+	maps.Copy(annotations, o.GetAnnotations())
+	data, _ := json.Marshal(o.Object) // printing reports the error
+	annotations[corev1.LastAppliedConfigAnnotation] = string(data)
+	if validation.ValidateAnnotationsSize(annotations) == nil {
+		return nil
+	}
+	return []string{"is too large for client-side apply. Use kubectl apply --server-side"}
 }
 
 var byKind = map[string]func(*Object) []string{

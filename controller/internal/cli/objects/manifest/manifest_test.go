@@ -6,6 +6,7 @@ import (
 	"math/rand"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -55,6 +56,14 @@ func assertContent(t *testing.T, want string, got any) {
 	b, err := json.Marshal(got)
 	require.NoError(t, err)
 	assert.JSONEq(t, string(toJSON(t, want)), string(b))
+}
+
+func TestWarnsAboutObjectsTooLargeForClientSideApply(t *testing.T) {
+	configMap := func(size int) *Object {
+		return decode(t, "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {k: "+strings.Repeat("x", size)+"}}")
+	}
+	assert.Empty(t, configMap(255<<10).PrepareForApply(nil))
+	assert.Contains(t, strings.Join(configMap(256<<10).PrepareForApply(nil), ""), "--server-side")
 }
 
 func TestEncodingsDecodeAlike(t *testing.T) {
