@@ -105,8 +105,11 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 		return
 	}
 	if s.Checkpoint.Outcome == nil || s.Ours() {
-		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone,
-			"nothing is left of the previous cluster %s", rc.Checkpoint.PreviousUID)
+		message := "there was no cluster to delete"
+		if uid := rc.Checkpoint.PreviousUID; uid != "" {
+			message = "nothing is left of the previous cluster " + string(uid)
+		}
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone, "%s", message)
 	}
 	rc.healthConditions(c)
 }
