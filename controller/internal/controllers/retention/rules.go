@@ -14,6 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -140,7 +141,8 @@ func (p *reconcileContext) deleteSnapshots(ctx context.Context) error {
 	for _, t := range p.snapshots {
 		o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: p.plan.Namespace, Name: t.name}}
 		o.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
-		if err := p.Delete(ctx, o, client.Preconditions{UID: &t.uid}); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		err := p.Delete(ctx, o, client.Preconditions{UID: &t.uid}, actionlog.Quiet)
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 			return fmt.Errorf("delete EtcdSnapshot %q: %w", t.name, err)
 		}
 	}
