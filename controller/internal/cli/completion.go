@@ -27,8 +27,9 @@ func completionCommand(env *command.Env) *cobra.Command {
 		Short: "Print or install the script for shell completion",
 		Long: "kubectl completes the plugin's commands, flags and object names through an executable named kubectl_complete-cozy_etcd in PATH. " +
 			"This works in every shell for which kubectl's own completion is set up.",
-		Example: "  kubectl cozy-etcd completion --install ~/.local/bin",
-		Args:    cobra.NoArgs,
+		Example:           "  kubectl cozy-etcd completion --install ~/.local/bin",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			name, content := completionScript(runtime.GOOS)
 			if dir == "" {

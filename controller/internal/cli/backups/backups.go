@@ -53,8 +53,9 @@ The forecast uses the controller's own rules on today's Backups. Newer Backups c
 monthly rule.`,
 		Example: `  kubectl cozy-etcd backups -n tenant-a
   kubectl cozy-etcd backups -n tenant-a -o json | jq -r '.items[0].name'`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },
 	}
 	cmd.Flags().BoolVarP(&o.all, "all-namespaces", "A", false, "List the Backups of all namespaces")
 	env.AddEtcdFlag(cmd, &o.etcd)

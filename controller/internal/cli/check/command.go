@@ -148,8 +148,9 @@ credentials and the controller's last read of it, because it is often reachable 
 The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack of RBAC permissions.`,
 		Example: `  kubectl cozy-etcd check
   kubectl cozy-etcd check -n tenant-a -o yaml`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, output) },
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, output) },
 	}
 	command.AddOutputFlag(cmd, &output)
 	return cmd

@@ -33,7 +33,8 @@ func VersionCommand(env *command.Env) *cobra.Command {
 		Short: "Print the versions of the plugin, the controller and the etcd-operator",
 		Example: `  kubectl cozy-etcd version
   kubectl cozy-etcd version --client`,
-		Args: cobra.NoArgs,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var (
 				omitted command.Omissions

@@ -37,7 +37,8 @@ and a Plan whose last run is not more than 2 hours overdue.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A
   kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,
-		Args: cobra.NoArgs,
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			env.LimitRequests(requestTimeout)
 			if o.all {
