@@ -273,6 +273,7 @@ rules:
   - get
   - list
   - patch
+  - watch
 - apiGroups:
   - ops.cozy-etcd.io
   resources:
