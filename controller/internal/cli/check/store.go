@@ -49,7 +49,8 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 		switch b := e.NewestBackup; {
 		case b == nil || b.Verification == "" || b.Verification == backupsv1alpha1.ProofPending && b.StoreError == "":
 		case b.StoreError != "":
-			r.failf("The controller cannot read Backup %s/%s: %s. See: %s", e.Namespace, b.Name, b.StoreError, e.Command("why backup/"+b.Name))
+			r.failf("The controller cannot read Backup %s/%s: %s. See: %s", e.Namespace, b.Name, b.StoreError,
+				e.Command("why", "backup/"+b.Name))
 		default:
 			read++
 		}

@@ -9,8 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 )
 
@@ -71,6 +70,9 @@ type Etcd struct {
 	Plans []Plan `json:"-"`
 
 	cluster *unstructured.Unstructured // only what determines the lineage; nil if there is none
+
+	hints        hint.Scope
+	hasNeighbors bool
 }
 
 // Backup describes a Backup.
@@ -120,22 +122,28 @@ const (
 // NeedsAttention reports whether the etcd is unhealthy or unprotected.
 func (e *Etcd) NeedsAttention() bool { return e.Health.Bad() || e.Protection.Bad() }
 
-// Command returns a command line of the plugin for this etcd's namespace.
-func (e *Etcd) Command(args string) string {
-	return fmt.Sprintf("%s -n %s %s", command.Name, terminal.ShellQuote(e.Namespace), args)
+// Command returns a command of the plugin for this etcd's cluster and namespace.
+func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
+
+// CommandOn is Command for the commands that select an etcd. It names this one if its namespace has others.
+func (e *Etcd) CommandOn(args ...string) string {
+	if e.hasNeighbors {
+		args = append(slices.Clone(args), "--etcd="+e.Name)
+	}
+	return e.Command(args...)
 }
 
 // Advice says why the etcd is unprotected and what to do. It is empty if the etcd is protected.
 func (e *Etcd) Advice() string {
 	switch e.Protection {
 	case NoBackup:
-		return "No usable Backup has its data. Run: " + e.Command("backup --wait")
+		return "No usable Backup has its data. Run: " + e.CommandOn("backup", "--wait")
 	case NoPlan:
 		return "No Plan backs it up. Create one, as in examples/backup/plan.yaml."
 	case PlanNotReady:
 		return fmt.Sprintf("Plan %s starts no runs: %s", e.Plans[0].Name, e.Plans[0].Problem)
 	case Overdue:
-		return "A scheduled run left no usable Backup. See: " + e.Command("why plan/"+e.NextRun.Plan)
+		return "A scheduled run left no usable Backup. See: " + e.Command("why", "plan/"+e.NextRun.Plan)
 	}
 	return ""
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 )
@@ -34,6 +35,8 @@ type Source struct {
 	// EachBackup visits the Backups of a namespace, or of all if it is empty.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	Now        time.Time
+	// Hints is the connection that suggested commands repeat.
+	Hints hint.Scope
 }
 
 // NewSource returns a Source for the cluster of env.
@@ -47,7 +50,7 @@ func NewSource(env *command.Env) (Source, error) {
 		return Source{}, err
 	}
 	backups, err := newBackupStream(config)
-	return Source{Reader: c, EachBackup: backups.each, Now: env.Now()}, err
+	return Source{Reader: c, EachBackup: backups.each, Now: env.Now(), Hints: hint.NewScope(env.Flags, "")}, err
 }
 
 // loader keeps a summary per etcd and no objects, so its memory does not grow with the number of Backups.
@@ -94,6 +97,13 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	}
 	if clustersErr != nil && backupsErr != nil {
 		return nil, clustersErr
+	}
+	perNamespace := map[string]int{}
+	for key := range l.etcds {
+		perNamespace[key.Namespace]++
+	}
+	for key, e := range l.etcds {
+		e.hints, e.hasNeighbors = s.Hints, perNamespace[key.Namespace] > 1
 	}
 	return l.conclude(s.Now, clustersErr == nil, backupsErr == nil && plansErr == nil), nil
 }

@@ -21,7 +21,7 @@ func (s *report) diagnose() {
 		case m.Problem != "" && s.Health != fleet.Restoring && s.Health != fleet.ScaledToZero:
 			s.problemf("Member %s: %s", m.Name, m.Problem)
 		case m.Status != nil && len(s.Alarms) == 0 && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
-			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.Command("ops defrag"))
+			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.CommandOn("ops", "defrag"))
 		}
 	}
 	for _, p := range s.ControlPlanes {
@@ -33,7 +33,7 @@ func (s *report) diagnose() {
 		s.problemf("%s", advice)
 	}
 	if j := s.failedBackup; j != nil {
-		s.problemf("The last backup failed. See: %s", s.Command("why backupjob/"+j.Name))
+		s.problemf("The last backup failed. See: %s", s.Command("why", "backupjob/"+j.Name))
 	}
 	if b := s.NewestBackup; b != nil && b.StoreError != "" {
 		s.problemf("Backup %s cannot be read: %s", b.Name, b.StoreError)
@@ -98,9 +98,9 @@ func (s *report) explainHealth() {
 		s.problemf("etcd is being restored, and is unavailable until that ends.")
 	case fleet.Missing:
 		if j := s.failedRestore; j != nil {
-			s.problemf("There is no EtcdCluster, and a restore has failed. See: %s", s.Command("why restorejob/"+j.Name))
+			s.problemf("There is no EtcdCluster, and a restore has failed. See: %s", s.Command("why", "restorejob/"+j.Name))
 		} else {
-			s.problemf("There is no EtcdCluster. To find a Backup to restore, run: %s", s.Command("backups"))
+			s.problemf("There is no EtcdCluster. To find a Backup to restore, run: %s", s.CommandOn("backups"))
 		}
 	}
 }
@@ -113,13 +113,13 @@ func (s *report) explainAlarms() {
 			full = true // each member may raise its own
 		case a.Type == observed.AlarmCorrupt && a.Member != "":
 			s.problemf("Alarm CORRUPT: the data of member %s differs from the others. Run: %s", a.Member,
-				s.Command("ops replace-member "+a.Member))
+				s.Command("ops", "replace-member", a.Member))
 		default:
 			s.problemf("Alarm %s: etcd rejects writes, and names no current member. Restore a Backup if the data is damaged.", a.Type)
 		}
 	}
 	if full {
 		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes or, if much of the size is not in use, run: %s",
-			s.Command("ops defrag"))
+			s.CommandOn("ops", "defrag"))
 	}
 }

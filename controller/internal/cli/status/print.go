@@ -91,7 +91,7 @@ func (s *report) print(t *terminal.Terminal, now time.Time) {
 	printOperations(t, "OPERATION", s.Operations, now)
 	printOperations(t, "PENDING APPROVAL", s.PendingApprovals, now)
 	if len(s.PendingApprovals) > 0 {
-		t.Printf("To approve: %s\n", s.Command("ops approve "+s.PendingApprovals[0].Name))
+		t.Printf("To approve: %s\n", s.Command("ops", "approve", s.PendingApprovals[0].Name))
 	}
 	if len(s.Problems) > 0 {
 		t.Printf("\n%s\n", terminal.Red("Needs attention:"))

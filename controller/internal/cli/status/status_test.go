@@ -37,7 +37,7 @@ func TestStatusWithoutMembers(t *testing.T) {
 		problems int
 	}{
 		{restore(backupsv1alpha1.RestoreJobRunning), `(?s)Health: +Restoring.*restorejob/r +Restore +Running .*wait\\x1b\\n\n`, 1},
-		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*-n a why restorejob/r`, 1},
+		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*why restorejob/r -n a`, 1},
 		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Verified Backup: +last-night, 10h ago`, 0},
 		{func(a *fleettest.Tenant) {
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "j"}}
