@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
@@ -101,6 +102,9 @@ func controlPlanes(ctx context.Context, r client.Reader, namespace string) (name
 
 func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 	if err := r.readBackup(ctx, ref); err != nil {
+		return err
+	}
+	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}
 	if r.jobOptions[restoreflags.DryRun] == true {

@@ -7,15 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/version"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -228,10 +225,5 @@ func (c *checker) needsTakeover(ctx context.Context) (bool, error) {
 	if namespace == "" {
 		return false, err
 	}
-	lease := &coordinationv1.Lease{}
-	if err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: backupsv1alpha1.CozystackStrategyLease}, lease); err != nil {
-		return false, client.IgnoreNotFound(err)
-	}
-	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
-	return lease.Spec.RenewTime != nil && c.now.Before(lease.Spec.RenewTime.Add(duration+time.Minute)), nil // allows for clock skew
+	return driverRuns(ctx, c, namespace, c.now)
 }
