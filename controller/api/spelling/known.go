@@ -22,8 +22,8 @@ var userAnnotations = []string{
 var otherNames = []string{
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "datastore",
 	"delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob", "fence-source",
-	"finished", "for-version", "half-restored", "hand-back", "high-water-revision", "imported", "kept-by", "kept-claim-uid",
-	"kept-until", "lineage",
+	"finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
+	"kept-claim-uid", "kept-until", "lineage",
 	"lock", "lost-control-planes", "namespace", "ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by",
 	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
 	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",

@@ -30,7 +30,7 @@ func DiscardLibraryLogs() {
 
 // Run runs the plugin, prints its error, and returns the exit code.
 func Run(ctx context.Context, env *command.Env, args []string) int {
-	root := Root(env)
+	root := Root(env)                         //nolint:contextcheck // commands get the context from ExecuteContextC
 	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
 	started := false
 	onStart(root, func() { started = true })

@@ -33,7 +33,7 @@ func main() {
 		os.Exit(2)
 	}
 	root := cli.Root(command.NewEnv(terminal.New(strings.NewReader(""), io.Discard, io.Discard)))
-	if err := os.WriteFile(os.Args[1], []byte(generate(root)), 0o644); err != nil {
+	if err := os.WriteFile(os.Args[1], []byte(generate(root)), 0o644); err != nil { //nolint:gosec // the caller names the file
 		fmt.Fprintln(os.Stderr, "plugindocs:", err)
 		os.Exit(1)
 	}
