@@ -213,6 +213,9 @@ func requestArgs(r *opsv1alpha1.EtcdOpsRequest) []string {
 	if r.Spec.AllowDowntime {
 		args = append(args, "--allow-downtime")
 	}
+	if r.Spec.Timeout != nil {
+		args = append(args, "--member-timeout="+r.Spec.Timeout.Duration.String())
+	}
 	if r.Spec.Apply == opsv1alpha1.ApplyAlways {
 		args = append(args, "--apply="+strings.ToLower(string(r.Spec.Apply)))
 	}
