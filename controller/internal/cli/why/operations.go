@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -213,7 +214,7 @@ func requestArgs(r *opsv1alpha1.EtcdOpsRequest) []string {
 	if r.Spec.AllowDowntime {
 		args = append(args, "--allow-downtime")
 	}
-	if r.Spec.Timeout != nil {
+	if r.Spec.Timeout != nil && r.Spec.Timeout.Duration != 10*time.Minute { // the default of the CRD
 		args = append(args, "--member-timeout="+r.Spec.Timeout.Duration.String())
 	}
 	if r.Spec.Apply == opsv1alpha1.ApplyAlways {
