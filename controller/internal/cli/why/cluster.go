@@ -121,6 +121,10 @@ func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condi
 	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
 		f.lastSteps = []hint.Step{{Text: "Bring back enough members, and do not restart the remaining ones. " +
 			"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md."}}
+		if len(w.unreadable) > 0 { // a log with an alarm may be among them
+			f.lastSteps = slices.Insert(f.lastSteps, 0, hint.Step{Text: "If all member Pods are running, first rule out a full database: " +
+				"its alarm also makes them unready. Their logs then say ALARM NOSPACE."})
+		}
 	case available.Status == metav1.ConditionTrue:
 		for _, m := range members {
 			if m.needsAttention() {

@@ -148,15 +148,27 @@ func (w *walker) containerLog(ctx context.Context, f *Finding, pod *corev1.Pod, 
 		return
 	}
 	log := redact(strings.TrimSpace(string(raw)))
-	for _, alarm := range []string{alarmNoSpace, alarmCorrupt} {
-		if c.State.Running != nil && !options.Previous && strings.Contains(log, "ALARM "+alarm) {
-			f.Reason, f.Problem = alarm, true
-		}
-	}
 	lines := slices.Collect(strings.Lines(log))
-	for _, line := range lines[max(0, len(lines)-shownLines):] {
+	shown := lines[max(0, len(lines)-shownLines):]
+	if alarm, line := loggedAlarm(lines); alarm != "" && c.State.Running != nil && !options.Previous {
+		// The end of the log is then mostly rejected writes.
+		f.Reason, f.Problem, shown = alarm, true, []string{line}
+	}
+	for _, line := range shown {
 		f.detail("| " + text.Truncate(strings.TrimSpace(line), shownBytes))
 	}
+}
+
+// loggedAlarm returns the most serious alarm in a member's log, and the last line that names it.
+func loggedAlarm(lines []string) (alarm, line string) {
+	for _, alarm := range []string{alarmCorrupt, alarmNoSpace} {
+		for _, line := range slices.Backward(lines) {
+			if strings.Contains(line, "ALARM "+alarm) {
+				return alarm, line
+			}
+		}
+	}
+	return "", ""
 }
 
 // credentials match what looks like a credential, after a first group that is kept.

@@ -206,11 +206,18 @@ func TestCausesAndRemedies(t *testing.T) {
 			has: []string{"do not restart the remaining ones", "read the log of Pod m: no kubelet"}, lacks: []string{"replace-member"},
 		},
 		"an alarm that looks like lost quorum": {
-			scene: scene{log: `{"msg":"/health error","output":"ALARM NOSPACE"}`, objects: []string{
+			scene: scene{log: `{"msg":"/health error","output":"ALARM NOSPACE"}` + "\nfailed to apply request", objects: []string{
 				cluster(0, "False", "QuorumLost"), unreadyMember, `Pod m {status: {containerStatuses: [{name: etcd, state: {running: {}}}]}}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
-			has: []string{"The database is full"}, lacks: []string{"Quorum lost"},
+			has: []string{"The database is full", "ALARM NOSPACE"}, lacks: []string{"Quorum lost", "failed to apply"},
+		},
+		"an alarm that cannot be ruled out": {
+			scene: scene{objects: []string{
+				cluster(0, "False", "QuorumLost"), unreadyMember, `Pod m {status: {containerStatuses: [{name: etcd, state: {running: {}}}]}}`,
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
+			has: []string{"rule out a full database", "do not restart the remaining ones"},
 		},
 		"a member's missing Secret": {
 			scene: scene{objects: []string{
