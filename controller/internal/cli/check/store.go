@@ -17,7 +17,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -56,7 +55,11 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 		}
 	}
 	if read == 0 && len(r.Failures) == 0 {
-		r.warnf("The store is untested, because the controller has read no Backup from it. Run: %s backup --wait", command.Name)
+		remedy := "Install an etcd, and back it up."
+		if len(etcds) > 0 {
+			remedy = "Run: " + etcds[0].CommandOn("backup", "--wait")
+		}
+		r.warnf("The store is untested, because the controller has read no Backup from it. %s", remedy)
 	}
 	r.Summary = fmt.Sprintf("%d valid %s; the newest Backup of %s was found in the store",
 		len(stores), text.Form(len(stores), "BackupClass", "BackupClasses"), text.Count(read, "etcd"))
