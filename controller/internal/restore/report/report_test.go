@@ -122,3 +122,11 @@ func TestTheLargestReportFits(t *testing.T) {
 	require.Equal(t, 1007, decoded.APIServerRestart.Pods)
 	require.Contains(t, data[KeyText], "and 980 more")
 }
+
+func TestTextSaysWhenNoControlPlaneIsAffected(t *testing.T) {
+	r := Report{ControlPlanes: ControlPlanes{DataStores: []string{"tenant-a"}}}
+	require.Contains(t, r.Text(), "Control planes on DataStore tenant-a: none affected\n")
+
+	r.ControlPlanes.Lost.Count = 1
+	require.Contains(t, r.Text(), "Control planes on DataStore tenant-a:\n")
+}

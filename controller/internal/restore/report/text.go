@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -136,6 +137,8 @@ func (r Report) writeControlPlanes(line printer) {
 	switch {
 	case c.Error != "":
 		line("Control planes: unknown: %s", c.Error)
+	case len(c.DataStores) > 0 && !slices.ContainsFunc(c.lists(), func(n *Names) bool { return n.Count > 0 }):
+		line("Control planes on DataStore %s: none affected", strings.Join(c.DataStores, ", "))
 	case len(c.DataStores) > 0:
 		line("Control planes on DataStore %s:", strings.Join(c.DataStores, ", "))
 	case r.Scope == nil:
