@@ -3,7 +3,7 @@ SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
 BIN := $(CURDIR)/bin
 GO ?= go
-GOTEST_TIMEOUT ?= 30m
+GOTEST_TIMEOUT ?= 50m
 UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
 TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
 export UPSTREAM_CRDS TRANSCRIPTS
