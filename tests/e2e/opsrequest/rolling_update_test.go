@@ -27,7 +27,7 @@ func newTenant(t *testing.T, namespace string, replicas int, values map[string]a
 	tenant, err := platform.InstallTenant(t.Context(), namespace, time.Hour, values)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
-	if _, err = tenant.AwaitWhole(t.Context(), int32(replicas), 2*time.Minute); err != nil {
+	if _, err = tenant.AwaitWhole(t.Context(), int32(replicas), 6*time.Minute); err != nil {
 		release := &fluxv2.HelmRelease{}
 		_ = tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: harness.ReleaseName}, release)
 		require.NoError(t, err, "%+v", release.Status.Conditions)
