@@ -27,7 +27,7 @@ help: ## List the targets
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
+	@$(SET_VERSION); GOGC=400 GOMEMLIMIT=2GiB $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
 .PHONY: env

@@ -7,6 +7,8 @@ cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
 mkdir -p "$BIN"
 export CGO_ENABLED=0
+# The compiler spends much of its time on garbage collection. These settings trade memory for that time.
+export GOGC=${GOGC:-400} GOMEMLIMIT=${GOMEMLIMIT:-2GiB}
 
 # Missing tools: binaries, packages and minutes to build, by module; and downloads, as "OUT MODULE NAME@VERSION=FILE".
 modules=() download=() published=0
