@@ -6,9 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
 mkdir -p "$BIN"
-export CGO_ENABLED=0
-# The compiler spends much of its time on garbage collection. These settings trade memory for that time.
-export GOGC=${GOGC:-400} GOMEMLIMIT=${GOMEMLIMIT:-2GiB}
+export CGO_ENABLED=0 GOGC=${GOGC:-400} GOMEMLIMIT=${GOMEMLIMIT:-2GiB} # the compiler runs faster with more memory
 
 # Missing tools: binaries, packages and minutes to build, by module; and downloads, as "OUT MODULE NAME@VERSION=FILE".
 modules=() download=() published=0
@@ -29,8 +27,7 @@ want() {
 version_of() { awk -v m="$2" '$1 == m || $2 == m {for (i = 1; i <= NF; i++) if ($i ~ /^v[0-9]/) {print $i; exit}}' "hack/tools/$1/go.mod"; }
 
 etcd_of() { # etcd_of MODULE
-  local v
-  v=$(version_of "$1" go.etcd.io/etcd/server/v3)
+  local v; v=$(version_of "$1" go.etcd.io/etcd/server/v3)
   want "etcd-${v#v}" "$1" go.etcd.io/etcd/server/v3 1 "etcd@$v"
   want "etcdutl-${v#v}" "$1" go.etcd.io/etcd/etcdutl/v3 0 "etcdutl@$v"
 }
@@ -42,7 +39,7 @@ kube_part() { # kube_part NAME MINUTES
   [ -n "${KUBEBUILDER_ASSETS:-}" ] && [ -x "$KUBEBUILDER_ASSETS/$1" ] && return
   want "$1" kube "k8s.io/kubernetes/cmd/$1" "$2" "$1@$(version_of kube k8s.io/kubernetes)"
 }
-kube() { kube_part kube-apiserver 7; kube_part kube-controller-manager 2; }
+kube() { kube_part kube-apiserver 6; kube_part kube-controller-manager 1; }
 s3() { want versitygw s3 github.com/cozy-etcd/cozy-etcd/hack/tools/s3 1; }
 # etcd3611 is the version that the chart installs. The API server also uses it unless a newer one is built.
 demo() { etcd_of etcd3611; kube; s3; }
@@ -83,7 +80,8 @@ build_all() {
     echo "$n of ${#modules[@]}: building ${out[*]}, $([ "$took" = 0 ] && echo "less than a minute" || echo "about $took min")" >&2
     [ "$module" != kube ] || ld+=" -X k8s.io/component-base/version.gitVersion=$(version_of kube k8s.io/kubernetes) -X k8s.io/component-base/version.gitTreeState=clean"
     # One build per module, so that compiling and linking overlap. No -trimpath, to share the build cache with the product.
-    go build -C "hack/tools/$module" -tags "$tags" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
+    # The product shares no package of k8s.io/kubernetes, and those compile in about 60% of the time without optimization.
+    go build -C "hack/tools/$module" -tags "$tags" -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
     for i in "${!out[@]}"; do
       mv "$BIN/$module.new/$(basename "${package[i]%/v3}")" "$BIN/${out[i]}"
       stamp "$module" >"$BIN/${out[i]}.stamp"
