@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -87,9 +88,11 @@ func setupResourceChecks(mgr ctrl.Manager) error {
 // setupStateMetrics adds the metrics that are computed from the cache.
 func setupStateMetrics(mgr ctrl.Manager) error {
 	served := func(kinds []schema.GroupVersionKind) bool { return len(missingKinds(mgr.GetRESTMapper(), kinds)) == 0 }
-	return mgr.Add(&state.Collector{
-		Cache: mgr.GetCache(), Registry: ctrlmetrics.Registry, Ops: served(opsKinds), GitOps: served(gitopsKinds), Kamaji: served(kamajiKinds),
-	})
+	c := &state.Collector{Cache: mgr.GetCache(), Registry: ctrlmetrics.Registry, Ops: served(opsKinds), GitOps: served(gitopsKinds)}
+	if served(kamajiKinds) {
+		c.Kamaji = metadata.NewForConfigOrDie(mgr.GetConfig()) // the manager has made its own clients from it
+	}
+	return mgr.Add(c)
 }
 
 // add registers a controller with the manager.

@@ -10,19 +10,17 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/metadata"
+	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
-
-// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=list;watch
 
 const (
 	// syncRetry is the polling interval for a kind that is not served yet.
@@ -35,12 +33,19 @@ const (
 type Collector struct {
 	Cache    client.Reader
 	Registry prometheus.Registerer
-	// Ops, GitOps and Kamaji report whether EtcdOpsRequests, GitOps Etcds and TenantControlPlanes are served.
-	Ops, GitOps, Kamaji bool
+	// Ops and GitOps report whether EtcdOpsRequests and GitOps Etcds are served.
+	Ops, GitOps bool
+	// Kamaji reads TenantControlPlanes. It is nil if they are not served.
+	Kamaji metadata.Interface
+
+	controlPlanes toolscache.Store
 }
 
 // Start implements manager.Runnable. It registers the collector once the cache has synced, so that no scrape waits for that.
 func (c *Collector) Start(ctx context.Context) error {
+	if err := c.watchControlPlanes(ctx); err != nil {
+		return err
+	}
 	synced := func(ctx context.Context) (bool, error) {
 		_, err := c.read(ctx)
 		return err == nil, nil // the readiness checks report missing kinds and permissions
@@ -100,15 +105,17 @@ type objects struct {
 	restores      backupsv1alpha1.RestoreJobList
 	requests      opsv1alpha1.EtcdOpsRequestList
 	etcds         gitopsv1alpha1.EtcdList
-	controlPlanes metav1.PartialObjectMetadataList
+	controlPlanes []any // of *metav1.PartialObjectMetadata
 }
 
 func (c *Collector) read(ctx context.Context) (*objects, error) {
 	o := &objects{}
 	o.clusters.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
-	o.controlPlanes.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlaneList"))
+	if c.controlPlanes != nil {
+		o.controlPlanes = c.controlPlanes.List()
+	}
 	for list, served := range map[client.ObjectList]bool{
-		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.controlPlanes: c.Kamaji,
+		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps,
 	} {
 		if !served {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -75,7 +76,13 @@ func scrape(t *testing.T, metric string, objects ...client.Object) (series []str
 	t.Helper()
 	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).Build()
 	registry := prometheus.NewPedanticRegistry()
-	require.NoError(t, registry.Register(&Collector{Cache: fakeCache, Ops: true, GitOps: true, Kamaji: true}))
+	controlPlanes := toolscache.NewStore(toolscache.MetaNamespaceKeyFunc)
+	for _, o := range objects {
+		if p, ok := o.(*kamajiv1alpha1.TenantControlPlane); ok {
+			require.NoError(t, controlPlanes.Add(&metav1.PartialObjectMetadata{ObjectMeta: p.ObjectMeta}))
+		}
+	}
+	require.NoError(t, registry.Register(&Collector{Cache: fakeCache, Ops: true, GitOps: true, controlPlanes: controlPlanes}))
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	for _, family := range families {
@@ -190,8 +197,8 @@ func TestControlPlanes(t *testing.T) {
 }
 
 func TestOnlyServedKindsAreReadWhileTheCollectorRuns(t *testing.T) {
-	withoutKamaji := interceptor.Funcs{List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, _ ...client.ListOption) error {
-		if _, metadata := l.(*metav1.PartialObjectMetadataList); metadata {
+	withoutGitOps := interceptor.Funcs{List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, _ ...client.ListOption) error {
+		if _, gitOps := l.(*gitopsv1alpha1.EtcdList); gitOps {
 			return errors.New("no such kind")
 		}
 		return c.List(ctx, l)
@@ -199,7 +206,7 @@ func TestOnlyServedKindsAreReadWhileTheCollectorRuns(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	c := &Collector{
 		Registry: registry,
-		Cache:    fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster()).WithInterceptorFuncs(withoutKamaji).Build(),
+		Cache:    fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster()).WithInterceptorFuncs(withoutGitOps).Build(),
 	}
 	exported := func() bool {
 		families, err := registry.Gather()
@@ -213,7 +220,7 @@ func TestOnlyServedKindsAreReadWhileTheCollectorRuns(t *testing.T) {
 	require.NoError(t, <-done)
 	require.False(t, exported(), "only the leader exports the state")
 
-	c.Kamaji = true
+	c.GitOps = true
 	require.NoError(t, registry.Register(c))
 	_, err := registry.Gather()
 	require.ErrorContains(t, err, "no such kind")

@@ -1,10 +1,20 @@
 package state
 
 import (
+	"context"
+	"errors"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/metadata/metadatainformer"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
 var scaledToZero = newDesc("control_plane_scaled_to_zero",
@@ -18,10 +28,40 @@ const (
 	abandoned    = "Abandoned"    // its job ended or was deleted
 )
 
+// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=list;watch
+
+// watchControlPlanes starts an informer, and waits until it has synced or failed. The informer is not part of the manager's cache, where a
+// failing watch makes the process unready: only one metric depends on it. With permission to list but not to watch, it polls.
+func (c *Collector) watchControlPlanes(ctx context.Context) error {
+	if c.Kamaji == nil {
+		return nil
+	}
+	resource := kamajiv1alpha1.GroupVersion.WithResource("tenantcontrolplanes")
+	informer := metadatainformer.NewFilteredMetadataInformer(c.Kamaji, resource, metav1.NamespaceAll, 0, nil, nil).Informer()
+	starting, failed := context.WithCancel(ctx)
+	defer failed()
+	var logged string
+	onError := func(ctx context.Context, _ *toolscache.Reflector, err error) {
+		if failed(); err.Error() != logged {
+			logged = err.Error()
+			log.FromContext(ctx).Info("cannot watch TenantControlPlanes: the metric of those that are scaled to zero may be missing or late",
+				"cause", logged)
+		}
+	}
+	if err := errors.Join(informer.SetTransform(cache.TransformStripManagedFields()),
+		informer.SetWatchErrorHandlerWithContext(onError)); err != nil {
+		return fmt.Errorf("watch TenantControlPlanes: %w", err)
+	}
+	c.controlPlanes = informer.GetStore()
+	go informer.RunWithContext(ctx)
+	toolscache.WaitForCacheSync(starting.Done(), informer.HasSynced)
+	return nil
+}
+
 func (o *objects) collectControlPlanes(emit emitFunc) {
 	running := o.runningJobs()
-	for i := range o.controlPlanes.Items {
-		p := &o.controlPlanes.Items[i]
+	for _, item := range o.controlPlanes {
+		p := item.(*metav1.PartialObjectMetadata)
 		job := types.UID(p.Annotations[backupsv1alpha1.AnnotationAsleepFor])
 		_, unfinished := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]
 		switch {
