@@ -82,6 +82,7 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		}
 		if root := r.prefixes.roots[i]; c.Keys > 0 && root != "" {
 			r.facts.Roots[root] += c.Keys
+			r.facts.RootBytes[root] += c.Bytes
 		}
 	}
 	r.facts.MoreRoots = counts[0].Keys > 0

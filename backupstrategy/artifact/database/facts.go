@@ -44,6 +44,8 @@ type Facts struct {
 	// Roots counts the live keys by Root. MoreRoots is true if the list is incomplete.
 	Roots     map[string]int64 `json:"roots,omitempty"`
 	MoreRoots bool             `json:"moreRoots,omitempty"`
+	// RootBytes is the size of the keys and values that Roots counts.
+	RootBytes map[string]int64 `json:"rootBytes,omitempty"`
 	// Kubernetes lists, in order, the roots that hold the objects of a Kubernetes cluster.
 	Kubernetes []string `json:"kubernetes,omitempty"`
 	// Encryption lists, by root, the encryption keys that an API server needs to read the live values.

@@ -80,7 +80,10 @@ type report struct {
 
 func newReport(spillDir string) *report {
 	return &report{
-		facts:    Facts{Revision: 1, Auth: Auth{hashes: map[string][]byte{}}, Prefixes: map[string]Count{}, Roots: map[string]int64{}},
+		facts: Facts{
+			Revision: 1, Auth: Auth{hashes: map[string][]byte{}}, Prefixes: map[string]Count{}, Roots: map[string]int64{},
+			RootBytes: map[string]int64{},
+		},
 		prefixes: newPrefixes(), keys: newKeyCounter(spillDir), traits: newTraits(), nodes: nodes{},
 	}
 }

@@ -35,6 +35,7 @@ func TestEveryRootIsCounted(t *testing.T) {
 	require.Len(t, f.Roots, 900)
 	for root, keys := range f.Roots {
 		require.Equal(t, int64(5), keys, root)
+		require.Equal(t, int64(50), f.RootBytes[root], root)
 	}
 	require.False(t, f.MoreRoots)
 	require.Equal(t, int64(900*5+2-maxPrefixes), f.Rest.Keys)

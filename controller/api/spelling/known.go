@@ -20,7 +20,7 @@ var userAnnotations = []string{
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
 var otherNames = []string{
-	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "datastore",
+	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "data-bytes", "datastore",
 	"delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob", "fence-source",
 	"finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
 	"kept-claim-uid", "kept-until", "lineage",

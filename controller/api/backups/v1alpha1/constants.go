@@ -89,6 +89,9 @@ const (
 // AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time requests one now.
 const AnnotationNextProof = "cozy-etcd.io/next-proof"
 
+// AnnotationDataBytes on a verified Backup is the size of its snapshot's live keys and values, in total and by key prefix, as JSON.
+const AnnotationDataBytes = "cozy-etcd.io/data-bytes"
+
 // LabelDriver is set on the EtcdSnapshots and Backups that this controller creates, and on the RestoreJobs that it has started. The
 // admission policies that block Cozystack's built-in driver exempt objects with this label.
 const LabelDriver = "cozy-etcd.io/driver"

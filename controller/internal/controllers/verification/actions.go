@@ -36,6 +36,7 @@ type reconcileContext struct {
 	condition string // the condition that is being checked
 	updates   []conditionUpdate
 	level     string // the new value of LabelProof; empty leaves it unchanged
+	dataBytes string // the new value of AnnotationDataBytes; empty leaves it unchanged
 	// scheduled means that next is set. A zero next means no further verification.
 	scheduled bool
 	next      time.Time

@@ -132,7 +132,7 @@ func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
 	w.killDuringVerification()
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
-	require.Empty(t, b.Annotations, "a single kill leaves no trace")
+	require.Equal(t, map[string]string{backupsv1alpha1.AnnotationDataBytes: `{"total":0}`}, b.Annotations, "a single kill leaves no trace")
 }
 
 func TestAttemptsThatEndAreNotCountedAsInterrupted(t *testing.T) {

@@ -86,6 +86,9 @@ func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d 
 	if p.level != "" {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, p.level)
 	}
+	if p.dataBytes != "" {
+		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationDataBytes, p.dataBytes)
+	}
 	if p.abandoned {
 		delete(b.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -45,7 +46,7 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
 		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key")))
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
-	p.level = backupsv1alpha1.ProofVerified
+	p.level, p.dataBytes = backupsv1alpha1.ProofVerified, datasize.Annotation(facts)
 	p.condition = backupsv1alpha1.ConditionRestorable
 	switch {
 	case !withTestRestore:
