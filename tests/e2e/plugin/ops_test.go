@@ -39,6 +39,8 @@ func TestOpsOnOneMember(t *testing.T) {
 	logged(u, 0, suggested(t, denied.stderr)...)
 	after, _ := pod()
 	require.NotEqual(t, before, after, "the suggested command restarts the member")
+	logged(u, 0, "ops", "compact")
+	require.Contains(t, logged(u, 3, "ops", "compact", "--revision=1000000").stderr, "Give an earlier revision")
 	logged(u, 0, "ops", "defrag", "--allow-downtime")
 	require.Contains(t, logged(u, 3, "ops", "replace-member", "nobody").stderr, "MemberNotFound")
 
@@ -64,7 +66,7 @@ func TestOpsOnOneMember(t *testing.T) {
 
 	all := &opsv1alpha1.EtcdOpsRequestList{}
 	require.NoError(t, json.Unmarshal([]byte(u.exits(0, "ops", "list", "-o", "json").stdout), all))
-	require.Len(t, all.Items, 5)
+	require.Len(t, all.Items, 7)
 }
 
 func TestOpsOnBrokenMembers(t *testing.T) {

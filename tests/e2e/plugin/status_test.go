@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -60,17 +62,21 @@ func TestStatusAndBackups(t *testing.T) {
 	values["quotaBackendBytes"] = "4Mi"
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, values)
 	etcd, administrator, restricted := stage.Login(t, tenant), admin(t, namespace), tenantUser(t, namespace)
-	for name, keys := range map[string]int{"large": 30, "small": 10} {
+	for name, keys := range map[string]int{"large": 10, "small": 30} {
 		stage.ControlPlane(t, tenant, name, name)
 		require.NoError(t, harness.Write(t.Context(), etcd, "/"+name, "v", keys))
 	}
+	_, err := etcd.Put(t.Context(), "/large/secrets/a/b", strings.Repeat("x", 64<<10))
+	require.NoError(t, err)
 	administrator.shows(3, "status", `Health: +Healthy`, `Alarms: +none`, `Protection: +NoBackup`, `backup --wait`,
-		`loopback +yes +leader +3\.6\.\d+ .* of 4\.0 MiB`, `status/large .* 30 +75%\nstatus/small .* 10 +25%`)
+		`loopback +yes +leader +3\.6\.\d+ .* of 4\.0 MiB`, `status/small .* 30 +- +-\nstatus/large .* 11 +- +-`)
 
 	t.Run("with Backups", func(t *testing.T) { backUpWithRetention(t, tenant) })
 	createYearlyPlan(t, namespace, "etcd-s3")
 	administrator.shows(0, "status -o yaml", `protection: Protected`, `leader: true`, `plan: yearly`)
-	r := restricted.shows(0, "status", `Health: +Healthy`, `Newest Backup: +second`, `yes +voter`, `status/large .*in the newest Backup`)
+	r := restricted.shows(0, "status", `Health: +Healthy`, `Verified Backup: +second`, `yes +voter`,
+		`status/large .*in the newest Backup +- +64\.\d KiB +9\d%\nstatus/small .* [0-9]%`)
+	require.Equal(t, "status/large\nstatus/small\n:4\n", restricted.exits(0, "__complete", "get", "second", "--control-plane", "").stdout)
 	require.Regexp(t, `^Not shown for lack of RBAC permissions: .*list datastores.*list pods in namespace status.*\n$`, r.stderr)
 	require.Contains(t, restricted.exits(4, "status", "-A").stderr, "permission to list etcdclusters.etcd-operator.cozystack.io cluster-wide")
 	require.Equal(t, "etcd\n:4\n", restricted.exits(0, "__complete", "status", "--etcd", "").stdout)
@@ -78,12 +84,12 @@ func TestStatusAndBackups(t *testing.T) {
 
 	members := &etcdv1alpha2.EtcdMemberList{}
 	require.NoError(t, platform.Client.List(t.Context(), members, client.InNamespace(namespace)))
-	var err error
 	for i := 0; err == nil; i++ {
 		require.Less(t, i, 1000)
 		_, err = etcd.Put(t.Context(), fmt.Sprint("/fill/", i), strings.Repeat("x", 256<<10))
 	}
 	require.ErrorContains(t, err, "database space exceeded")
+	administrator.shows(3, "why etcdcluster/etcd", `members report the alarm NOSPACE`)
 	administrator.shows(3, "status", `Health: +Alarm`, `Alarms: +NOSPACE`, `ops defrag`)
 	restricted.shows(3, "status", `Health: +Unavailable`, `An alarm such as NOSPACE`)
 
@@ -92,7 +98,7 @@ func TestStatusAndBackups(t *testing.T) {
 	require.NoError(t, platform.Operator.KillMember(namespace, members.Items[0].Name))
 	administrator.shows(3, "status", `Health: +Alarm`, `Member `+members.Items[0].Name+`: .*exit code`, ` leader `)
 	require.NoError(t, platform.Operator.KillMember(namespace, members.Items[1].Name))
-	administrator.shows(3, "status", `Health: +NoQuorum`, `Alarms: +NOSPACE`, `no leader`, `status/large .* 30 `, `RecoverFromQuorumLoss`)
+	administrator.shows(3, "status", `Health: +NoQuorum`, `Alarms: +NOSPACE`, `no leader`, `status/large .* 11 `, `RecoverFromQuorumLoss`)
 }
 
 // backUpWithRetention takes two Backups. The policy is in the class, which a tenant cannot read, and yet both users get one forecast.
@@ -100,6 +106,9 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 	stage.Controller(t, platform)
 	stage.Backup(t, tenant, "first")
 	stage.Backup(t, tenant, "second")
+	second := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"}}
+	verifyNow := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextProof)
+	require.NoError(t, platform.Client.Patch(t.Context(), second, client.RawPatch(types.MergePatchType, verifyNow)))
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Name: "etcd-s3"}, class))
 	class.ObjectMeta = metav1.ObjectMeta{Name: "status-retention"}
@@ -112,7 +121,8 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 			meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention) != nil
 	}, time.Minute, 50*time.Millisecond)
 	for _, u := range []user{admin(t, tenant.Namespace), tenantUser(t, tenant.Namespace)} {
-		r := u.shows(0, "backups", `second .*KiB +Stored +\w{8} \(current\) +keep: newest good Backup\nfirst .*delete in (9|10)d: othersMaxAge\n`)
+		r := u.shows(0, "backups",
+			`second .*KiB +Verified +\w{8} \(current\) +keep: newest good Backup\nfirst .*delete in (9|10)d: othersMaxAge\n`)
 		require.Empty(t, r.stderr)
 	}
 	admin(t, "default").shows(0, "backups -A -o json", `"namespace": "status"`, `"expires": "2`)
@@ -148,10 +158,11 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 		mu    sync.Mutex
 		paths []string
 	)
+	groupVersion := regexp.MustCompile(`^/(api|apis/[^/]+)/[^/]+/`)
 	counter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.Count(r.URL.Path, "/") > 3 { // not discovery
+		if r.URL.Query().Has("limit") || strings.Count(r.URL.Path, "/") > 3 { // not discovery
 			mu.Lock()
-			paths = append(paths, strings.SplitN(r.URL.Path, "/", 5)[4]+"?limit="+r.URL.Query().Get("limit"))
+			paths = append(paths, groupVersion.ReplaceAllString(r.URL.Path, "")+"?limit="+r.URL.Query().Get("limit"))
 			mu.Unlock()
 		}
 		proxy.ServeHTTP(w, r)
@@ -159,11 +170,12 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	defer counter.Close()
 	r := admin(t, "default").exits(3, "status", "-A", "--server", counter.URL)
 	t.Log(r)
+	require.NotContains(t, r.stderr, "field label", "the API server must accept the selector of Events")
 	require.Regexp(t, `(?s)status-all-0 +etcd +Missing +- +- +NoBackup.*status-all-2 `, r.stdout)
 	mu.Lock()
 	defer mu.Unlock()
 	require.ElementsMatch(t, []string{
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
-		"etcdopsrequests?limit=1000",
+		"etcdopsrequests?limit=1000", "events?limit=1000",
 	}, paths)
 }

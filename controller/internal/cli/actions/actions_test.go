@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -229,4 +230,50 @@ func TestCompletion(t *testing.T) {
 		suggestions, _, _ := strings.Cut(output, ":")
 		require.Equal(t, want, suggestions, typed)
 	}
+}
+
+func TestControlPlanesAreCompletedOnlyForTheirOwnEtcd(t *testing.T) {
+	old, listing := &backupsv1alpha1.Backup{ObjectMeta: named("old")}, &backupsv1alpha1.Backup{ObjectMeta: named("listing")}
+	old.Spec.ApplicationRef = etcd("etcd")
+	listing.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(
+		[]backupstrategy.ManifestControlPlane{{Namespace: "ns", Name: "deleted"}, {Namespace: "ns", Name: "$(x)\ny"}})}
+	objects := []client.Object{old, listing}
+	for namespace, home := range map[string]string{"ns": "ns-child", "other": "other"} {
+		store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: namespace}}
+		store.Spec.Driver, store.Spec.Endpoints = kamajiv1alpha1.DriverEtcd, []string{"etcd." + namespace + ".svc:2379"}
+		controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: home, Name: "prod"}}
+		controlPlane.Spec.DataStore = namespace
+		objects = append(objects, store, controlPlane)
+	}
+	for backup, want := range map[string]string{"": "ns-child/prod\n", "old": "ns-child/prod\n", "backup/listing": "ns/deleted\n"} {
+		output, _ := execute(t, fakeCluster(objects...), nil, cobra.ShellCompRequestCmd+" restore "+backup+" --control-plane=")
+		suggestions, _, _ := strings.Cut(output, ":")
+		require.Equal(t, want, suggestions, backup)
+	}
+}
+
+func TestAMissingPermissionIsReportedBeforeTheConfirmation(t *testing.T) {
+	forbidden := apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no"))
+	backup := &backupsv1alpha1.Backup{ObjectMeta: named("b"), Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcd("etcd")}}
+	reader := interceptor.NewClient(fakeCluster(backup, recovery("m", "")), interceptor.Funcs{
+		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error { return forbidden },
+		Patch: func(context.Context, client.WithWatch, client.Object, client.Patch, ...client.PatchOption) error {
+			return forbidden
+		},
+	})
+	for _, args := range []string{"ops approve r", "restore b --skip-dry-run"} {
+		output, code := execute(t, reader, strings.NewReader(""), args)
+		require.Equal(t, command.ExitForbidden, code, output)
+		require.NotContains(t, output, "to continue")
+	}
+}
+
+func TestCompactTakesARevision(t *testing.T) {
+	cluster := fakeCluster()
+	for revision, want := range map[string]int{"0": command.ExitUsage, "-1": command.ExitUsage, "7": command.ExitOK} {
+		output, code := execute(t, cluster, nil, "ops compact --etcd etcd --name r --wait=false --revision="+revision)
+		require.Equal(t, want, code, output)
+	}
+	spec := current(t, cluster).Spec
+	require.Equal(t, []any{opsv1alpha1.Compact, int64(7)}, []any{spec.Type, spec.Revision})
 }

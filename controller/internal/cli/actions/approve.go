@@ -87,6 +87,10 @@ func (a *approval) run(ctx context.Context, ref kinds.Ref) error {
 	if err := a.show(r); err != nil {
 		return err
 	}
+	// RBAC and admission policies refuse a dry run as they would the approval, so the user does not confirm in vain.
+	if err := a.client.Patch(ctx, withApproval(r), client.MergeFrom(r), client.DryRunAll); err != nil {
+		return fmt.Errorf("approve %s: %w", ref, err)
+	}
 	if err := a.ask(ctx, r); err != nil {
 		return err
 	}

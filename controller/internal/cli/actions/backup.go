@@ -17,7 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 func backupCommand(env *command.Env) *cobra.Command {
@@ -164,6 +164,6 @@ func (s *session) printStored(ctx context.Context, job *backupsv1alpha1.BackupJo
 		return
 	}
 	if a := backup.Status.Artifact; a != nil {
-		s.say("%s at %s\n", terminal.Size(a.SizeBytes), a.URI)
+		s.say("%s at %s\n", text.Size(a.SizeBytes), a.URI)
 	}
 }

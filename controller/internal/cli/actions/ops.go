@@ -20,11 +20,11 @@ import (
 func opsCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ops",
-		Short: "List, approve and create EtcdOpsRequests: restart, defrag, replace-member",
+		Short: "List, approve and create EtcdOpsRequests: restart, compact, defrag, replace-member",
 		Long:  "List, approve and create EtcdOpsRequests. A request changes one member at a time, and preserves quorum.",
 		Example: `  kubectl cozy-etcd ops list -A
   kubectl cozy-etcd ops restart -n tenant-a`,
-		SuggestFor: []string{"approve", "restart", "defrag", "replace-member"},
+		SuggestFor: []string{"approve", "restart", "compact", "defrag", "replace-member"},
 		Args:       cobra.NoArgs,
 		RunE:       func(cmd *cobra.Command, _ []string) error { return cmd.Help() }, // without it, cobra accepts unknown subcommands
 	}
@@ -35,6 +35,14 @@ func opsCommand(env *command.Env) *cobra.Command {
 			Long:  "Restart the members one at a time, the leader last. A member is evicted only while the others are a healthy quorum.",
 			Example: `  kubectl cozy-etcd ops restart -n tenant-a
   kubectl cozy-etcd ops restart -n tenant-a --allow-downtime --wait=false`,
+		}),
+		requestCommand(env, opsv1alpha1.Compact, &cobra.Command{
+			Use:   "compact",
+			Short: "Discard the history of keys",
+			Long: "Discard old revisions, so that their space can be reused. The database files shrink only with a defrag afterwards.\n" +
+				"No current value is lost, but clients that watch from an older revision must list again.",
+			Example: `  kubectl cozy-etcd ops compact -n tenant-a && kubectl cozy-etcd ops defrag -n tenant-a
+  kubectl cozy-etcd ops compact -n tenant-a --revision 120000`,
 		}),
 		requestCommand(env, opsv1alpha1.Defragment, &cobra.Command{
 			Use:   "defrag",
@@ -70,6 +78,9 @@ func requestCommand(env *command.Env, requestType opsv1alpha1.Type, cmd *cobra.C
 	}
 	cmd.Long += "\n\nCtrl-C only detaches. The exit code is 3 if the request is denied or fails."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("revision") && f.spec.Revision < 1 { // 0 would mean all history
+			return command.Errorf(command.ExitUsage, "--revision is %d: give 1 or more, or leave it out for the current revision", f.spec.Revision)
+		}
 		spec, err := f.complete(args)
 		if err != nil {
 			return err
@@ -83,6 +94,9 @@ func requestCommand(env *command.Env, requestType opsv1alpha1.Type, cmd *cobra.C
 	o.addCreateFlags(cmd, kinds.Request, true)
 	env.AddEtcdFlag(cmd, &f.spec.ClusterRef.Name)
 	flags := cmd.Flags()
+	if requestType == opsv1alpha1.Compact {
+		flags.Int64Var(&f.spec.Revision, "revision", 0, "Keep the history from this `revision` on (default: the current one)")
+	}
 	flags.BoolVar(&f.spec.AllowDowntime, "allow-downtime", false, "Accept that a cluster of one or two members is unavailable meanwhile")
 	flags.DurationVar(&f.memberTimeout, "member-timeout", 0, "Fail if a member is not healthy again after this `duration` (default 10m)")
 	flags.StringVar(&f.apply, "apply", string(opsv1alpha1.ApplyIfReady),

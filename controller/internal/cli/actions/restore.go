@@ -10,11 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -72,7 +70,7 @@ With -o, it prints the RestoreJob, or the report of --dry-run.`,
 	restoreflags.Add(cmd.Flags())
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
 	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false, "Save the time of the dry run. The restore runs the same checks")
-	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", env.Complete(controlPlanes)))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", completeControlPlanes(env)))
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("method", fixed("Replace", "Live")))
 	return cmd
 }
@@ -91,13 +89,11 @@ func fixed(values ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 }
 
-func controlPlanes(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
-	add := func(o client.Object) { names = append(names, client.ObjectKeyFromObject(o).String()) }
-	// A control plane can use the etcd of another namespace.
-	if err = command.Each(ctx, r, &kamajiv1alpha1.TenantControlPlaneList{}, add); apierrors.IsForbidden(err) {
-		err = command.Each(ctx, r, &kamajiv1alpha1.TenantControlPlaneList{}, add, client.InNamespace(namespace))
+func completeControlPlanes(env *command.Env) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		backup, _ := kinds.Parse(args, kinds.Backup) // it may not be typed yet
+		return env.CompleteControlPlanes(backup.Name)(cmd, args, prefix)
 	}
-	return names, err
 }
 
 func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
@@ -123,10 +119,13 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 		return nameTaken(kinds.RefOf(job))
 	}
 	var findings *report.Report
-	if !r.skipDryRun {
-		if findings, err = r.dryRun(ctx); err != nil {
-			return err
-		}
+	if r.skipDryRun {
+		err = r.mayCreate(ctx, job)
+	} else {
+		findings, err = r.dryRun(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	r.warn(findings)
 	if !r.yes {

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/why"
 )
@@ -114,6 +115,19 @@ func (s *session) create(ctx context.Context, o client.Object) error {
 	}
 }
 
+// mayCreate returns the error of RBAC or an admission policy that would refuse an operation.
+func (s *session) mayCreate(ctx context.Context, o client.Object) error {
+	trial := o.DeepCopyObject().(client.Object)
+	trial.SetNamespace(s.namespace)
+	switch err := s.client.Create(ctx, trial, client.DryRunAll); {
+	case apierrors.IsInvalid(err):
+		return command.Errorf(command.ExitUsage, "%w", err)
+	case err != nil:
+		return fmt.Errorf("create %s: %w", kinds.RefOf(o), err)
+	}
+	return nil
+}
+
 func nameTaken(ref kinds.Ref) error {
 	return command.Errorf(command.ExitUsage, "%s already exists, and never runs twice: choose another --name", ref)
 }
@@ -165,7 +179,14 @@ func (s *session) explainer() why.Explainer {
 		log, _ := result.Raw()
 		return log, result.Error() // unlike that of Raw, this error has the API server's message
 	}
-	return why.Explainer{Reader: s.client, Logs: logs, Hints: s.hints, Now: s.Now()}
+	alarms := func(ctx context.Context, etcd string) (map[string]string, error) {
+		config, err := s.RESTConfig()
+		if err != nil {
+			return nil, err
+		}
+		return status.Alarms(ctx, s.client, config, client.ObjectKey{Namespace: s.namespace, Name: etcd})
+	}
+	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Hints: s.hints, Now: s.Now()}
 }
 
 // nameOr returns the value of --name, or else a new name.

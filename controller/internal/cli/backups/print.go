@@ -8,6 +8,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // printTable shows the namespace and the etcd only if they can differ between rows.
@@ -33,7 +34,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 	}
 	row("NAMESPACE", "ETCD", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
 	for _, b := range items {
-		row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), terminal.Size(b.SizeBytes),
+		row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes),
 			b.verification(), b.lineage(), b.retention(now))
 	}
 	table.Print()

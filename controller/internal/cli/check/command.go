@@ -135,7 +135,10 @@ func (r *result) conclude(err error) {
 
 // Command returns the command "check".
 func Command(env *command.Env) *cobra.Command {
-	var output command.Output
+	var (
+		all    bool
+		output command.Output
+	)
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check that the installation is sound",
@@ -150,13 +153,14 @@ The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack
   kubectl cozy-etcd check -n tenant-a -o yaml`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, output) },
+		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, all, output) },
 	}
+	cmd.Flags().BoolVarP(&all, "all-namespaces", "A", false, "Check the etcds of all namespaces, and never only your own")
 	command.AddOutputFlag(cmd, &output)
 	return cmd
 }
 
-func run(ctx context.Context, env *command.Env, output command.Output) error {
+func run(ctx context.Context, env *command.Env, all bool, output command.Output) error {
 	env.LimitRequests(requestTimeout)
 	c, namespace, err := env.Connect()
 	if err != nil {
@@ -168,9 +172,11 @@ func run(ctx context.Context, env *command.Env, output command.Output) error {
 	}
 	env.Progressf("Checking…")
 	switch err := c.List(ctx, &backupsv1alpha1.PlanList{}, client.Limit(1)); {
-	case apierrors.IsForbidden(err):
+	case apierrors.IsForbidden(err) && !all:
 	case err != nil && !meta.IsNoMatchError(err):
 		return err
+	case all:
+		namespace = ""
 	default:
 		namespace = *env.Flags.Namespace
 	}

@@ -71,6 +71,7 @@ type Etcd struct {
 
 	cluster *unstructured.Unstructured // only what determines the lineage; nil if there is none
 
+	changed      time.Time // when the operator last saw the health change
 	hints        hint.Scope
 	hasNeighbors bool
 }
@@ -83,6 +84,8 @@ type Backup struct {
 	Verification string    `json:"verification,omitempty"`
 	// StoreError is why the controller's last check of the object could not reach or read the store.
 	StoreError string `json:"storeError,omitempty"`
+	// DataBytes is the annotation that package datasize reads.
+	DataBytes string `json:"-"`
 }
 
 // Plan describes a Plan.

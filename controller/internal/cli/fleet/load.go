@@ -152,6 +152,9 @@ func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
 	e := l.etcd(c.Namespace, c.Name)
 	e.Replicas, e.ReadyMembers, e.Version = specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers), c.Spec.Version
 	e.cluster = lineageFields(c)
+	if degraded := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); degraded != nil {
+		e.changed = degraded.LastTransitionTime.Time
+	}
 	switch available := meta.IsStatusConditionTrue(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); {
 	case e.Replicas == 0:
 		e.Health = ScaledToZero
@@ -208,6 +211,7 @@ func (l *loader) addBackup(b *backupsv1alpha1.Backup) {
 	}
 	found := &Backup{
 		Name: b.Name, TakenAt: b.Spec.TakenAt.UTC(), Verification: b.Labels[backupsv1alpha1.LabelProof], StoreError: storeError(b),
+		DataBytes: b.Annotations[backupsv1alpha1.AnnotationDataBytes],
 	}
 	if b.Status.Artifact != nil {
 		found.SizeBytes = b.Status.Artifact.SizeBytes

@@ -115,6 +115,8 @@ func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
 			return "Restarting " + m[1]
 		}
 		return ""
+	case opsv1alpha1.Compact:
+		return "Compacting"
 	case opsv1alpha1.Defragment:
 		return "Defragmenting"
 	case opsv1alpha1.ReplaceMember:

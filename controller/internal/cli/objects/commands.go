@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -46,9 +47,8 @@ func (s *selection) addFlags(cmd *cobra.Command, sources int) {
 	cmd.Flags().StringVar(&s.controlPlane, "control-plane", "",
 		"The TenantControlPlane, as `NAME` or NAMESPACE/NAME, or its key prefix in etcd. Optional if the snapshot has only one")
 	cmd.Flags().StringVarP(&s.namespace, "object-namespace", "N", "", "The `namespace` inside the control plane. Defaults to all")
-	for _, flag := range []string{"control-plane", "object-namespace"} {
-		cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag, cobra.NoFileCompletions))
-	}
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", s.completeControlPlanes))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("object-namespace", cobra.NoFileCompletions))
 	s.source.AddFlags(cmd)
 	command.AddOutputFlag(cmd, &s.output)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
@@ -58,6 +58,14 @@ func (s *selection) addFlags(cmd *cobra.Command, sources int) {
 		unwanted := func(resource string) bool { return len(args) > sources || !strings.HasPrefix(resource, prefix) }
 		return slices.DeleteFunc(catalog.BuiltInResources(), unwanted), cobra.ShellCompDirectiveNoFileComp
 	}
+}
+
+// completeControlPlanes completes the control planes of the first source, if that is a Backup.
+func (s *selection) completeControlPlanes(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	if len(args) == 0 || source.IsFile(args[0]) {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return s.env.CompleteControlPlanes(path.Base(args[0]))(cmd, args, prefix)
 }
 
 // needs requires a minimum number of arguments, and says which.

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 type ls struct {
@@ -155,7 +155,7 @@ func (l *ls) printObjects(objects []objectInfo) error {
 	}
 	table := l.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "NAME", "REVISION", "SIZE", "ENCRYPTION")
 	for _, o := range objects {
-		table.Row(o.ControlPlane, o.Resource, orDash(o.Namespace), o.Name, o.Revision, terminal.Size(o.SizeBytes), orDash(o.Encryption))
+		table.Row(o.ControlPlane, o.Resource, orDash(o.Namespace), o.Name, o.Revision, text.Size(o.SizeBytes), orDash(o.Encryption))
 	}
 	table.Print()
 	return nil

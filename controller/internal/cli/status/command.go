@@ -12,8 +12,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
 
-// requestTimeout is the default of --request-timeout.
-const requestTimeout = 30 * time.Second
+const (
+	// requestTimeout is the default of --request-timeout.
+	requestTimeout = 30 * time.Second
+	// probesTimeout is how long -A waits for Events after the other lists. The API server has no cache of them, so they may be slow.
+	probesTimeout = time.Second
+)
 
 type options struct {
 	all    bool
@@ -30,7 +34,10 @@ func Command(env *command.Env) *cobra.Command {
 		Long: `Show an etcd's members, control planes, newest Backups, next run, running operations and pending approvals.
 
 Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
-With -A, each etcd gets one line from the API server alone, and those that need attention come first.
+The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
+
+With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
+from the first failed readiness probes.
 
 The exit code is 3 if an etcd is unhealthy or unprotected. It is protected if it has a usable Backup of the running cluster's lineage,
 and a Plan whose last run is not more than 2 hours overdue.`,
@@ -61,9 +68,16 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 	}
 	env.Progressf("Reading all namespaces…")
 	var omitted command.Omissions
+	probes := source.ReadProbes(ctx)
 	etcds, err := source.Load(ctx, "", &omitted)
 	if err != nil {
 		return err
+	}
+	late, cancel := context.WithTimeout(ctx, probesTimeout)
+	defer cancel()
+	const recent = "alarms of the last 20 seconds"
+	if err := omitted.Tolerate(recent, probes.Apply(late, etcds)); err != nil && ctx.Err() == nil {
+		env.Notef("Not shown: %s: %s\n", recent, err)
 	}
 	if o.output == "" {
 		printAll(env.Terminal, etcds, source.Now)

@@ -119,7 +119,7 @@ func (s *report) explainAlarms() {
 		}
 	}
 	if full {
-		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes or, if much of the size is not in use, run: %s",
-			s.CommandOn("ops", "defrag"))
+		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes, or delete keys and then run: %s && %s",
+			s.CommandOn("ops", "compact"), s.CommandOn("ops", "defrag"))
 	}
 }

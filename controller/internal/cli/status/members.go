@@ -77,7 +77,7 @@ func (s *report) record(m *member, answer observed.MemberStatus, failure error) 
 	}
 }
 
-// countKeys counts each control plane's keys on one member. Sizes in bytes would take reading the whole database.
+// countKeys counts each control plane's keys on one member.
 func (r *reader) countKeys(ctx context.Context, s *report, c members.Connector, cluster *unstructured.Unstructured, m *member) error {
 	if len(s.ControlPlanes) == 0 {
 		return nil

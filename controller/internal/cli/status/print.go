@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -106,7 +108,7 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		if b == nil {
 			return "none"
 		}
-		return fmt.Sprintf("%s, %s ago, %s, %s", b.Name, terminal.Age(now, b.TakenAt), terminal.Size(b.SizeBytes), cmp.Or(b.Verification, none))
+		return fmt.Sprintf("%s, %s ago, %s, %s", b.Name, terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes), cmp.Or(b.Verification, none))
 	}
 	table := t.Table()
 	table.Row("Etcd:", terminal.Bold(s.Namespace+"/"+s.Name))
@@ -148,12 +150,12 @@ func (s *report) printMembers(t *terminal.Terminal) {
 	t.Printf("\n")
 	table := t.Table("MEMBER", "NODE", "READY", "ROLE", "VERSION", "SIZE", "IN USE", "QUOTA")
 	for _, m := range s.Members {
-		isReady, size, inUse, quota := terminal.Red("no"), none, none, terminal.Size(m.QuotaBytes)
+		isReady, size, inUse, quota := terminal.Red("no"), none, none, text.Size(m.QuotaBytes)
 		if m.Ready {
 			isReady = terminal.Green("yes")
 		}
 		if m.Status != nil {
-			size, inUse = terminal.Size(m.Status.SizeBytes), terminal.Size(m.Status.InUseBytes)
+			size, inUse = text.Size(m.Status.SizeBytes), text.Size(m.Status.InUseBytes)
 			quota = fmt.Sprintf("%d%% of %s", 100*m.Status.SizeBytes/m.QuotaBytes, quota)
 		}
 		table.Row(m.Name, cmp.Or(m.Node, none), isReady, m.role(), cmp.Or(m.Version, none), size, inUse, quota)
@@ -180,27 +182,33 @@ func (s *report) printControlPlanes(t *terminal.Terminal) {
 	if len(s.ControlPlanes) == 0 {
 		return
 	}
-	order := func(p *controlPlane) (n int64) {
-		if p.Keys != nil {
-			n = *p.Keys
-		}
+	rank := func(p *controlPlane) []int64 {
+		var unready int64
 		if p.State != "Ready" {
-			n += s.Keys + 1
+			unready = 1
 		}
-		return n
+		return []int64{unready, ptr.Deref(p.DataBytes, 0), ptr.Deref(p.Keys, 0)}
 	}
-	sorted := slices.SortedStableFunc(slices.Values(s.ControlPlanes), func(a, b *controlPlane) int { return cmp.Compare(order(b), order(a)) })
+	sorted := slices.SortedStableFunc(slices.Values(s.ControlPlanes), func(a, b *controlPlane) int { return slices.Compare(rank(b), rank(a)) })
 	t.Printf("\n")
-	table := t.Table("CONTROL PLANE", "VERSION", "STATE", "KEYS", "SHARE")
+	table := t.Table("CONTROL PLANE", "VERSION", "STATE", "KEYS", "DATA", "SHARE")
 	for _, p := range sorted[:min(len(sorted), maxRows)] {
-		keys, share := none, none
+		keys, data, share := none, none, none
 		if p.Keys != nil {
-			keys, share = fmt.Sprint(*p.Keys), fmt.Sprintf("%.0f%%", 100*float64(*p.Keys)/float64(max(s.Keys, 1)))
+			keys = fmt.Sprint(*p.Keys)
 		}
-		table.Row(p.Name, cmp.Or(p.Version, none), cmp.Or(p.State, "in the newest Backup"), keys, share)
+		if p.DataBytes != nil {
+			data, share = text.Size(*p.DataBytes), fmt.Sprintf("%.0f%%", 100*float64(*p.DataBytes)/float64(max(*s.DataBytes, 1)))
+		}
+		table.Row(p.Name, cmp.Or(p.Version, none), cmp.Or(p.State, "in the newest Backup"), keys, data, share)
 	}
 	table.Print()
 	printRest(t, len(sorted))
+	if s.DataBytes == nil {
+		t.Printf("DATA and SHARE appear after the next verification of a Backup.\n")
+	} else {
+		t.Printf("DATA and SHARE are as of Backup %s, without history.\n", s.NewestVerifiedBackup.Name)
+	}
 }
 
 func printOperations(t *terminal.Terminal, title string, all []fleet.Operation, now time.Time) {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -33,6 +34,8 @@ type report struct {
 	ControlPlanes []*controlPlane `json:"controlPlanes,omitempty"`
 	// Keys is the number of all keys, if the control planes' keys were counted.
 	Keys int64 `json:"keys,omitempty"`
+	// DataBytes is the size of all keys and values in the newest verified Backup, if that records it.
+	DataBytes *int64 `json:"dataBytes,omitempty"`
 	// Problems says what needs attention, and what to do.
 	Problems []string `json:"problems,omitempty"`
 	// Errors and Omitted say what could not be read.
@@ -81,6 +84,8 @@ type controlPlane struct {
 	// State is empty for a control plane that is known only from the newest Backup.
 	State string `json:"state,omitempty"`
 	Keys  *int64 `json:"keys,omitempty"`
+	// DataBytes is its part of the report's DataBytes.
+	DataBytes *int64 `json:"dataBytes,omitempty"`
 
 	prefix string
 }
@@ -98,10 +103,13 @@ type reader struct {
 	now     time.Time
 	omitted command.Omissions
 	errors  []string
+	// firstError is the cause of the first omission or error.
+	firstError error
 }
 
 // ok records an error, and reports whether there was none.
 func (r *reader) ok(what string, err error) bool {
+	r.firstError = cmp.Or(r.firstError, err)
 	if other := r.omitted.Tolerate(what, err); other != nil {
 		r.errors = append(r.errors, what+": "+command.Explain(other))
 	}
@@ -111,16 +119,30 @@ func (r *reader) ok(what string, err error) bool {
 func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
 	s := &report{Etcd: summary}
 	r.readControlPlanes(ctx, s)
+	s.addSizes()
 	r.readFailedJobs(ctx, s)
-	if cluster, err := lineage.RunningCluster(ctx, r, s.Namespace, s.Name); r.ok("members", err) && cluster != nil {
-		r.readCluster(ctx, s, cluster)
-	}
+	r.readCluster(ctx, s)
 	s.diagnose()
 	s.Errors, s.Omitted = r.errors, r.omitted.List()
 	return s
 }
 
-func (r *reader) readCluster(ctx context.Context, s *report, u *unstructured.Unstructured) {
+// Alarms asks the members of an etcd for its alarms. It maps each type to a member that it was raised for, or to "" if it names none.
+func Alarms(ctx context.Context, c client.Reader, config *rest.Config, etcd client.ObjectKey) (map[string]string, error) {
+	r, s := &reader{Reader: c, config: config}, &report{Etcd: &fleet.Etcd{Namespace: etcd.Namespace, Name: etcd.Name}}
+	r.readCluster(ctx, s)
+	alarms := map[string]string{}
+	for _, a := range s.Alarms {
+		alarms[a.Type] = cmp.Or(alarms[a.Type], a.Member)
+	}
+	return alarms, r.firstError
+}
+
+func (r *reader) readCluster(ctx context.Context, s *report) {
+	u, err := lineage.RunningCluster(ctx, r, s.Namespace, s.Name)
+	if !r.ok("members", err) || u == nil {
+		return
+	}
 	cluster, err := etcdv1alpha2.ClusterOf(u)
 	if !r.ok("members", err) {
 		return
@@ -204,6 +226,23 @@ func (r *reader) readRecordedControlPlanes(ctx context.Context, s *report) {
 	for _, p := range recorded {
 		s.ControlPlanes = append(s.ControlPlanes,
 			&controlPlane{Name: p.Namespace + "/" + p.Name, Version: p.KubernetesVersion, prefix: "/" + p.DataStoreSchema + "/"})
+	}
+}
+
+// addSizes adds the size of each control plane in the newest verified Backup.
+func (s *report) addSizes() {
+	if s.NewestVerifiedBackup == nil {
+		return
+	}
+	sizes, recorded := datasize.Parse(s.NewestVerifiedBackup.DataBytes)
+	if !recorded {
+		return
+	}
+	s.DataBytes = &sizes.Total
+	for _, p := range s.ControlPlanes {
+		if bytes, listed := sizes.Roots[strings.Trim(p.prefix, "/")]; listed {
+			p.DataBytes = &bytes
+		}
 	}
 }
 

@@ -93,3 +93,18 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		require.Equal(t, c.problem == "", len(s.Problems) == 0, printed(s))
 	}
 }
+
+func TestSharesAreBytesOfTheNewestVerifiedBackup(t *testing.T) {
+	for annotation, want := range map[string]string{
+		`{"total":4096,"roots":{"few":3072,"many":1024}}`: `few .* 1 +3\.0 KiB +75%\nmany .* 900 +1\.0 KiB +25%\n` +
+			`new .* 5 +- +-\n.*as of Backup b`,
+		"": `many .* 900 +- +-\nnew .*\nfew .*\n.*after the next verification`,
+	} {
+		s := &report{Etcd: &fleet.Etcd{NewestVerifiedBackup: &fleet.Backup{Name: "b", DataBytes: annotation}}}
+		for name, keys := range map[string]int64{"many": 900, "few": 1, "new": 5} {
+			s.ControlPlanes = append(s.ControlPlanes, &controlPlane{Name: name, State: "Ready", Keys: &keys, prefix: "/" + name + "/"})
+		}
+		s.addSizes()
+		require.Regexp(t, want, printed(s))
+	}
+}

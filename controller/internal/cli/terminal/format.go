@@ -1,25 +1,12 @@
 package terminal
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 )
-
-// Size formats bytes in binary units: "512 B", "1.5 MiB".
-func Size(bytes int64) string {
-	if bytes < 1024 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	value, unit := float64(bytes)/1024, 0
-	for ; value >= 1023.95; unit++ {
-		value /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
-}
 
 // Duration formats a duration as kubectl formats ages: "45s", "3h20m", "12d". A negative one, from clock skew, is "0s".
 func Duration(d time.Duration) string { return duration.HumanDuration(max(d, 0)) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -132,7 +131,6 @@ func TestYAMLLooksLikeThatOfKubectl(t *testing.T) {
 }
 
 func TestFormats(t *testing.T) {
-	require.Equal(t, "[1023 B 1.0 KiB 1.0 MiB 8.0 EiB]", fmt.Sprint([]string{Size(1023), Size(1024), Size(1<<20 - 1), Size(1<<63 - 1)}))
 	now := time.Unix(1e9, 0)
 	require.Equal(t, []string{"-", "0s", "5h"}, []string{Age(now, time.Time{}), Age(now, now.Add(time.Hour)), Age(now, now.Add(-5*time.Hour))})
 	require.Equal(t, []string{"a/b-1", "''", `'a'\''; b'`}, []string{ShellQuote("a/b-1"), ShellQuote(""), ShellQuote("a'; b")})

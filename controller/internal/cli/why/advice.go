@@ -76,7 +76,7 @@ const (
 var (
 	chooseAnother = advice{text: "Choose another Backup", command: listBackups, noRetry: true}
 	databaseFull  = advice{text: "The database is full (alarm NOSPACE). Raise the chart values size and quotaBackendBytes, " +
-		"or delete keys, compact and defragment. See \"Database full\" in docs/guides/incidents.md"}
+		"or delete keys and run 'ops compact' and 'ops defrag'. See \"Database full\" in docs/guides/incidents.md"}
 	corrupt = advice{command: showStatus, text: "A member has different data (alarm CORRUPT). Replace it with 'ops replace-member', " +
 		"or restore a Backup from before the alarm if most members are corrupt. To find the member"}
 	scaledToZero = advice{text: "The cluster is scaled to zero. Set the chart value replicas to 1 or more"}
@@ -197,6 +197,7 @@ var requestAdvice = map[string]advice{
 		text: "Scale to three members, or accept that etcd is unavailable meanwhile", flag: "--allow-downtime", noRetry: true,
 	},
 	opsv1alpha1.ReasonMemberNotFound:     {text: "Use the name of a current member", command: showStatus, noRetry: true},
+	opsv1alpha1.ReasonRevisionAhead:      {text: "Give an earlier revision, or none for the current one", noRetry: true},
 	opsv1alpha1.ReasonClusterNotFound:    noSuchEtcd,
 	opsv1alpha1.ReasonClusterParked:      scaledToZero,
 	opsv1alpha1.ReasonOnlyMember:         {text: "Set the chart value replicas to 3 first"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -83,6 +84,7 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 	}
 	members := w.members(ctx, c.Name)
 	f.because(members...)
+	alarms := w.alarms(ctx, f, c)
 	switch {
 	case !c.DeletionTimestamp.IsZero():
 		f.State, f.Problem = "being deleted", w.Now.Sub(c.DeletionTimestamp.Time) > slow
@@ -92,9 +94,9 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 	case len(c.Status.Conditions) == 0 && w.Now.Sub(c.CreationTimestamp.Time) > slow:
 		f.State = stateNew
 		f.advise(checkOperator, w.Hints.Plugin("check"))
-	case !w.disrupting && (!healthy || len(members) > 0):
+	case !w.disrupting && (!healthy || len(members) > 0 || len(alarms) > 0):
 		f.Problem = true
-		w.adviseOnMembers(f, c.Name, available, members)
+		w.adviseOnMembers(f, c.Name, available, members, alarms)
 	}
 	progress := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
 	if progress.Reason != etcdv1alpha2.ReasonReconciled && progress.Message != f.Message {
@@ -107,16 +109,35 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 	}
 }
 
+// alarms asks the members for their alarms, and adds them to the cluster's finding. The Pods turn unready only about 20 seconds later.
+func (w *walker) alarms(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCluster) map[string]string {
+	if w.disrupting || c.Status.ClusterID == "" || !c.DeletionTimestamp.IsZero() {
+		return nil
+	}
+	alarms, err := w.Alarms(ctx, c.Name)
+	if err != nil {
+		_ = w.record(fmt.Errorf("ask the members for alarms: %w", err))
+	}
+	for _, alarm := range slices.Sorted(maps.Keys(alarms)) {
+		f.detail("The members report the alarm " + alarm + ", so etcd rejects writes.")
+	}
+	return alarms
+}
+
 // adviseOnMembers chooses the remedy for the cluster as a whole. The operator reports QuorumLost under an alarm too.
-func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condition, members []*Finding) {
-	logged := func(alarm string) bool {
-		return slices.ContainsFunc(members, func(m *Finding) bool { return len(m.Causes) > 0 && m.Causes[0].Reason == alarm })
+func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condition, members []*Finding, alarms map[string]string) {
+	raised := func(alarm string) bool {
+		_, reported := alarms[alarm]
+		return reported || slices.ContainsFunc(members, func(m *Finding) bool { return len(m.Causes) > 0 && m.Causes[0].Reason == alarm })
 	}
 	f.fallback = []hint.Step{{Text: "Look at the members and their alarms:", Command: w.Hints.Plugin("status", "--etcd="+etcd)}}
 	switch {
-	case logged(alarmCorrupt):
+	case alarms[alarmCorrupt] != "":
+		f.advise("Member "+alarms[alarmCorrupt]+" has different data. If most members are corrupt, restore a Backup from before the alarm. "+
+			"Otherwise replace it:", w.Hints.Plugin("ops", "replace-member", alarms[alarmCorrupt], "--etcd="+etcd))
+	case raised(alarmCorrupt):
 		w.apply(f, corrupt, etcd, nil)
-	case logged(alarmNoSpace):
+	case raised(alarmNoSpace):
 		w.apply(f, databaseFull, etcd, nil)
 	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
 		f.lastSteps = []hint.Step{{Text: "Bring back enough members, and do not restart the remaining ones. " +

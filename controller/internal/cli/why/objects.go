@@ -67,7 +67,7 @@ func (w *walker) backup(f *Finding, b *backupsv1alpha1.Backup) {
 		f.detail("It is marked for deletion, so no restore can use it.")
 		w.apply(f, chooseAnother, etcd, nil)
 	case b.Status.Phase == "":
-		f.advise("The Backup has no status, so its snapshot is unknown. Delete it, and import it again with etcd-controller import.", "")
+		f.advise("The Backup has no status, so its snapshot is unknown. Delete it, and import it again with 'kubectl cozy-etcd import'.", "")
 	}
 }
 

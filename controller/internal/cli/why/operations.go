@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -205,12 +206,16 @@ func requestArgs(r *opsv1alpha1.EtcdOpsRequest) []string {
 	args := map[opsv1alpha1.Type][]string{
 		opsv1alpha1.Restart:       {"ops", "restart"},
 		opsv1alpha1.Defragment:    {"ops", "defrag"},
+		opsv1alpha1.Compact:       {"ops", "compact"},
 		opsv1alpha1.ReplaceMember: {"ops", "replace-member", r.Spec.Member},
 	}[r.Spec.Type]
 	if args == nil || r.Labels[opsv1alpha1.LabelEdited] != "" {
 		return nil
 	}
 	args = append(args, "--etcd="+r.Spec.ClusterRef.Name)
+	if r.Spec.Revision != 0 {
+		args = append(args, fmt.Sprint("--revision=", r.Spec.Revision))
+	}
 	if r.Spec.AllowDowntime {
 		args = append(args, "--allow-downtime")
 	}

@@ -1,4 +1,4 @@
-// Package why follows a stuck or failed object to its cause, and suggests a remedy. It only reads, and never reads the data of a Secret.
+// Package why follows a stuck or failed object to its cause, and suggests a remedy. It only reads, and never prints the data of a Secret.
 package why
 
 import (
@@ -29,9 +29,11 @@ const maxObjects = 10
 type Explainer struct {
 	Reader client.Reader
 	// Logs returns the log of a Pod's container.
-	Logs  func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error)
-	Hints hint.Scope
-	Now   time.Time
+	Logs func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error)
+	// Alarms asks the members of an etcd for its alarms. It maps each type to the member that it names, if any.
+	Alarms func(ctx context.Context, etcd string) (map[string]string, error)
+	Hints  hint.Scope
+	Now    time.Time
 }
 
 // Explain explains the object that a reference names. It returns an error only if that object cannot be read.

@@ -41,6 +41,7 @@ var apiVersions = map[string]string{
 type scene struct {
 	objects   []string
 	log       string
+	alarms    map[string]string
 	forbidden string // the kinds that cannot be read
 }
 
@@ -79,7 +80,8 @@ func (s scene) explainer(t *testing.T) Explainer {
 		}
 		return fmt.Appendf(nil, "%s\nprevious=%v\n", s.log, o.Previous), nil
 	}
-	return Explainer{Reader: reader, Logs: logs, Hints: hint.Scope{Namespace: "ns"}, Now: now}
+	alarms := func(context.Context, string) (map[string]string, error) { return s.alarms, nil }
+	return Explainer{Reader: reader, Logs: logs, Alarms: alarms, Hints: hint.Scope{Namespace: "ns"}, Now: now}
 }
 
 func (s scene) explain(t *testing.T, arg string) (Explanation, string) {
@@ -133,7 +135,7 @@ func request(name, requestType, status string) string {
 }
 
 func cluster(readyMembers int, available, reason string) string {
-	return fmt.Sprintf(`EtcdCluster etcd {status: {readyMembers: %d, conditions: [{type: Available, status: %q, reason: %s}]}}`,
+	return fmt.Sprintf(`EtcdCluster etcd {status: {clusterID: a, readyMembers: %d, conditions: [{type: Available, status: %q, reason: %s}]}}`,
 		readyMembers, available, reason)
 }
 
@@ -211,6 +213,14 @@ func TestCausesAndRemedies(t *testing.T) {
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has: []string{"The database is full", "ALARM NOSPACE"}, lacks: []string{"Quorum lost", "failed to apply"},
+		},
+		"an alarm while the Pods are still ready": {
+			scene: scene{alarms: map[string]string{"NOSPACE": "m"}, objects: []string{cluster(3, "True", "QuorumHealthy")}},
+			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd", has: []string{"report the alarm NOSPACE", "ops compact"},
+		},
+		"an alarm that names a corrupt member": {
+			scene: scene{alarms: map[string]string{"CORRUPT": "m"}, objects: []string{cluster(3, "True", "QuorumHealthy")}},
+			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd", has: []string{"ops replace-member m --etcd=etcd"},
 		},
 		"an alarm that cannot be ruled out": {
 			scene: scene{objects: []string{

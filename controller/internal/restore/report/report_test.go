@@ -130,3 +130,12 @@ func TestTextSaysWhenNoControlPlaneIsAffected(t *testing.T) {
 	r.ControlPlanes.Lost.Count = 1
 	require.Contains(t, r.Text(), "Control planes on DataStore tenant-a:\n")
 }
+
+func TestTextHasReadableSizes(t *testing.T) {
+	var r Report
+	r.Snapshot.Bytes, r.Snapshot.ObjectBytes = 9032, 81952
+	f := &r.Compatibility
+	f.Compatible, f.InUseBytes, f.QuotaBytes, f.VolumeBytes = true, 3<<19, 2<<30, 4<<30
+	require.Contains(t, r.Text(), "8.8 KiB of data, 80.0 KiB in S3")
+	require.Contains(t, r.Text(), "1.5 MiB in use, a quota of 2.0 GiB, a volume of 4.0 GiB;")
+}

@@ -69,9 +69,9 @@ func (r Report) Text() string {
 	if !r.Snapshot.TakenAt.IsZero() {
 		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
 	}
-	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %d bytes of data, %d bytes in S3", taken,
+	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3", taken,
 		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,
-		text.Count(r.Snapshot.Keys, "key"), r.Snapshot.Bytes, r.Snapshot.ObjectBytes)
+		text.Count(r.Snapshot.Keys, "key"), text.Size(r.Snapshot.Bytes), text.Size(r.Snapshot.ObjectBytes))
 	switch {
 	case r.Live.Error != "":
 		line("Live:      not compared: %s", r.Live.Error)
@@ -175,10 +175,11 @@ func (r Report) writeCompatibility(line printer) {
 	}
 	quota := "etcd's default quota"
 	if f.QuotaBytes > 0 {
-		quota = fmt.Sprintf("a quota of %d bytes", f.QuotaBytes)
+		quota = "a quota of " + text.Size(f.QuotaBytes)
 	}
-	line("Checks:    passed: %d bytes in use, %s, a volume of %d bytes; etcd %s onto %s; auth %v in the snapshot, %v in the cluster",
-		f.InUseBytes, quota, f.VolumeBytes, cmp.Or(f.SnapshotVersion, "unknown"), f.ClusterVersion, f.SnapshotAuth, f.ClusterAuth)
+	line("Checks:    passed: %s in use, %s, a volume of %s; etcd %s onto %s; auth %v in the snapshot, %v in the cluster",
+		text.Size(f.InUseBytes), quota, text.Size(f.VolumeBytes), cmp.Or(f.SnapshotVersion, "unknown"), f.ClusterVersion,
+		f.SnapshotAuth, f.ClusterAuth)
 }
 
 func seconds(n int64) string { return duration.HumanDuration(time.Duration(n) * time.Second) }

@@ -20,8 +20,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 func (o Options) openBackup(ctx context.Context, env *command.Env, name string) (*Snapshot, error) {
@@ -151,7 +151,7 @@ type progress struct {
 func (p *progress) Head(ctx context.Context, key string) (store.Info, error) {
 	p.env.Progressf("Downloading Backup %s", p.backup)
 	info, err := p.Reader.Head(ctx, key)
-	p.size = info.Size
+	p.size = max(info.Size, 1) // a divisor
 	return info, err
 }
 
@@ -175,7 +175,7 @@ func (b *progressBody) Read(buffer []byte) (int, error) {
 	before := 100 * b.offset / p.size
 	b.offset += int64(n)
 	if percent := 100 * b.offset / p.size; percent != before {
-		p.env.Progressf("Downloading Backup %s: %d%% of %s", p.backup, percent, terminal.Size(p.size))
+		p.env.Progressf("Downloading Backup %s: %d%% of %s", p.backup, percent, text.Size(p.size))
 	}
 	return n, err
 }

@@ -1,0 +1,75 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+const (
+	// probeLifetime is how long a failed probe counts. The kubelet probes every 5 seconds, and renews the Event each time.
+	probeLifetime = 12 * time.Second
+	// probeRefused is in the Event for a member that runs, but has an alarm or no leader.
+	probeRefused = "Readiness probe failed: HTTP probe failed with statuscode: 503"
+)
+
+// Probes are the members' recently failed readiness probes. The operator reports a member only after three of them.
+type Probes struct {
+	done   chan error
+	failed map[client.ObjectKey]map[string]time.Time // by etcd and Pod
+}
+
+// ReadProbes starts one list of the Events of all namespaces.
+func (s Source) ReadProbes(ctx context.Context) *Probes {
+	p := &Probes{done: make(chan error, 1), failed: map[client.ObjectKey]map[string]time.Time{}}
+	add := func(e *corev1.Event) {
+		pod := e.InvolvedObject.Name // the cluster's name, a dash and a generated suffix
+		dash := strings.LastIndex(pod, "-")
+		if dash < 0 || !strings.Contains(e.Message, probeRefused) || s.Now.Sub(e.LastTimestamp.Time) > probeLifetime {
+			return
+		}
+		etcd := client.ObjectKey{Namespace: e.Namespace, Name: pod[:dash]}
+		if p.failed[etcd] == nil {
+			p.failed[etcd] = map[string]time.Time{}
+		}
+		p.failed[etcd][pod] = e.LastTimestamp.Time
+	}
+	go func() {
+		p.done <- command.Each(ctx, s.Reader, &corev1.EventList{}, add,
+			client.MatchingFields{"reason": "Unhealthy", "involvedObject.fieldPath": "spec.containers{etcd}"})
+	}()
+	return p
+}
+
+// Apply marks an etcd as unavailable if most of its members have failed a probe since the operator last saw a change. It keeps the etcds
+// that need attention first. ctx bounds the wait for the Events.
+func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
+	select {
+	case err := <-p.done:
+		if err != nil {
+			return err
+		}
+	case <-ctx.Done():
+		return fmt.Errorf("list Events: %w", ctx.Err())
+	}
+	for _, e := range etcds {
+		failing := 0
+		for _, at := range p.failed[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] {
+			if at.After(e.changed) {
+				failing++
+			}
+		}
+		if (e.Health == Healthy || e.Health == Degraded) && failing > e.Replicas/2 {
+			e.Health, e.ReadyMembers = Unavailable, min(e.ReadyMembers, max(e.Replicas-failing, 0))
+		}
+	}
+	slices.SortFunc(etcds, compare)
+	return nil
+}
