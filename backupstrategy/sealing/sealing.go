@@ -1,4 +1,5 @@
-// Package sealing encrypts the Secrets stored next to a snapshot with age, so that only the strategy's recipients can read them.
+// Package sealing defines the recovery document that is stored with a snapshot, and encrypts it with age, so that only the
+// administrator's recipients can read it.
 package sealing
 
 import (
@@ -21,13 +22,6 @@ const (
 	Kind       = "EtcdControlPlaneSecrets"
 	APIVersion = "cozy-etcd.io/v1"
 )
-
-// Secrets is the document with the Secrets that make up the identity of an etcd's control planes.
-type Secrets struct {
-	Kind       string   `json:"kind"`
-	APIVersion string   `json:"apiVersion"`
-	Items      []Secret `json:"items"`
-}
 
 // Secret is a Secret of a control plane, in the control plane's namespace.
 type Secret struct {
@@ -66,12 +60,18 @@ func Identities(file io.Reader) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// Seal encrypts Secrets to all of the recipients.
+// Seal encrypts a document with only these Secrets to all of the recipients.
 func Seal(items []Secret, to []age.Recipient) ([]byte, error) {
+	return SealDocument(Secrets{Items: items}, to)
+}
+
+// SealDocument encrypts a document to all of the recipients.
+func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
+	document.Kind, document.APIVersion = Kind, APIVersion
 	var sealed bytes.Buffer
 	w, err := age.Encrypt(&sealed, to...)
 	if err == nil {
-		err = json.NewEncoder(w).Encode(Secrets{Kind: Kind, APIVersion: APIVersion, Items: items})
+		err = json.NewEncoder(w).Encode(document)
 	}
 	if err == nil {
 		err = w.Close()
@@ -82,22 +82,33 @@ func Seal(items []Secret, to []age.Recipient) ([]byte, error) {
 	return sealed.Bytes(), nil
 }
 
-// Open decrypts the output of Seal. It does not authenticate the document: anyone with a public key can create one.
+// Open returns only the Secrets of a sealed document. See OpenDocument.
 func Open(sealed []byte, identities []age.Identity) ([]Secret, error) {
+	document, err := OpenDocument(sealed, identities)
+	return document.Items, err
+}
+
+// OpenDocument decrypts a sealed document. It does not authenticate it: anyone with a public key can create one.
+func OpenDocument(sealed []byte, identities []age.Identity) (Secrets, error) {
 	r, err := age.Decrypt(bytes.NewReader(sealed), identities...)
 	if none := (*age.NoIdentityMatchError)(nil); errors.As(err, &none) {
-		return nil, errors.New("it is encrypted for another key")
+		return Secrets{}, errors.New("it is encrypted for another key")
 	}
 	if err != nil {
-		return nil, errors.New("it is damaged or was not encrypted with age")
+		return Secrets{}, errors.New("it is damaged or was not encrypted with age")
 	}
+	return Decode(r)
+}
+
+// Decode reads a document that is not encrypted.
+func Decode(r io.Reader) (Secrets, error) {
 	var s Secrets
 	if err := json.NewDecoder(r).Decode(&s); err != nil {
-		return nil, errors.New("it is damaged") // the decoder's error could quote plaintext
+		return Secrets{}, errors.New("it is damaged") // the decoder's error could quote plaintext
 	}
 	if s.Kind != Kind || s.APIVersion != APIVersion {
-		return nil, fmt.Errorf("unsupported kind %q of %q: this release reads only %q of %q; use a newer one",
+		return Secrets{}, fmt.Errorf("unsupported kind %q of %q: this release reads only %q of %q; use a newer one",
 			s.Kind, s.APIVersion, Kind, APIVersion)
 	}
-	return s.Items, nil
+	return s, nil
 }

@@ -133,7 +133,7 @@ func (p *reconcileContext) writeManifest(ctx context.Context) error {
 	if err := p.Objects.PutIfAbsent(ctx, p.backup.Namespace, p.source, backupstrategy.ManifestSuffix, text); err != nil {
 		return err
 	}
-	return p.seal(ctx, manifest.ControlPlanes)
+	return p.seal(ctx)
 }
 
 // damageReasons mean that the snapshot itself is damaged. All other reasons only mean that it could not be checked.

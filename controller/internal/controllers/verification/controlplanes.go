@@ -1,7 +1,6 @@
 package verification
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -52,11 +52,7 @@ func (p *controlPlaneCache) usersOf(
 func manifestEntries(controlPlanes []kamajiv1alpha1.TenantControlPlane) []backupstrategy.ManifestControlPlane {
 	var found []backupstrategy.ManifestControlPlane
 	for i := range controlPlanes {
-		cp := &controlPlanes[i]
-		found = append(found, backupstrategy.ManifestControlPlane{
-			Namespace: cp.Namespace, Name: cp.Name, DataStore: cmp.Or(cp.Status.Storage.DataStoreName, cp.Spec.DataStore),
-			DataStoreSchema: kamaji.SchemaOf(cp), DataStoreUsername: cmp.Or(cp.Status.Storage.Setup.User, cp.Spec.DataStoreUsername),
-		})
+		found = append(found, recovery.Describe(&controlPlanes[i]))
 	}
 	return found
 }

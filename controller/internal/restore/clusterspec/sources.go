@@ -2,8 +2,6 @@ package clusterspec
 
 import (
 	"bytes"
-	"compress/gzip"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,34 +12,13 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
-// maxReleaseBytes bounds a decompressed Helm release.
-const maxReleaseBytes = 32 << 20
-
-// HelmManifest returns the manifest in a Helm release Secret, which holds gzipped JSON in base64.
+// HelmManifest returns the manifest in a Helm release Secret.
 func HelmManifest(data []byte) (string, error) {
-	decoded, err := base64.StdEncoding.DecodeString(string(data))
-	if err != nil {
-		return "", errors.New("it is not valid base64")
-	}
-	raw := decoded
-	if bytes.HasPrefix(decoded, []byte{0x1f, 0x8b, 0x08}) {
-		z, err := gzip.NewReader(bytes.NewReader(decoded))
-		if err != nil {
-			return "", err
-		}
-		if raw, err = io.ReadAll(io.LimitReader(z, maxReleaseBytes)); err != nil {
-			return "", err
-		}
-	}
-	var release struct {
-		Manifest string `json:"manifest"`
-	}
-	if err := json.Unmarshal(raw, &release); err != nil {
-		return "", errors.New("it is not valid JSON")
-	}
-	return release.Manifest, nil
+	release, err := helm.Decode(data)
+	return release.Manifest, err
 }
 
 // FromManifest returns the named EtcdCluster in a Helm manifest, or nil.

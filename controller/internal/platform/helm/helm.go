@@ -1,0 +1,126 @@
+// Package helm reads the Secrets in which Helm stores its releases.
+package helm
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// AnnotationReleaseName is set by Helm on the objects of a release.
+const AnnotationReleaseName = "meta.helm.sh/release-name"
+
+// LabelStatus on a release Secret is the revision's status, such as StatusDeployed.
+const LabelStatus = "status"
+
+// Values of LabelStatus.
+const (
+	StatusDeployed = "deployed"
+	StatusFailed   = "failed"
+)
+
+// maxReleaseBytes bounds a decompressed release.
+const maxReleaseBytes = 32 << 20
+
+// Release is one revision of a release.
+type Release struct {
+	Manifest string `json:"manifest"`
+	// Config holds the values that the installer supplied.
+	Config json.RawMessage `json:"config"`
+	Chart  struct {
+		Metadata struct {
+			Name    string `json:"name"`
+			Version string `json:"version"`
+		} `json:"metadata"`
+	} `json:"chart"`
+}
+
+// Decode reads the key "release" of a release Secret, which holds gzipped JSON in base64.
+func Decode(data []byte) (Release, error) {
+	raw, err := base64.StdEncoding.DecodeString(string(data))
+	if err != nil {
+		return Release{}, errors.New("it is not valid base64")
+	}
+	if bytes.HasPrefix(raw, []byte{0x1f, 0x8b, 0x08}) {
+		z, err := gzip.NewReader(bytes.NewReader(raw))
+		if err != nil {
+			return Release{}, err
+		}
+		if raw, err = io.ReadAll(io.LimitReader(z, maxReleaseBytes)); err != nil {
+			return Release{}, err
+		}
+	}
+	var release Release
+	if err := json.Unmarshal(raw, &release); err != nil {
+		return Release{}, errors.New("it is not valid JSON")
+	}
+	return release, nil
+}
+
+// SecretName returns the name of the Secret that holds a revision.
+func SecretName(release string, revision int) string {
+	return fmt.Sprintf("sh.helm.release.v1.%s.v%d", release, revision)
+}
+
+// Limits of the search for a revision. Helm keeps the last ten by default, and Flux five.
+const (
+	lastRevision = 2000
+	denseUntil   = 60
+	denseStep    = 3
+	sparseStep   = 10
+	maxHistory   = 300
+)
+
+// DeployedRevision finds the deployed revision of a release without the permission to list Secrets. It returns 0 if it finds none.
+// It probes until it hits the release's history, which is a run of consecutive revisions, and then follows that.
+func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
+	hit := 1
+	for {
+		status, err := statusOf(ctx, r, release, hit)
+		switch {
+		case err != nil || hit > lastRevision:
+			return 0, err
+		case status != "":
+			return deployedAround(ctx, r, release, hit)
+		case hit < denseUntil:
+			hit += denseStep
+		default:
+			hit += sparseStep
+		}
+	}
+}
+
+// deployedAround looks at newer revisions first. Older ones matter if the newer ones are all failed upgrades.
+func deployedAround(ctx context.Context, r client.Reader, release client.ObjectKey, hit int) (int, error) {
+	for _, step := range []int{1, -1} {
+		for i := range maxHistory {
+			status, err := statusOf(ctx, r, release, hit+i*step)
+			if err != nil || status == StatusDeployed {
+				return hit + i*step, err
+			}
+			if status == "" {
+				break
+			}
+		}
+	}
+	return 0, nil
+}
+
+func statusOf(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
+	secret := &metav1.PartialObjectMetadata{}
+	secret.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
+	name := SecretName(release.Name, revision)
+	if err := r.Get(ctx, client.ObjectKey{Namespace: release.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
+		return "", fmt.Errorf("read the Helm release Secret %s: %w", name, err)
+	}
+	return secret.Labels[LabelStatus], nil
+}

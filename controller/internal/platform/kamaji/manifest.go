@@ -1,0 +1,47 @@
+package kamaji
+
+import (
+	"cmp"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+)
+
+// WholeControlPlane returns an empty unstructured TenantControlPlane. The Go type has only some of the fields.
+func WholeControlPlane() *unstructured.Unstructured {
+	u := &unstructured.Unstructured{}
+	u.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
+	return u
+}
+
+// MakeRecreatable changes a control plane so that a copy of it would run on the same data. It names the DataStore, schema and user
+// that Kamaji chose, and undoes the scale-down of a running job. Typed is the same object.
+func MakeRecreatable(u *unstructured.Unstructured, typed *kamajiv1alpha1.TenantControlPlane) {
+	// The setters fail only if a parent is not a map, which the typed object rules out.
+	for field, value := range map[string]string{
+		"dataStore":         cmp.Or(typed.Status.Storage.DataStoreName, typed.Spec.DataStore),
+		"dataStoreSchema":   SchemaOf(typed),
+		"dataStoreUsername": cmp.Or(typed.Status.Storage.Setup.User, typed.Spec.DataStoreUsername),
+	} {
+		if value != "" {
+			_ = unstructured.SetNestedField(u.Object, value, "spec", field)
+		}
+	}
+	annotations, replicas := u.GetAnnotations(), []string{"spec", "controlPlane", "deployment", "replicas"}
+	before := annotations[backupsv1alpha1.AnnotationReplicasBefore]
+	if n, err := strconv.ParseInt(before, 10, 32); err == nil {
+		_ = unstructured.SetNestedField(u.Object, n, replicas...)
+	} else if before == replicasUnset {
+		unstructured.RemoveNestedField(u.Object, replicas...)
+	}
+	if annotations[kamajiPaused] == ownPause {
+		delete(annotations, kamajiPaused)
+	}
+	delete(annotations, backupsv1alpha1.AnnotationAsleepFor)
+	delete(annotations, backupsv1alpha1.AnnotationReplicasBefore)
+	delete(annotations, backupsv1alpha1.AnnotationHalfRestored)
+	u.SetAnnotations(annotations)
+}
