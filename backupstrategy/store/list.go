@@ -14,9 +14,10 @@ type Listed struct {
 	Key      string
 	Size     int64
 	Modified time.Time
+	Version  string // set only by Versions.ListVersions
 }
 
-// Lister lists a bucket. Listings are only shown to users: deletions always use a known key.
+// Lister lists a bucket. Tenants can write the primary bucket, so nothing is deleted there because of a listing.
 type Lister interface {
 	// List yields the objects under a prefix in key order. It stops after an error.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]

@@ -13,12 +13,18 @@ type Info struct {
 	ETag     string
 	Modified time.Time
 	Metadata map[string]string // user metadata; keys in lower case
+	// Version is the version ID. It is empty if the bucket keeps no versions.
+	Version string
+	// LockedUntil is the end of the object's retention. It is zero if there is none, or if the credentials may not read it.
+	LockedUntil time.Time
 }
 
 // Range selects the start offset and the version of an object. The zero value reads any version from the start.
 type Range struct {
 	Offset int64  // first byte; must be below the object's size unless it is 0
 	ETag   string // fail with ErrChanged if the object's ETag differs; an empty or weak ETag matches any
+	// Version is the version ID to read. Empty means the current version.
+	Version string
 }
 
 // Reader reads one bucket.

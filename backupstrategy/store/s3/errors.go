@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -38,6 +39,9 @@ func (s *Store) convertError(ctx context.Context, verb, key string, err error) e
 		return fmt.Errorf("%s: read the data to upload: %w", what, local.error)
 	}
 	if detail, untrusted := describeTLSError(err); untrusted {
+		if errors.As(err, new(x509.UnknownAuthorityError)) {
+			detail += ": " + cmp.Or(s.config.TrustAdvice, defaultTrustAdvice)
+		}
 		return store.Failed(what, store.ErrTrust, detail+s.hostAdvice(err)+s.proxyHint())
 	}
 	status, code, message := parseResponse(err)
@@ -296,8 +300,7 @@ func describeTLSError(err error) (string, bool) {
 	)
 	switch {
 	case errors.As(err, &unknownCA):
-		return "x509: it is signed by a CA that is not among the system roots: " +
-			"use a publicly trusted certificate, use plain http inside the cluster, or add the CA to the images", true
+		return "x509: it is signed by a CA that is not among the trusted roots", true
 	case errors.As(err, &host):
 		return host.Error(), true
 	case errors.As(err, &invalid):

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -31,29 +30,34 @@ const (
 // they buffer parts, have their own checksum setting, and cannot send Content-MD5.
 func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
 	if c.Size <= s.config.PartSize {
-		if err := s.putOne(ctx, key, c); err != nil {
+		if err := s.putOne(ctx, key, c, store.Lock{}); err != nil {
 			return s.convertError(ctx, http.MethodPut, key, err)
 		}
 		return nil
 	}
-	if err := s.putParts(ctx, key, c); err != nil {
+	hasSize := func(info store.Info) bool { return info.Size == c.Size }
+	err := s.multipart(ctx, key, c.Metadata, store.Lock{}, func(upload *string) ([]types.CompletedPart, error) {
+		return s.putParts(ctx, key, upload, c)
+	})
+	if err != nil && (!isUploadGone(err) || !s.alreadyStored(ctx, key, c.Metadata, hasSize)) {
 		return s.convertError(ctx, http.MethodPut, key, err)
 	}
-	return s.waitUntilReadable(ctx, key, c.Size)
+	_, err = s.waitUntilReadable(ctx, key, hasSize)
+	return err
 }
 
 // waitUntilReadable waits until a multipart upload can be read. If assembly outlasts the completion request, that request is retried, and
 // versitygw acknowledges the retry while it is still working on the first.
-func (s *Store) waitUntilReadable(ctx context.Context, key string, size int64) error {
+func (s *Store) waitUntilReadable(ctx context.Context, key string, isUpload func(store.Info) bool) (store.Info, error) {
 	for end := time.Now().Add(assemblyTimeout); ; {
 		info, err := s.Head(ctx, key)
 		switch {
-		case err == nil && info.Size == size:
-			return nil
+		case err == nil && isUpload(info):
+			return info, nil
 		case err != nil && !errors.Is(err, store.ErrNotFound):
-			return err
+			return store.Info{}, err
 		case time.Now().After(end):
-			return store.Failed(s.describeRequest(http.MethodPut, key), store.ErrUnavailable,
+			return store.Info{}, store.Failed(s.describeRequest(http.MethodPut, key), store.ErrUnavailable,
 				fmt.Sprintf("all parts were accepted, but the object is still missing after %s", assemblyTimeout))
 		}
 		select {
@@ -83,30 +87,44 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 	return s.convertError(ctx, http.MethodPut, key, err)
 }
 
-func (s *Store) putOne(ctx context.Context, key string, c store.Content) error {
+func (s *Store) putOne(ctx context.Context, key string, c store.Content, lock store.Lock) error {
 	body := io.NewSectionReader(c.Body, 0, c.Size)
 	sum, err := contentMD5(body)
 	if err != nil {
 		return err
 	}
+	mode, until := lockHeaders(lock)
 	_, err = s.client.PutObject(ctx, &awss3.PutObjectInput{
 		Bucket: &s.config.Bucket, Key: &key, Body: body, ContentLength: &c.Size, ContentMD5: &sum, Metadata: c.Metadata,
+		ObjectLockMode: mode, ObjectLockRetainUntilDate: until,
 	})
 	return err
 }
 
-func (s *Store) putParts(ctx context.Context, key string, c store.Content) (err error) {
+// multipart starts a multipart upload, lets send upload the parts, and completes or aborts it.
+func (s *Store) multipart(
+	ctx context.Context, key string, metadata map[string]string, lock store.Lock, send func(upload *string) ([]types.CompletedPart, error),
+) error {
+	mode, until := lockHeaders(lock)
 	started, err := s.client.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{
-		Bucket: &s.config.Bucket, Key: &key, Metadata: c.Metadata,
+		Bucket: &s.config.Bucket, Key: &key, Metadata: metadata, ObjectLockMode: mode, ObjectLockRetainUntilDate: until,
 	})
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			s.abort(ctx, key, started.UploadId)
-		}
-	}()
+	parts, err := send(started.UploadId)
+	if err == nil {
+		_, err = s.client.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{
+			Bucket: &s.config.Bucket, Key: &key, UploadId: started.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
+		})
+	}
+	if err != nil {
+		s.abort(ctx, key, started.UploadId)
+	}
+	return err
+}
+
+func (s *Store) putParts(ctx context.Context, key string, upload *string, c store.Content) ([]types.CompletedPart, error) {
 	size := partSize(c.Size, s.config.PartSize)
 	parts := make([]types.CompletedPart, (c.Size+size-1)/size)
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -116,28 +134,34 @@ func (s *Store) putParts(ctx context.Context, key string, c store.Content) (err 
 			offset := int64(i) * size
 			section := io.NewSectionReader(c.Body, offset, min(size, c.Size-offset))
 			number := int32(i + 1) //nolint:gosec // at most maxParts
-			etag, err := s.putPart(groupCtx, key, started.UploadId, number, section)
+			etag, err := s.putPart(groupCtx, key, upload, number, section)
 			parts[i] = types.CompletedPart{ETag: etag, PartNumber: &number}
 			return err
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	_, err = s.client.CompleteMultipartUpload(ctx, &awss3.CompleteMultipartUploadInput{
-		Bucket: &s.config.Bucket, Key: &key, UploadId: started.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
-	})
-	if _, code, _ := parseResponse(err); code == codeNoSuchUpload && s.alreadyStored(ctx, key, c) {
-		return nil
-	}
-	return err
+	return parts, group.Wait()
+}
+
+func isUploadGone(err error) bool {
+	_, code, _ := parseResponse(err)
+	return code == codeNoSuchUpload
 }
 
 // alreadyStored reports whether the content is already stored. If the response to a completion request is lost, the retry finds no upload.
 // Only metadata distinguishes the content from an earlier object, so it must differ whenever the content does.
-func (s *Store) alreadyStored(ctx context.Context, key string, c store.Content) bool {
+func (s *Store) alreadyStored(ctx context.Context, key string, metadata map[string]string, isUpload func(store.Info) bool) bool {
 	info, err := s.Head(ctx, key)
-	return err == nil && info.Size == c.Size && len(c.Metadata) > 0 && maps.Equal(info.Metadata, lowercaseKeys(c.Metadata))
+	return err == nil && len(metadata) > 0 && hasMetadata(info, metadata) && isUpload(info)
+}
+
+// hasMetadata ignores further metadata, which some stores add.
+func hasMetadata(info store.Info, metadata map[string]string) bool {
+	for key, value := range lowercaseKeys(metadata) {
+		if info.Metadata[key] != value {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *Store) putPart(ctx context.Context, key string, upload *string, number int32, body *io.SectionReader) (etag *string, err error) {

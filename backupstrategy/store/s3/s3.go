@@ -4,7 +4,7 @@
 // protected by the signed sha256 of each body and by Content-MD5, which every store supports and Object Lock accepts. The caller must
 // verify downloads against the recorded sha256, never against an ETag.
 //
-// The store's certificate is verified against the system roots, as the operator does: its S3 location has no field for a CA.
+// The store's certificate is verified against the system roots, unless Config.Roots is set: see RootsWith.
 package s3
 
 import (
@@ -54,6 +54,7 @@ type Config struct {
 	CredentialsFrom string // optional source of the credentials for messages, such as `Secret "x"`
 
 	Roots       *x509.CertPool // nil means the system roots
+	TrustAdvice string         // optional remedy for a certificate from an unknown CA, such as the setting that adds one
 	PartSize    int64          // smaller objects use a single request; 0 means 16 MiB, and S3 requires at least 5 MiB
 	Stall       time.Duration  // timeout for a response, and for a transfer without progress; 0 means one minute
 	MaxAttempts int            // per request; 0 means 4
@@ -127,10 +128,16 @@ func isRetryable(err error) aws.Ternary {
 
 // Head implements store.Reader. A rejected HEAD has no body, so Head then requests the first byte to learn the cause.
 func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
-	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.withReadRetryer)
+	return s.HeadVersion(ctx, key, "")
+}
+
+// HeadVersion implements store.Versions.
+func (s *Store) HeadVersion(ctx context.Context, key, version string) (store.Info, error) {
+	in := &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: optional(version)}
+	out, err := s.client.HeadObject(ctx, in, s.withReadRetryer)
 	if err != nil {
 		if needsErrorBody(err) {
-			if _, cause := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0")}); cause != nil {
+			if _, cause := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0"), VersionId: in.VersionId}); cause != nil {
 				err = cause
 			}
 		}
@@ -142,13 +149,13 @@ func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
 	}
 	return store.Info{
 		Size: aws.ToInt64(out.ContentLength), ETag: aws.ToString(out.ETag), Modified: aws.ToTime(out.LastModified),
-		Metadata: lowercaseKeys(out.Metadata),
+		Metadata: lowercaseKeys(out.Metadata), Version: versionID(out.VersionId), LockedUntil: aws.ToTime(out.ObjectLockRetainUntilDate),
 	}, nil
 }
 
 // Get implements store.Reader.
 func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
-	in := &awss3.GetObjectInput{}
+	in := &awss3.GetObjectInput{VersionId: optional(r.Version)}
 	if r.Offset > 0 {
 		in.Range = aws.String(fmt.Sprintf("bytes=%d-", r.Offset))
 	}

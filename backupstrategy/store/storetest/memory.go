@@ -34,8 +34,10 @@ type object struct {
 }
 
 var (
-	_ store.Store  = (*Memory)(nil)
-	_ store.Lister = (*Memory)(nil)
+	_ store.Store    = (*Memory)(nil)
+	_ store.Lister   = (*Memory)(nil)
+	_ store.Uploader = (*Memory)(nil)
+	_ store.Versions = (*Memory)(nil)
 )
 
 // NewMemory returns an empty store.
@@ -104,6 +106,31 @@ func (m *Memory) Put(ctx context.Context, key string, c store.Content) error {
 		Size: c.Size, ETag: fmt.Sprintf("%q", fmt.Sprint("write-", m.writes)), Modified: time.Now(), Metadata: maps.Clone(c.Metadata),
 	}}
 	return nil
+}
+
+// Upload implements store.Uploader. Like a store without Object Lock, it ignores the lock.
+func (m *Memory) Upload(ctx context.Context, key string, u store.Upload) (store.Info, error) {
+	content, err := io.ReadAll(u.Body)
+	if err != nil {
+		return store.Info{}, fmt.Errorf("PUT %s: %w", key, err)
+	}
+	if err := m.Put(ctx, key, store.Content{Body: bytes.NewReader(content), Size: int64(len(content)), Metadata: u.Metadata}); err != nil {
+		return store.Info{}, err
+	}
+	return m.Head(ctx, key)
+}
+
+// HeadVersion implements store.Versions for a bucket that keeps none.
+func (m *Memory) HeadVersion(ctx context.Context, key, version string) (store.Info, error) {
+	if version != "" {
+		return store.Info{}, store.Failed("HEAD "+key, store.ErrRefused, "invalid version ID")
+	}
+	return m.Head(ctx, key)
+}
+
+// ListVersions implements store.Versions for a bucket that keeps none.
+func (m *Memory) ListVersions(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	return m.List(ctx, prefix)
 }
 
 // Delete implements store.Store.

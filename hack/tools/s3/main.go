@@ -21,7 +21,8 @@ func main() {
 	}
 }
 
-// run reads `--port HOST:PORT --region R --health PATH posix --sidecar META [--versioning-dir VERSIONS] DATA`. The limits are versitygw's defaults.
+// run reads `--port HOST:PORT --region R --health PATH [--iam-dir USERS] posix --sidecar META [--versioning-dir VERSIONS] DATA`.
+// The limits are versitygw's defaults.
 func run(args []string) error {
 	c := embedgw.Config{
 		RootUserAccess: os.Getenv("ROOT_ACCESS_KEY_ID"), RootUserSecret: os.Getenv("ROOT_SECRET_ACCESS_KEY"),
@@ -31,6 +32,7 @@ func run(args []string) error {
 	port := server.String("port", "127.0.0.1:7070", "address to listen on")
 	server.StringVar(&c.Region, "region", "us-east-1", "region that clients sign for")
 	server.StringVar(&c.HealthPath, "health", "", "path that answers 200 without credentials")
+	server.StringVar(&c.IAMDir, "iam-dir", "", "folder with the users.json of further accounts")
 	if err := server.Parse(args); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
@@ -16,7 +17,8 @@ import (
 
 // Proxy simulates a faulty S3 service. It forwards requests to a real server, and can delay, reject or interrupt them.
 type Proxy struct {
-	Endpoint string // http://127.0.0.1:port
+	Endpoint string // http://127.0.0.1:port, or https://…
+	CA       []byte // the PEM certificate of the private CA, for StartTLSProxy
 
 	server   *http.Server
 	mu       sync.Mutex
@@ -46,7 +48,9 @@ func Object(method, key string) func(*http.Request) bool {
 }
 
 // StartProxy listens on a free loopback port and forwards to the endpoint of a server.
-func StartProxy(endpoint string) (*Proxy, error) {
+func StartProxy(endpoint string) (*Proxy, error) { return startProxy(endpoint, nil) }
+
+func startProxy(endpoint string, serving *tls.Config) (*Proxy, error) {
 	target, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
@@ -56,6 +60,9 @@ func StartProxy(endpoint string) (*Proxy, error) {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}
 	p := &Proxy{Endpoint: "http://" + l.Addr().String()}
+	if serving != nil {
+		p.Endpoint, l = "https://"+l.Addr().String(), tls.NewListener(l, serving)
+	}
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)

@@ -27,6 +27,7 @@ type Options struct {
 	Binary string // path of versitygw
 	Bucket string // created at start; default "backups"
 	Locks  bool   // buckets keep versions, and their objects may be locked
+	Users  bool   // there is a second account, for Server.WithoutDelete
 }
 
 // Server is a running S3 server. Path-style addressing only.
@@ -78,11 +79,19 @@ func (s *Server) start(ctx context.Context, o Options) error {
 		}
 		backEnd = append(backEnd, "--versioning-dir", versions)
 	}
+	args := []string{"--port", ports.Join(s.port), "--region", s.Region, "--health", "/health"}
+	if o.Users {
+		users := filepath.Join(o.Dir, "s3-users")
+		if err := writeUsers(users); err != nil {
+			return err
+		}
+		args = append(args, "--iam-dir", users)
+	}
 	var err error
 	s.child, err = process.Start(ctx, process.Spec{
 		Name: "versitygw", Path: o.Binary, Dir: o.Dir,
 		Env:   []string{"ROOT_ACCESS_KEY_ID=" + s.AccessKey, "ROOT_SECRET_ACCESS_KEY=" + s.SecretKey},
-		Args:  append(append([]string{"--port", ports.Join(s.port), "--region", s.Region, "--health", "/health"}, backEnd...), data),
+		Args:  append(append(args, backEnd...), data),
 		Ready: process.AnswersOK(http.DefaultClient, s.Endpoint+"/health"),
 	})
 	if err != nil {

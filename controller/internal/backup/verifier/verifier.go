@@ -13,6 +13,7 @@ package verifier
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -37,6 +38,8 @@ type Verifier struct {
 	Tools   artifact.Tools
 	// Credentials, if set, copies the platform's S3 credentials into the namespace. The first restored member needs them too.
 	Credentials *credentials.Copier
+	// Roots verify the primary store's certificate. Nil means the system roots.
+	Roots *x509.CertPool
 }
 
 func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
@@ -62,7 +65,8 @@ func (v *Verifier) store(ctx context.Context, namespace string, source location.
 	return s3.New(s3.Config{
 		Endpoint: source.Endpoint, Bucket: source.Bucket, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
 		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name),
+		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name), Roots: v.Roots,
+		TrustAdvice: "add that CA to store.caBundle of the chart etcd-controller",
 	}), nil
 }
 

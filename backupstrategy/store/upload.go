@@ -1,0 +1,49 @@
+package store
+
+import (
+	"context"
+	"io"
+	"iter"
+	"time"
+)
+
+// LockMode is a retention mode of S3 Object Lock.
+type LockMode string
+
+// The retention modes.
+const (
+	// LockCompliance lets no user delete the version before its time.
+	LockCompliance LockMode = "COMPLIANCE"
+	// LockGovernance exempts users with s3:BypassGovernanceRetention.
+	LockGovernance LockMode = "GOVERNANCE"
+)
+
+// Lock protects a version of an object from deletion. The zero value is no lock.
+type Lock struct {
+	Mode  LockMode // empty means LockCompliance
+	Until time.Time
+}
+
+// Upload is an object of unknown size to write.
+type Upload struct {
+	Body io.Reader
+	// Metadata must distinguish this upload from all others of the key: it shows whether a request whose response was lost took effect.
+	Metadata map[string]string
+	Lock     Lock
+}
+
+// Uploader writes streams.
+type Uploader interface {
+	// Upload writes an object atomically, in bounded memory, and returns what the store then reports about it. If reading the body fails,
+	// nothing is stored. A store may ignore the lock: see Info.LockedUntil.
+	Upload(ctx context.Context, key string, u Upload) (Info, error)
+}
+
+// Versions reads the versions of objects. A bucket that keeps none has one version of each object, with an empty ID.
+type Versions interface {
+	// HeadVersion is Head for a version. An empty ID means the current version.
+	HeadVersion(ctx context.Context, key, version string) (Info, error)
+	// ListVersions yields all versions under a prefix, also those behind a delete marker, in key order and newest first.
+	// It stops after an error.
+	ListVersions(ctx context.Context, prefix string) iter.Seq2[Listed, error]
+}
