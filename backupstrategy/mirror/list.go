@@ -1,0 +1,110 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// Entry is a copy in a listing.
+type Entry struct {
+	Name Name
+	// Complete means that both objects exist. Otherwise a write or a deletion is in progress, or was interrupted.
+	Complete  bool
+	SizeBytes int64     // of the encrypted snapshot
+	Written   time.Time // when the later object was written, by the store's clock
+}
+
+// List returns the copies of a namespace, or of all if it is empty, newest first. It ignores all other objects.
+func (b Bucket) List(ctx context.Context, namespace string) ([]Entry, error) {
+	return b.entries(b.Store.List(ctx, b.prefixOf(namespace)))
+}
+
+// ListAll is List, with the copies that delete markers hide. If the store or the credentials do not list versions, it is List.
+func (b Bucket) ListAll(ctx context.Context, namespace string) ([]Entry, error) {
+	entries, err := b.entries(b.Store.ListVersions(ctx, b.prefixOf(namespace)))
+	if errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused) || err == nil && len(entries) == 0 {
+		return b.List(ctx, namespace)
+	}
+	return entries, err
+}
+
+func (b Bucket) prefixOf(namespace string) string {
+	if namespace == "" {
+		return b.root()
+	}
+	return b.root() + namespace + "/"
+}
+
+func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error) {
+	data, manifests := map[Name]store.Listed{}, map[Name]store.Listed{}
+	for listed, err := range listing {
+		if err != nil {
+			return nil, err
+		}
+		for suffix, found := range map[string]map[Name]store.Listed{DataSuffix: data, ManifestSuffix: manifests} {
+			text, ok := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()), suffix)
+			if n, err := ParseName(text); ok && err == nil && found[n].Key == "" {
+				found[n] = listed
+			}
+		}
+	}
+	return pair(data, manifests), nil
+}
+
+func pair(data, manifests map[Name]store.Listed) []Entry {
+	entries := make([]Entry, 0, len(data))
+	for n, d := range data {
+		m, complete := manifests[n]
+		e := Entry{Name: n, Complete: complete, SizeBytes: d.Size, Written: d.Modified}
+		if m.Modified.After(e.Written) {
+			e.Written = m.Modified
+		}
+		entries = append(entries, e)
+		delete(manifests, n)
+	}
+	for n, m := range manifests {
+		entries = append(entries, Entry{Name: n, Written: m.Modified})
+	}
+	slices.SortFunc(entries, newestFirst)
+	return entries
+}
+
+func newestFirst(a, b Entry) int {
+	if order := cmp.Or(b.Name.Time.Compare(a.Name.Time), b.Written.Compare(a.Written)); order != 0 {
+		return order
+	}
+	return strings.Compare(a.Name.String(), b.Name.String())
+}
+
+// Remove deletes a copy with all its versions. A missing copy is not an error, and a locked one is left as it is, with ErrLocked.
+// If the credentials may only hide versions, both objects are hidden and the error is a store.HiddenError.
+func (b Bucket) Remove(ctx context.Context, n Name) error {
+	keys := []string{b.ManifestKey(n), b.DataKey(n)}
+	for _, key := range keys {
+		info, err := b.Store.Head(ctx, key)
+		if err != nil && !errors.Is(err, store.ErrNotFound) {
+			return err
+		}
+		if info.LockedUntil.After(time.Now()) {
+			return fault.Terminalf(backupsv1alpha1.ReasonCopyLocked, "%s: %w until %s", key, ErrLocked, info.LockedUntil.UTC().Format(time.RFC3339))
+		}
+	}
+	var hidden error
+	for _, key := range keys {
+		if err := store.Purge(ctx, b.Store, key); errors.As(err, new(*store.HiddenError)) {
+			hidden = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return hidden
+}

@@ -1,0 +1,72 @@
+package mirror_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+)
+
+const day = 24 * time.Hour
+
+// entry returns a complete copy that was taken and written some days before the time created.
+func entry(id string, days int, changes ...func(*mirror.Entry)) mirror.Entry {
+	at := created.Add(-time.Duration(days) * day)
+	e := mirror.Entry{
+		Name: mirror.Name{Namespace: "tenant-a", Application: "etcd", Lineage: "first", Time: at, ID: id}, Complete: true, Written: at,
+	}
+	for _, change := range changes {
+		change(&e)
+	}
+	return e
+}
+
+func writtenAgo(d time.Duration) func(*mirror.Entry) {
+	return func(e *mirror.Entry) { e.Written = created.Add(-d) }
+}
+
+func incomplete(e *mirror.Entry) { e.Complete = false }
+
+func ofTenantB(e *mirror.Entry) { e.Name.Namespace = "tenant-b" }
+
+func TestExpired(t *testing.T) {
+	week := mirror.Retention{MaxAge: 7 * day}
+	for _, c := range []struct {
+		name      string
+		retention mirror.Retention
+		entries   []mirror.Entry
+		want      []string
+	}{
+		{"by age", week, []mirror.Entry{entry("a", 8), entry("b", 7), entry("c", 1)}, []string{"a"}},
+		{"no retention", mirror.Retention{}, []mirror.Entry{entry("a", 800), entry("b", 1)}, nil},
+		{"a flood expires nothing", week, append(slices.Repeat([]mirror.Entry{entry("flood", 0)}, 1000), entry("a", 6)), nil},
+		{"the newest stays", week, []mirror.Entry{entry("a", 30), entry("b", 20), entry("c", 40)}, []string{"a", "c"}},
+		{"of each lineage", week, []mirror.Entry{
+			entry("a", 1), entry("b", 20, func(e *mirror.Entry) { e.Name.Lineage = "second" }), entry("c", 20, ofTenantB),
+			entry("d", 20, func(e *mirror.Entry) { e.Name.Application = "other" }),
+		}, nil},
+		{"an incomplete copy replaces none", week, []mirror.Entry{entry("a", 30), entry("b", 20, incomplete)}, []string{"b"}},
+		{"a backdated copy stays for a day", week, []mirror.Entry{
+			entry("a", 1), entry("b", 30, writtenAgo(time.Hour)), entry("c", 30, writtenAgo(2*day)),
+		}, []string{"c"}},
+		{"the lock counts from the write", mirror.Retention{MaxAge: 7 * day, Lock: 5 * day}, []mirror.Entry{
+			entry("a", 1), entry("b", 30, writtenAgo(4*day)), entry("c", 30, writtenAgo(6*day)),
+		}, []string{"c"}},
+	} {
+		var got []string
+		for _, e := range mirror.Expired(c.entries, c.retention, created) {
+			got = append(got, e.Name.ID)
+		}
+		require.Equal(t, c.want, got, c.name)
+	}
+}
+
+func TestWrittenSince(t *testing.T) {
+	entries := []mirror.Entry{
+		entry("a", 0), entry("b", 0, incomplete), entry("backdated", 30, writtenAgo(time.Hour)), entry("old", 2), entry("c", 0, ofTenantB),
+	}
+	require.Equal(t, 3, mirror.WrittenSince(entries, "tenant-a", created.Add(-day)))
+}
