@@ -20,6 +20,7 @@ func dialled(namespace, domain string) []string {
 		urls = append(urls,
 			fmt.Sprintf("https://etcd.%s%s:2379", namespace, suffix),
 			fmt.Sprintf("https://etcd-client.%s%s:2379", namespace, suffix),
+			fmt.Sprintf("https://etcd-voters.%s%s:2379", namespace, suffix),
 			fmt.Sprintf("https://%s.etcd.%s%s:2379", member, namespace, suffix),
 			fmt.Sprintf("https://%s.etcd.%s%s:2380", member, namespace, suffix),
 			fmt.Sprintf("https://%s.etcd-headless.%s%s:2380", member, namespace, suffix),

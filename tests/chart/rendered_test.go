@@ -26,7 +26,7 @@ func TestRenderedSet(t *testing.T) {
 		"Certificate/etcd-ca", "Certificate/etcd-client", "Certificate/etcd-peer", "Certificate/etcd-peer-ca", "Certificate/etcd-server",
 		"DataStore/tenant-a", "EtcdCluster/etcd",
 		"Issuer/etcd-issuer", "Issuer/etcd-peer-issuer", "Issuer/etcd-selfsigning-issuer",
-		"Service/etcd-headless",
+		"Service/etcd-headless", "Service/etcd-voters",
 	}, got)
 }
 

@@ -6,9 +6,11 @@ is listed.
 dnsNames:
   - etcd
   - etcd-client
+  - etcd-voters
   {{- range list "" ".svc" (printf ".svc.%s" (include "etcd.clusterDomain" .)) }}
   - etcd.{{ $.Release.Namespace }}{{ . }}
   - etcd-client.{{ $.Release.Namespace }}{{ . }}
+  - etcd-voters.{{ $.Release.Namespace }}{{ . }}
   - "*.etcd.{{ $.Release.Namespace }}{{ . }}"
   - "*.etcd-headless.{{ $.Release.Namespace }}{{ . }}"
   {{- end }}

@@ -83,16 +83,20 @@ tests:
           value:
             - etcd
             - etcd-client
+            - etcd-voters
             - etcd.tenant-a
             - etcd-client.tenant-a
+            - etcd-voters.tenant-a
             - "*.etcd.tenant-a"
             - "*.etcd-headless.tenant-a"
             - etcd.tenant-a.svc
             - etcd-client.tenant-a.svc
+            - etcd-voters.tenant-a.svc
             - "*.etcd.tenant-a.svc"
             - "*.etcd-headless.tenant-a.svc"
             - etcd.tenant-a.svc.cozy.local
             - etcd-client.tenant-a.svc.cozy.local
+            - etcd-voters.tenant-a.svc.cozy.local
             - "*.etcd.tenant-a.svc.cozy.local"
             - "*.etcd-headless.tenant-a.svc.cozy.local"
             - localhost

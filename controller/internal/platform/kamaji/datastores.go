@@ -33,7 +33,7 @@ func pointsAt(endpoint, namespace, cluster string) bool {
 	if at < 2 || labels[at-1] != namespace {
 		return false
 	}
-	return slices.Contains([]string{cluster, cluster + "-client", cluster + "-headless"}, labels[at-2])
+	return slices.Contains([]string{cluster, cluster + "-client", cluster + "-headless", cluster + "-voters"}, labels[at-2])
 }
 
 // UsersOf returns the control planes that refer to one of the DataStores in their spec, status or overrides.

@@ -14,6 +14,7 @@ func TestDataStoresOfACluster(t *testing.T) {
 		"etcd-client.tenant.svc:2379":              true,
 		"etcd-headless.tenant.svc.cozy.local:2379": true,
 		"etcd-x1.etcd.tenant.svc:2379":             true,
+		"etcd-voters.tenant.svc:2379":              true,
 		"etcd.tenant.svc":                          true,
 		"etcd.tenant.svc.etcd.other.svc:2379":      true,
 		"etcd.other.svc:2379":                      false,
