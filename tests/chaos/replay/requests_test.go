@@ -92,9 +92,9 @@ var (
 func TestVerticalScalingDisturbedAtEachWrite(t *testing.T) { replay(t, verticalScaling, 2) }
 
 func TestVolumeExpansionDisturbedAtEachWrite(t *testing.T) {
-	require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{
+	require.NoError(t, client.IgnoreAlreadyExists(platform.Client.Create(t.Context(), &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: expandableClass}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true),
-	}))
+	})))
 	replay(t, volumeExpansion, 1)
 }
 

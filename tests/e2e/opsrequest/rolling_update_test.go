@@ -3,6 +3,8 @@ package opsrequest
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -152,6 +154,8 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	values := harness.Quick(3)
 	delete(values, "changes")
 	tenant := newTenant(t, "ops-auto", 3, values)
+	restarts, err := harness.CountRestarts(t.Context(), tenant.Client, tenant.Namespace)
+	require.NoError(t, err)
 	values["version"], values["quotaBackendBytes"] = "3.6.16", "700Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
 	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 4*time.Minute, true,
@@ -166,6 +170,7 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	require.NoError(t, tenant.Client.List(t.Context(), list, client.InNamespace(tenant.Namespace)))
 	require.Len(t, list.Items, 2, "one for the options and one for the version")
+	require.Equal(t, []int{1, 1, 1}, slices.Collect(maps.Values(restarts())), "each member restarts once for both")
 }
 
 // A proposed request changes nothing until it is approved.

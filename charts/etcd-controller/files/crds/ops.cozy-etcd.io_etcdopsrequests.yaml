@@ -389,6 +389,49 @@ spec:
           status:
             description: Status reports the progress and the result of the operation.
             properties:
+              carriedBy:
+                description: CarriedBy is the name of the request that applies this
+                  request's change. That request holds the lock, and if it fails,
+                  so does this one.
+                type: string
+              carries:
+                description: Carries lists the other requests whose changes this request
+                  applies in its rolling restart, so that each member restarts once.
+                items:
+                  description: CarriedRequest refers to a request whose change another
+                    request applies.
+                  properties:
+                    name:
+                      description: Name is the name of the EtcdOpsRequest.
+                      type: string
+                    type:
+                      description: Type is the type of the EtcdOpsRequest.
+                      enum:
+                      - Restart
+                      - VerticalScaling
+                      - Reconfigure
+                      - UpdateVersion
+                      - HorizontalScaling
+                      - VolumeExpansion
+                      - ReplaceMember
+                      - MoveLeader
+                      - Defragment
+                      - Compact
+                      - RecoverFromQuorumLoss
+                      - RotateAuth
+                      - StorageMigration
+                      - ReconfigureTLS
+                      type: string
+                    uid:
+                      description: UID is the UID of the EtcdOpsRequest.
+                      type: string
+                  required:
+                  - name
+                  - type
+                  - uid
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               completedAt:
                 description: CompletedAt is the time at which the request reached
                   a final phase.

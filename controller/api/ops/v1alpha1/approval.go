@@ -14,6 +14,7 @@ const ConditionAutoApproved = "AutoApproved"
 // Reasons of ConditionAutoApproved.
 const (
 	ReasonSlotGranted          = "SlotGranted"
+	ReasonSlotShared           = "SlotShared" // approved only as part of an earlier request's rolling restart
 	ReasonWaitingForSlot       = "WaitingForSlot"
 	ReasonVersionNotRestorable = "VersionNotRestorable"
 )
@@ -29,6 +30,12 @@ func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
 		return nil
 	}
 	return c
+}
+
+// SharesSlot reports whether the controller allows another request of the same cluster to carry this one without further approval.
+func (r *EtcdOpsRequest) SharesSlot() bool {
+	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
+	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonSlotShared
 }
 
 // ChangesPolicy returns the canonical spelling of a value of AnnotationChanges, ignoring case and surrounding whitespace.

@@ -4,6 +4,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -198,6 +199,16 @@ type MemberStatus struct {
 	Message string `json:"message,omitempty"`
 }
 
+// CarriedRequest refers to a request whose change another request applies.
+type CarriedRequest struct {
+	// Name is the name of the EtcdOpsRequest.
+	Name string `json:"name"`
+	// UID is the UID of the EtcdOpsRequest.
+	UID types.UID `json:"uid"`
+	// Type is the type of the EtcdOpsRequest.
+	Type Type `json:"type"`
+}
+
 // EtcdOpsRequestStatus reports the progress and the result of a request.
 type EtcdOpsRequestStatus struct {
 	// Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
@@ -221,6 +232,13 @@ type EtcdOpsRequestStatus struct {
 	// +listType=map
 	// +listMapKey=name
 	Members []MemberStatus `json:"members,omitempty"`
+	// Carries lists the other requests whose changes this request applies in its rolling restart, so that each member restarts once.
+	// +optional
+	// +listType=atomic
+	Carries []CarriedRequest `json:"carries,omitempty"`
+	// CarriedBy is the name of the request that applies this request's change. That request holds the lock, and if it fails, so does this one.
+	// +optional
+	CarriedBy string `json:"carriedBy,omitempty"`
 	// Retries counts the retries of members that did not become healthy again.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`

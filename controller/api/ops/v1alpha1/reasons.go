@@ -48,6 +48,7 @@ const (
 	ReasonWaitingForMember  = "WaitingForMember"
 	ReasonWaitingForQuorum  = "WaitingForQuorum"
 	ReasonChangingMember    = "ChangingMember"
+	ReasonCarried           = "Carried" // another request applies the change
 	ReasonAllMembersCurrent = "AllMembersCurrent"
 	ReasonMemberNotBack     = "MemberNotBack"
 	ReasonOthersNotHealthy  = "OthersNotHealthy"
@@ -94,6 +95,7 @@ const (
 	ReasonNodeUnavailable = "NodeUnavailable"
 	ReasonNotEnoughSpace  = "NotEnoughSpace"
 	ReasonNotDefragmented = "NotDefragmented"
+	ReasonOutOfMemory     = "OutOfMemory"
 	ReasonDefragRunning   = "DefragRunning"
 	ReasonPodsEnded       = "PodsEnded"
 	ReasonOperatorStalled = "OperatorStalled"

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -104,7 +105,7 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 			return nil
 		}
 	}
-	if needed, err := r.needsDefrag(ctx, cluster, c, policy); err != nil || !needed {
+	if needed, err := r.needsDefrag(ctx, cluster, c, policy, existing.Items); err != nil || !needed {
 		return err
 	}
 	for i := range existing.Items { // keep only the latest request
@@ -115,12 +116,22 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 	return client.IgnoreAlreadyExists(r.Client.Create(ctx, request, client.FieldOwner(fieldManager)))
 }
 
+// wouldRunOutOfMemory reports whether an earlier request had a member OOM-killed, and that member still has the same Pod and so the same
+// memory. The schedule resumes when the member is restarted or that request is deleted.
+func wouldRunOutOfMemory(earlier []opsv1alpha1.EtcdOpsRequest, found []specdiff.Member) bool {
+	return slices.ContainsFunc(earlier, func(o opsv1alpha1.EtcdOpsRequest) bool {
+		return specdiff.ReasonOf(&o) == opsv1alpha1.ReasonOutOfMemory && o.Status.StartedAt != nil &&
+			slices.ContainsFunc(found, func(m specdiff.Member) bool { return m.OOMKilledSince(o.Status.StartedAt.Time) })
+	})
+}
+
 // needsDefrag compares each member's database size with the quota that it runs with. It fails only if no member responds.
 func (r *Reconciler) needsDefrag(
 	ctx context.Context, raw *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
+	earlier []opsv1alpha1.EtcdOpsRequest,
 ) (bool, error) {
 	found, err := specdiff.Members(ctx, r.Reader, cluster)
-	if err != nil {
+	if err != nil || wouldRunOutOfMemory(earlier, found) {
 		return false, err
 	}
 	hosts := make([]string, len(found))

@@ -29,7 +29,8 @@ type delay struct {
 }
 
 // candidate returns the request to approve next, or nil. Requests from a commit come first, because the GitOps wrapper creates them only
-// when they are due. A denied request changed nothing and blocks no other. A failed one blocks the later ones until it is deleted.
+// when they are due. A failed request blocks the later ones until it is deleted. A denied one changed nothing and blocks no other, except
+// under the wrapper, which is about to revert the rest of the commit.
 func candidate(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest, want desiredState) *opsv1alpha1.EtcdOpsRequest {
 	_, wrapped := cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]
 	for i := range existing {
@@ -39,13 +40,13 @@ func candidate(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOps
 			return o
 		}
 	}
-	if policyOf(cluster) != opsv1alpha1.ChangesAutomatic {
+	if !want.automatic {
 		return nil
 	}
 	for _, next := range want.requests {
 		switch {
-		case next.Status.Phase == opsv1alpha1.Denied:
-		case next.Status.Phase == opsv1alpha1.Failed || !next.AwaitsWord():
+		case next.Status.Phase == opsv1alpha1.Denied && !wrapped:
+		case next.Status.Phase.Terminal() || !next.AwaitsWord():
 			return nil
 		default:
 			return next
@@ -74,9 +75,46 @@ func (r *Reconciler) approve(
 	if err := r.setApproval(ctx, next, metav1.ConditionTrue, opsv1alpha1.ReasonSlotGranted, "Approved by the controller"); err != nil {
 		return 0, err
 	}
+	// So do those of the requests that it carries, or its first member could restart without their changes.
+	if err := r.shareSlot(ctx, want); err != nil {
+		return 0, err
+	}
 	before := next.DeepCopy()
 	metav1.SetMetaDataAnnotation(&next.ObjectMeta, opsv1alpha1.AnnotationApproved, opsv1alpha1.ChangesAutomatic)
 	return 0, r.Client.Patch(ctx, next, client.MergeFrom(before), client.FieldOwner(fieldManager))
+}
+
+// sharingSlot returns the unapproved requests that the cluster's automatically approved rolling restart may carry: those that follow it
+// in the rollout order, up to the first that has ended or must roll alone.
+func (want desiredState) sharingSlot() (sharing []*opsv1alpha1.EtcdOpsRequest) {
+	granted := slices.IndexFunc(want.requests, func(o *opsv1alpha1.EtcdOpsRequest) bool {
+		return !o.Status.Phase.Terminal() && meta.IsStatusConditionTrue(o.Status.Conditions, opsv1alpha1.ConditionAutoApproved) &&
+			!o.SharesSlot()
+	})
+	if !want.automatic || granted < 0 {
+		return nil
+	}
+	for i, o := range want.requests[granted:] {
+		if o.Status.Phase.Terminal() || !specdiff.SharesRestart(o.Spec.Type, want.version, want.members) {
+			break
+		}
+		if i > 0 && o.AwaitsWord() {
+			sharing = append(sharing, o)
+		}
+	}
+	return sharing
+}
+
+// shareSlot lets those requests be carried. One that is not carried in the end waits for a slot of its own.
+func (r *Reconciler) shareSlot(ctx context.Context, want desiredState) error {
+	for _, o := range want.sharingSlot() {
+		err := r.setApproval(ctx, o, metav1.ConditionTrue, opsv1alpha1.ReasonSlotShared,
+			"Approved by the controller as part of an earlier request's rolling restart")
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *Reconciler) setApproval(
@@ -89,11 +127,13 @@ func (r *Reconciler) setApproval(
 	return err
 }
 
-// clearDelays removes the reported delay from requests that no longer wait for the controller, such as those that a user has approved.
-func (r *Reconciler) clearDelays(ctx context.Context, existing []opsv1alpha1.EtcdOpsRequest, next *opsv1alpha1.EtcdOpsRequest) error {
+// clearApprovals removes the reported delay from requests that no longer wait for the controller, such as those that a user has approved.
+// It also withdraws a shared slot that was not used. The requests in keep are left alone.
+func (r *Reconciler) clearApprovals(ctx context.Context, existing []opsv1alpha1.EtcdOpsRequest, keep []*opsv1alpha1.EtcdOpsRequest) error {
 	for i := range existing {
 		o := &existing[i]
-		if next != nil && next.UID == o.UID || !meta.IsStatusConditionFalse(o.Status.Conditions, opsv1alpha1.ConditionAutoApproved) {
+		unused := o.SharesSlot() && o.AwaitsWord() && !o.Status.Phase.Terminal() && specdiff.CarrierOf(o, existing) == nil
+		if slices.Contains(keep, o) || !unused && !meta.IsStatusConditionFalse(o.Status.Conditions, opsv1alpha1.ConditionAutoApproved) {
 			continue
 		}
 		before := o.DeepCopy()
@@ -183,7 +223,11 @@ func (r *Reconciler) slots(ctx context.Context, cluster client.Object) (busy set
 }
 
 // onlyWaits reports whether a request waits for its own cluster, for example for a member on a dead node. It must not block other tenants.
+// A carried request waits for its carrier, which holds the slot.
 func (r *Reconciler) onlyWaits(o *opsv1alpha1.EtcdOpsRequest) bool {
+	if specdiff.ReasonOf(o) == opsv1alpha1.ReasonCarried {
+		return true
+	}
 	since := o.Status.WaitingSince
 	if o.Status.StartedAt == nil {
 		return since != nil || specdiff.ReasonOf(o) == opsv1alpha1.ReasonWaitingForLock

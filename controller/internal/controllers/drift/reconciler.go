@@ -95,13 +95,16 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (reche
 		return 0, err
 	}
 	next := candidate(cluster, existing.Items, want)
-	if err := r.clearDelays(ctx, existing.Items, next); err != nil {
+	if err := r.clearApprovals(ctx, existing.Items, append(want.sharingSlot(), next)); err != nil {
 		return 0, err
 	}
-	if next != nil {
-		if recheck, err = r.approve(ctx, raw, next, want); err != nil || recheck > 0 {
-			return recheck, err
-		}
+	if next == nil {
+		err = r.shareSlot(ctx, want) // with edits made since the approval
+	} else {
+		recheck, err = r.approve(ctx, raw, next, want)
+	}
+	if err != nil || recheck > 0 {
+		return recheck, err
 	}
 	return r.recheckAfter(cluster, want), nil
 }
@@ -145,8 +148,10 @@ func policyOf(o client.Object) string {
 type desiredState struct {
 	// compared is false if the members are not compared with the spec.
 	compared bool
-	version  string
-	members  []specdiff.Member
+	// automatic is true if the controller approves the requests.
+	automatic bool
+	version   string
+	members   []specdiff.Member
 	// requests has one entry for each edit that has not reached the members, in order. New ones have no UID.
 	requests []*opsv1alpha1.EtcdOpsRequest
 	// inProgress is a request that has started and not ended. It may only be waiting for the changed members to become healthy.
@@ -158,7 +163,7 @@ type desiredState struct {
 func (r *Reconciler) desiredStateOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
 ) (want desiredState, err error) {
-	want.version = cluster.Spec.Version
+	want.version, want.automatic = cluster.Spec.Version, policyOf(cluster) == opsv1alpha1.ChangesAutomatic
 	if want.members, err = specdiff.Members(ctx, r.Reader, cluster); err != nil {
 		return want, err
 	}
@@ -166,7 +171,7 @@ func (r *Reconciler) desiredStateOf(
 		return want, nil
 	}
 	for i := range existing {
-		if o := &existing[i]; o.Status.StartedAt != nil && !o.Status.Phase.Terminal() {
+		if o := &existing[i]; o.Status.StartedAt != nil && !o.Status.Phase.Terminal() && (want.inProgress == nil || o.Status.CarriedBy == "") {
 			want.inProgress = o
 		}
 	}
@@ -199,7 +204,7 @@ func (r *Reconciler) autoscalerOf(ctx context.Context, cluster *etcdv1alpha2.Etc
 
 // gitOnlyTypes are created for an Etcd in Git, never for an edit of the EtcdCluster.
 var gitOnlyTypes = []opsv1alpha1.Type{
-	opsv1alpha1.HorizontalScaling, opsv1alpha1.RotateAuth, opsv1alpha1.StorageMigration, opsv1alpha1.ReconfigureTLS,
+	opsv1alpha1.HorizontalScaling, opsv1alpha1.RotateAuth, opsv1alpha1.StorageMigration, opsv1alpha1.ReconfigureTLS, opsv1alpha1.Defragment,
 }
 
 // deleteObsolete deletes unapproved requests that no edit needs any more, and denied requests that are due for a retry.

@@ -205,7 +205,8 @@ func (p *reconcileContext) observeRequests(ctx context.Context) error {
 		}
 	}
 	slices.SortFunc(p.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
+			cmp.Compare(specdiff.Rank(a.Spec.Type), specdiff.Rank(b.Spec.Type)), cmp.Compare(a.Name, b.Name))
 	})
 	return nil
 }

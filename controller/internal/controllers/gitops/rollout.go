@@ -3,6 +3,7 @@ package gitops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -11,14 +12,27 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+// writePart writes the next part and those that share its rolling restart at once, so that their requests are approved together.
 func writePart(s Observed) Decision {
 	return do("WritePart", func(p *reconcileContext, ctx context.Context) error {
-		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error { return p.next.copy(p.desired, u) })
+		later, err := p.laterParts()
+		if err != nil {
+			return err
+		}
+		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
+			for _, pt := range append(later, *p.next) {
+				if err := pt.copy(p.desired, u); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}, gitopsv1alpha1.ReasonChanging, "writing %s to the EtcdCluster", s.next().Part)
 }
 
@@ -45,22 +59,36 @@ func recordFailure(s Observed) Decision {
 		name, s.next().Part).With(effects{summary: gitopsv1alpha1.InProgress, failedRequest: name})
 }
 
-// rollBack resets the next part of the EtcdCluster to the value that the members run with.
+// rollBack resets the next part of the EtcdCluster to the value that the members run with, and so the parts that were written with it.
 func rollBack(s Observed) Decision {
 	d := do("RollBack", func(p *reconcileContext, ctx context.Context) error {
 		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
-			spec, _ := p.runningSpec(p.next.requestType)
-			raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
-			if err != nil {
-				return err
+			err := p.reset(*p.next, u)
+			for _, pt := range p.partsAfterNext() {
+				if specdiff.Restarts(p.next.requestType) && specdiff.Restarts(pt.requestType) {
+					err = errors.Join(err, p.reset(pt, u))
+				}
 			}
-			return p.next.copy(&unstructured.Unstructured{Object: map[string]any{"spec": raw}}, u)
+			return err
 		})
 	}, gitopsv1alpha1.ReasonRequestFailed, "EtcdOpsRequest %q did not roll out %s. "+
 		"Resetting the EtcdCluster to the previous value, so that no new member is created with the new one",
 		s.next().Request.Name, s.next().Part)
 	d.Detail.warning = true
 	return d
+}
+
+// reset sets a part of a cluster to the value that all members run with. It changes nothing if they differ.
+func (p *reconcileContext) reset(pt part, cluster *unstructured.Unstructured) error {
+	spec, uniform := p.runningSpec(pt.requestType)
+	if !uniform || pt.same(spec, p.cluster.Spec) {
+		return nil
+	}
+	raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
+	if err != nil {
+		return err
+	}
+	return pt.copy(&unstructured.Unstructured{Object: map[string]any{"spec": raw}}, cluster)
 }
 
 func requestFailed(s Observed) Decision {

@@ -13,6 +13,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // observeStep finds the first part that the cluster or its members do not have.
@@ -22,11 +23,8 @@ func (p *reconcileContext) observeStep(ctx context.Context) error {
 		return err
 	}
 	edits := p.edits(want)
-	// A new version waits for all members. A revert does not, because the reverted version may be why a member is down.
-	upgrades := p.state.Cluster.Started &&
-		!slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.RunningVersion() == want.Spec.Version })
 	for i, pt := range parts {
-		step := &Step{Part: pt.String(), Written: pt.same(want.Spec, p.cluster.Spec), Upgrade: i == len(parts)-1 && upgrades}
+		step := &Step{Part: pt.String(), Written: pt.same(want.Spec, p.cluster.Spec), Upgrade: i == len(parts)-1 && p.upgrades(want)}
 		at, err := p.editOf(ctx, pt.requestType, edits)
 		if err != nil {
 			return err
@@ -44,11 +42,71 @@ func (p *reconcileContext) observeStep(ctx context.Context) error {
 		if at >= 0 || !step.Written {
 			p.state.Cluster.Next, p.next = step, &parts[i]
 			p.migrateInstead()
-			return nil
+			return p.observeSharedRestart(step)
 		}
 	}
 	p.observeRemaining()
 	return nil
+}
+
+// observeSharedRestart extends the step by the later parts that are written with it.
+func (p *reconcileContext) observeSharedRestart(step *Step) error {
+	if step.Request != nil && step.Request.Failed {
+		return nil
+	}
+	later, err := p.laterParts()
+	if err != nil || len(later) == 0 {
+		return err
+	}
+	var names []string
+	if !step.Written {
+		names = append(names, step.Part)
+	}
+	for _, pt := range later {
+		names = append(names, pt.String())
+	}
+	step.Part, step.Written = text.List(names), false
+	return nil
+}
+
+// laterParts returns the parts that the EtcdCluster lacks, and that one rolling restart can apply together with the next part. They keep
+// their order: none overtakes a part that has failed, or a change of replicas.
+func (p *reconcileContext) laterParts() (later []part, err error) {
+	want, err := etcdv1alpha2.ClusterOf(p.desired)
+	if err != nil || !specdiff.Restarts(p.next.requestType) {
+		return nil, err
+	}
+	edits := p.edits(want)
+	for _, pt := range p.partsAfterNext() {
+		step := &Step{}
+		if at := slices.IndexFunc(edits, func(e specdiff.Edit) bool { return e.Type == pt.requestType }); at >= 0 {
+			if err := p.observeEdit(step, edits[at]); err != nil {
+				return nil, err
+			}
+		}
+		waits := pt.requestType == opsv1alpha1.UpdateVersion && p.upgrades(want) && p.state.incomplete()
+		switch {
+		case step.Request != nil && step.Request.Failed:
+			return later, nil
+		case pt.same(want.Spec, p.cluster.Spec):
+		case waits || !specdiff.SharesRestart(pt.requestType, want.Spec.Version, p.members):
+			return later, nil
+		default:
+			later = append(later, pt)
+		}
+	}
+	return later, nil
+}
+
+func (p *reconcileContext) partsAfterNext() []part {
+	return parts[slices.IndexFunc(parts, func(pt part) bool { return pt.field == p.next.field })+1:]
+}
+
+// upgrades reports whether no member runs the version yet. A new version waits for all members. A revert does not, because the reverted
+// version may be why a member is down.
+func (p *reconcileContext) upgrades(want *etcdv1alpha2.EtcdCluster) bool {
+	return p.state.Cluster.Started &&
+		!slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.RunningVersion() == want.Spec.Version })
 }
 
 // edits returns the parts of the spec that have to be rolled out to running members before the next part is written.

@@ -32,6 +32,8 @@ type incidents struct {
 	// defragTakes is how long a defragmentation runs, and diskFull makes it fail.
 	defragTakes time.Duration
 	diskFull    bool
+	// defragNeedsMemory has a member OOM-killed whenever it is defragmented. It is back after a few seconds.
+	defragNeedsMemory bool
 	// offlineResize makes file systems grow only when they are mounted again.
 	offlineResize bool
 	rootPassword  string // required if set
@@ -171,6 +173,15 @@ func (f *fakeCluster) setStatus(member string, status corev1.PodStatus) {
 	f.step()
 }
 
+func (f *fakeCluster) oomKill(member string) {
+	pod, killed := f.pod(member), &corev1.ContainerStateTerminated{Reason: "OOMKilled", ExitCode: 137, FinishedAt: metav1.NewTime(f.now)}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+		{Name: "etcd", RestartCount: 1, LastTerminationState: corev1.ContainerState{Terminated: killed}},
+	}
+	f.must(f.store.Status().Update(f.Context(), pod))
+	f.downUntil[member] = f.now.Add(startupDelay)
+}
+
 func (f *fakeCluster) running(pod *corev1.Pod) bool {
 	return pod.Status.Phase == "" && (f.deadNode == "" || pod.Spec.NodeName != f.deadNode)
 }
@@ -208,6 +219,10 @@ func (o fakeConn) Defragment(context.Context) error {
 		require.Zero(o, o.database(m.Name).busyUntil, "%s is defragmented while %s still is", o.name, m.Name)
 	}
 	o.disrupted++
+	if o.defragNeedsMemory {
+		o.oomKill(o.name)
+		return errors.New("error reading from server: EOF")
+	}
 	o.database(o.name).busyUntil = o.now.Add(o.defragTakes)
 	switch {
 	case o.defragTakes > 0:

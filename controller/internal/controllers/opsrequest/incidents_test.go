@@ -273,8 +273,10 @@ func TestDefragmentIsVerified(t *testing.T) {
 		"it fails after the call": {func(f *fakeCluster) {
 			f.diskFull, f.defragTakes = true, 5*time.Second
 		}, "NotDefragmented", "has not shrunk", 1},
-		"it outlasts the call": {func(f *fakeCluster) { f.defragTakes = 5 * time.Second }, succeeded, "3 of 3", 3},
-		"nothing is free":      {func(f *fakeCluster) { f.fill(20<<20, 20<<20) }, succeeded, "3 of 3", 3},
+		"the member is OOM-killed":  {func(f *fakeCluster) { f.defragNeedsMemory = true }, "OutOfMemory", "chart value resources.memory", 1},
+		"it was OOM-killed earlier": {func(f *fakeCluster) { f.oomKill(affected) }, succeeded, "3 of 3", 3},
+		"it outlasts the call":      {func(f *fakeCluster) { f.defragTakes = 5 * time.Second }, succeeded, "3 of 3", 3},
+		"nothing is free":           {func(f *fakeCluster) { f.fill(20<<20, 20<<20) }, succeeded, "3 of 3", 3},
 		"the usage predates a compaction": {func(f *fakeCluster) {
 			for _, m := range f.members() {
 				*f.database(m.Name) = fakeDatabase{size: 2 << 30, inUse: 1 << 20, stale: 2<<30 - 1<<20}
@@ -287,6 +289,7 @@ func TestDefragmentIsVerified(t *testing.T) {
 			c.cause(f)
 			require.Contains(t, f.expect(c.reason, opsv1alpha1.Defragment), c.message)
 			require.Equal(t, c.started, f.disrupted)
+			f.now = f.now.Add(startupDelay)
 			f.requireHealthy()
 		})
 	}

@@ -31,7 +31,10 @@ type reconcileContext struct {
 	locks    *lock.Store
 	ctx      context.Context
 	lock     *lock.Lock
-	restarts map[string]*restartRecord // by member name
+	restarts map[string]*restartRecord    // by member name
+	others   []opsv1alpha1.EtcdOpsRequest // see otherRequests
+	carrier  *opsv1alpha1.EtcdOpsRequest  // set with state.Carrier
+	carried  []opsv1alpha1.Type           // of the requests whose values this one applies too
 	state    Observed
 }
 
@@ -53,6 +56,7 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	rc.Timeout = s.Timeout
 	s.Ended, s.InPlace, s.Outcome = request.Status.Phase.Terminal(), rc.hooks.InPlace != nil, rc.hooks.Outcome
 	s.Online, s.IfInterrupted, s.Replaces = rc.hooks.Online, rc.hooks.IfInterrupted, rc.hooks.Replaces
+	s.Concurrent = rc.hooks.Concurrent
 	if r.Uninstalling != nil && !s.Ended {
 		s.Uninstalling = r.Uninstalling(ctx)
 	}
@@ -70,6 +74,9 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	if s.Refused = invalidClusterRef(request); s.Refused != nil { // no object, and no lock, can have that name
 		s.ClusterGone = s.Refused.Message
 		return *s, rc, nil
+	}
+	if err := rc.observeCarrier(); err != nil || s.Carrier != nil { // the carrier observes the cluster for both
+		return *s, rc, err
 	}
 	for _, observe := range []func() error{
 		rc.observeRestore, rc.observeCluster, rc.observeMembers, rc.observeControlPlanes, rc.observeRequests, rc.observeLock,
@@ -100,6 +107,9 @@ func (rc *reconcileContext) observeAdmission() (err error) {
 		if s.Blocked, err = rc.blocker(); err != nil {
 			return err
 		}
+	}
+	if err := rc.observeJoining(); err != nil {
+		return err
 	}
 	if c := rc.Request.ApprovalWithheld(); c != nil {
 		s.Withheld = &Refusal{Reason: c.Reason, Message: c.Message}
@@ -176,6 +186,7 @@ func (rc *reconcileContext) observeMembers() error {
 			rc.state.CanRollBack = n.Previous != nil && (rc.hooks.Desired != nil || !equality.Semantic.DeepEqual(n.Previous, n.Desired))
 		}
 	}
+	rc.combineHooks()
 	if err := rc.observeHealth(); err != nil {
 		return err
 	}
@@ -188,11 +199,21 @@ func (rc *reconcileContext) observeMembers() error {
 	if rc.hooks.Overruled != nil && !rc.state.Started.IsZero() {
 		rc.state.Overruled = rc.hooks.Overruled(&rc.Context)
 	}
+	if rc.hooks.Aborted != nil && !rc.state.Started.IsZero() {
+		rc.state.Aborted = rc.hooks.Aborted(&rc.Context)
+	}
 	rc.limitToApprovedMinor()
 	for _, m := range rc.Members {
 		rc.state.Members = append(rc.state.Members, rc.memberState(m))
 	}
 	return nil
+}
+
+func (rc *reconcileContext) specMembers() (members []specdiff.Member) {
+	for _, m := range rc.Members {
+		members = append(members, m.Member)
+	}
+	return members
 }
 
 // observeHealth asks the members for their status and alarms, and checks the nodes of those that do not respond.
@@ -268,7 +289,7 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 }
 
 func (rc *reconcileContext) restartState(n *restartRecord) *RestartState {
-	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches}
+	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches, Kept: n.Kept.notice()}
 	u.Outdated = n.Desired != nil && !equality.Semantic.DeepEqual(*n.Desired, rc.desired())
 	if n.Previous != nil && rc.hooks.Irreversible != nil {
 		u.Irreversible = rc.hooks.Irreversible(&rc.Context, *n.Previous)

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
@@ -120,6 +121,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
 		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
 			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.Funcs{UpdateFunc: approvalChanged}))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(onUpdateOrDelete(affectsOthers))).
+		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(onUpdateOrDelete(lock.BackupFinished))).
 		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
 		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
@@ -129,6 +132,23 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 			})))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+}
+
+// onUpdateOrDelete accepts deletions and some updates. A job that ends may free the lock without a write to the Lease.
+func onUpdateOrDelete(updated func(event.UpdateEvent) bool) predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: updated, CreateFunc: func(event.CreateEvent) bool { return false }}
+}
+
+// affectsOthers reports whether a request has entered or left the queue, or has made progress for those that it carries.
+func affectsOthers(e event.UpdateEvent) bool {
+	before, okBefore := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
+	after, okAfter := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
+	if !okBefore || !okAfter {
+		return false
+	}
+	was, is := &before.Status, &after.Status
+	return inQueue(before) != inQueue(after) || was.Phase.Terminal() != is.Phase.Terminal() ||
+		len(is.Carries) > 0 && (len(was.Carries) != len(is.Carries) || was.Done != is.Done)
 }
 
 func approvalChanged(e event.UpdateEvent) bool {

@@ -41,11 +41,19 @@ func invalidClusterRef(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 
 // refusal explains why a request must not start, or returns nil.
 func (rc *reconcileContext) refusal() (*Refusal, error) {
-	for _, check := range []func() (*Refusal, error){rc.layoutRefusal, rc.gitRefusal, rc.healthRefusal, rc.disruptionRefusal} {
+	return firstRefusal(rc.layoutRefusal, rc.gitRefusal, rc.healthRefusal, rc.disruptionRefusal, rc.handlerRefusal)
+}
+
+func firstRefusal(checks ...func() (*Refusal, error)) (*Refusal, error) {
+	for _, check := range checks {
 		if refusal, err := check(); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
+	return nil, nil
+}
+
+func (rc *reconcileContext) handlerRefusal() (*Refusal, error) {
 	if rc.hooks.Admit == nil {
 		return nil, nil
 	}
@@ -77,11 +85,8 @@ func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
 	if desired == nil {
 		return nil, err
 	}
-	var running []specdiff.Member
-	for _, m := range rc.Members {
-		running = append(running, m.Member)
-	}
-	if !slices.ContainsFunc(specdiff.Edits(*desired, running), func(e specdiff.Edit) bool { return e.Type == rc.Request.Spec.Type }) {
+	edits := specdiff.Edits(*desired, rc.specMembers())
+	if !slices.ContainsFunc(edits, func(e specdiff.Edit) bool { return e.Type == rc.Request.Spec.Type }) {
 		return nil, nil
 	}
 	return handler.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q has a change that is not on the EtcdCluster, so this request would change "+

@@ -26,6 +26,8 @@ type effects struct {
 	stalled bool
 	// retries uses up one of spec.maxRetries.
 	retries bool
+	// carries adds the joining requests to status.carries.
+	carries bool
 	// changesInPlace means that the action may have completed a member, so the members are evaluated again for the status.
 	changesInPlace bool
 	// eventType is the type of the event to emit, if any. A final phase always emits one.
@@ -36,6 +38,7 @@ type effects struct {
 var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 	{Name: "ended", When: func(s Observed) bool { return s.Ended }, Rules: cleanupRules},
 	{Name: "deleted before the start", When: func(s Observed) bool { return s.Deleting && s.Started.IsZero() }, Rules: cancelRules},
+	{Name: "carried by another request", When: func(s Observed) bool { return s.Carrier != nil }, Rules: carriedRules},
 	{Name: "pending", When: func(s Observed) bool { return s.Started.IsZero() }, Rules: pendingRules},
 	{Name: "handed over to a RestoreJob", When: func(s Observed) bool { return s.Restore != nil }, Rules: restoreRules},
 	{Name: "cluster gone", When: func(s Observed) bool { return s.ClusterGone != "" }, Rules: clusterGoneRules},
@@ -53,6 +56,7 @@ const (
 )
 
 // startPause keeps the first restart out of the second in which the request started. A Pod created in that second would count as old.
+// It also lets later requests that are approved together with this one join before the first member restarts.
 const startPause = time.Second
 
 var (
@@ -70,6 +74,9 @@ var cleanupRules = []Rule{
 		return decide.Do(scaleUp, opsv1alpha1.ReasonWaitingForSleep, "scaling the control planes back up").WithoutStatus()
 	}),
 	on("Unlock", func(s Observed) bool { return s.Lock.Held }, unlock),
+	on("AwaitCarried", func(s Observed) bool { return s.FailureUnreported }, func(Observed) Decision {
+		return decide.Wait(recheckCluster, opsv1alpha1.ReasonCarried, "waiting for the carried requests to report the failure").WithoutStatus()
+	}),
 	on("RemoveFinalizer", func(s Observed) bool { return s.HasFinalizer }, removeFinalizer),
 	on("Finished", always, idle),
 }
@@ -85,6 +92,14 @@ var pendingRules = []Rule{
 		return inPhase(opsv1alpha1.Skipped, succeed(opsv1alpha1.ReasonSuperseded, "superseded by EtcdOpsRequest %q", s.SupersededBy))
 	}),
 	on("Proposed", func(s Observed) bool { return s.Proposal != "" && s.current() < s.total() }, propose),
+	on("AwaitPredecessor", func(s Observed) bool {
+		return s.Predecessor != "" && !s.Lock.Held && s.current() < s.total()
+	}, func(s Observed) Decision {
+		return decide.Wait(recheckLock, opsv1alpha1.ReasonWaitingForLock, "%s comes first", s.Predecessor)
+	}),
+	on("AwaitApprovals", Observed.awaitsApprovals, func(Observed) Decision {
+		return stall(opsv1alpha1.ReasonWaitingForLock, "waiting %s in case an earlier change is approved too", approvalGrace)
+	}),
 	on("Refused", func(s Observed) bool { return s.Refused != nil && (s.ClusterGone == "" || !s.queued()) }, func(s Observed) Decision {
 		return deny(s.Refused.Reason, "%s", s.Refused.Message)
 	}),
@@ -107,16 +122,21 @@ var pendingRules = []Rule{
 	}),
 	on("AwaitUnblocked", func(s Observed) bool { return s.Blocked != nil }, awaitUnblocked),
 	on("DeferStart", func(s Observed) bool { return s.Uninstalling != "" }, awaitNextController),
-	on("AddFinalizer", func(s Observed) bool { return !s.HasFinalizer }, func(Observed) Decision {
-		add := action("AddFinalizer", func(rc *reconcileContext) error { return rc.patchFinalizer(controllerutil.AddFinalizer) })
-		return decide.Do(add, opsv1alpha1.ReasonWaitingForLock, "adding the finalizer").WithoutStatus()
-	}),
+	on("AddFinalizer", func(s Observed) bool { return !s.HasFinalizer }, addFinalizer),
 	on("Lock", func(s Observed) bool { return !s.Lock.Held }, acquireLock),
 	on("Start", always, func(s Observed) Decision {
 		return Decision{
-			Verb: statemachine.Persist, Starts: true, RequeueAfter: startPause, Reason: opsv1alpha1.ReasonChangingMember, Message: s.progress(),
+			Verb: statemachine.Persist, Starts: true, RequeueAfter: s.pause(), Reason: opsv1alpha1.ReasonChangingMember, Message: s.progress(),
 		}
 	}),
+}
+
+// pause returns the time from the start to the first change.
+func (s Observed) pause() time.Duration {
+	if s.Concurrent {
+		return statemachine.Immediately
+	}
+	return startPause
 }
 
 func always(Observed) bool   { return true }
@@ -169,6 +189,11 @@ func awaitNextController(s Observed) Decision {
 func clearAlarm(s Observed) Decision {
 	return decide.Do(action("ClearAlarm", func(rc *reconcileContext) error { return rc.ClearAlarm(rc.ctx) }),
 		opsv1alpha1.ReasonClearingAlarm, "clearing the %s alarm, whose cause is gone", s.ResolvedAlarm)
+}
+
+func addFinalizer(Observed) Decision {
+	add := action("AddFinalizer", func(rc *reconcileContext) error { return rc.patchFinalizer(controllerutil.AddFinalizer) })
+	return decide.Do(add, opsv1alpha1.ReasonWaitingForLock, "adding the finalizer").WithoutStatus()
 }
 
 func removeFinalizer(Observed) Decision {

@@ -9,8 +9,8 @@ import (
 )
 
 var progressRules = []Rule{
-	on("PauseAfterStart", func(s Observed) bool { return s.Now.Before(s.Started.Add(startPause)) }, func(s Observed) Decision {
-		return decide.Wait(startPause, opsv1alpha1.ReasonChangingMember, "%s", s.progress()).WithoutStatus()
+	on("PauseAfterStart", func(s Observed) bool { return s.Now.Before(s.Started.Add(s.pause())) }, func(s Observed) Decision {
+		return decide.Wait(s.pause(), opsv1alpha1.ReasonChangingMember, "%s", s.progress()).WithoutStatus()
 	}),
 	on("Stopped", func(s Observed) bool { return s.Deleting && (s.IfInterrupted == "" || s.waitingFor() != "") }, func(s Observed) Decision {
 		return fail(opsv1alpha1.ReasonStopped, "the request was deleted: %s%s", s.progress(), optional(". ", s.IfInterrupted))
@@ -27,9 +27,14 @@ var progressRules = []Rule{
 	on("Successful", func(s Observed) bool {
 		return s.ClusterStep == "" && s.current() == s.total() && (s.Online || s.healthy() == s.total())
 	}, successful),
+	on("Aborted", func(s Observed) bool { return s.Aborted != nil && s.next() != nil }, func(s Observed) Decision {
+		return fail(s.Aborted.Reason, "%s. %s", s.Aborted.Message, s.progress())
+	}),
 	on("DeferRest", func(s Observed) bool { return s.Uninstalling != "" && s.IfInterrupted == "" && !s.ScaledDown }, awaitNextController),
+	on("AddFinalizerLate", func(s Observed) bool { return !s.HasFinalizer && !s.Deleting }, addFinalizer),
 	on("LockAgain", func(s Observed) bool { return !s.Lock.Held && s.Lock.Ahead == "" }, acquireLock),
 	on("AwaitLock", func(s Observed) bool { return !s.Lock.Held }, awaitLock),
+	on("Carry", func(s Observed) bool { return len(s.Joining) > 0 }, carry),
 	on("ClusterStep", func(s Observed) bool { return s.ClusterStep != "" && s.Blocked == nil }, func(s Observed) Decision {
 		step := action("ClusterStep", func(rc *reconcileContext) error { return rc.hooks.ClusterStep.Do(rc.ctx, &rc.Context) })
 		return decide.Do(step, opsv1alpha1.ReasonChangingMember, "%s", s.ClusterStep)
@@ -37,9 +42,7 @@ var progressRules = []Rule{
 	on("NotInTime", func(s Observed) bool { return s.waitingFor() != "" && s.deadlineExceeded() }, func(s Observed) Decision {
 		return noProgress(s, s.waitingFor())
 	}),
-	on("AwaitInPlace", func(s Observed) bool { return s.waitingFor() != "" }, func(s Observed) Decision {
-		return stall(opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.waitingFor(), s.progress())
-	}),
+	on("AwaitInPlace", func(s Observed) bool { return s.waitingFor() != "" }, awaitInPlace),
 	on("BlockedTooLong", func(s Observed) bool { return s.Blocked != nil && s.deadlineExceeded() }, func(s Observed) Decision {
 		return fail(s.Blocked.Reason, "%s, and the others were not changed after waiting for %s: %s", s.progress(), s.Timeout, s.Blocked.Message)
 	}),
@@ -60,6 +63,15 @@ var progressRules = []Rule{
 		return decide.Do(action("BeginRestart", (*reconcileContext).beginRestart), opsv1alpha1.ReasonChangingMember,
 			"restarting member %s; %s", s.next().Name, s.progress()).With(effects{eventType: corev1.EventTypeNormal})
 	}),
+}
+
+// awaitInPlace polls more often at first, because volumes have no watch and often grow within seconds.
+func awaitInPlace(s Observed) Decision {
+	d := stall(opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.waitingFor(), s.progress())
+	if s.Concurrent && s.Now.Sub(s.Started) < usualRestart {
+		return d.Requeue(recheckMember)
+	}
+	return d
 }
 
 func overruled(s Observed) Decision {

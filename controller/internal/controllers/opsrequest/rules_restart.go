@@ -31,6 +31,10 @@ type restartRecord struct {
 	Previous *handler.Values `json:"former,omitempty"`
 	// Desired holds the EtcdCluster's values at the time of the change.
 	Desired *handler.Values `json:"wanted,omitempty"`
+	// Carries lists the types of the other requests whose values are in Previous and Desired.
+	Carries []opsv1alpha1.Type `json:"carries,omitempty"`
+	// Kept is set if the rollback has not lowered the quota.
+	Kept *keptQuota `json:"kept,omitempty"`
 }
 
 const (
@@ -113,8 +117,8 @@ func rolledBack(s Observed) Decision {
 	if m.Restart.Mismatches >= maxMismatches {
 		remedy = "Its Pods start with other values: look for an autoscaler, webhook or image mirror that changes them"
 	}
-	return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and was rolled back. %s; "+
-		"the remaining members were not changed. %s, then create another request", m.Name, s.desiredValues(), s.progress(), remedy)
+	return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and was rolled back%s. %s; "+
+		"the remaining members were not changed. %s, then create another request", m.Name, s.desiredValues(), m.Restart.Kept, s.progress(), remedy)
 }
 
 // notEvicted ends a request whose member kept its Pod until the timeout.
@@ -123,7 +127,8 @@ func notEvicted(s Observed) Decision {
 	if s.Blocked != nil {
 		reason, cause = s.Blocked.Reason, s.Blocked.Message
 	}
-	return fail(reason, "member %s was not restarted within %s: %s%s. %s", m.Name, s.Timeout, cause, s.problems(m.Name), s.progress())
+	return fail(reason, "member %s was not restarted within %s: %s%s%s. %s",
+		m.Name, s.Timeout, cause, s.problems(m.Name), m.Restart.Kept, s.progress())
 }
 
 // restarting returns the member that is being restarted and a copy of its record.
@@ -141,7 +146,7 @@ func (rc *reconcileContext) desired() (values handler.Values) {
 // beginRestart writes the new values to the next EtcdMember and records the previous ones. This does not affect the running Pod.
 func (rc *reconcileContext) beginRestart() error {
 	m := rc.Member(rc.state.next().Name)
-	record := &restartRecord{Request: rc.Request.UID, At: metav1.NewTime(rc.Now)}
+	record := &restartRecord{Request: rc.Request.UID, At: metav1.NewTime(rc.Now), Carries: rc.carried}
 	if m.Pod != nil {
 		record.Pod = m.Pod.UID
 	}
@@ -172,7 +177,9 @@ func (rc *reconcileContext) rollBack() error {
 	} else if m.Pod != nil {
 		record.Pod = m.Pod.UID
 	}
-	return rc.patchMember(m, &record, record.Previous)
+	values, kept := record.rollbackValues(rc.LargestDatabase())
+	record.Kept = kept
+	return rc.patchMember(m, &record, values)
 }
 
 // recordMismatch selects the new Pod for eviction too, because the operator created it from a stale cache.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
@@ -62,6 +63,7 @@ func scaled(target int) func(*Observed) {
 func cordoned(s *Observed) { s.Blocked = &Refusal{Reason: "NodeUnavailable", Message: "cordoned"} }
 func timedOut(s *Observed) { s.WaitingSince = s.Now.Add(-s.Timeout) }
 
+func carriedBy(c Carrier) func(*Observed)   { return func(s *Observed) { s.Carrier = &c } }
 func withRestore(r Restore) func(*Observed) { return func(s *Observed) { s.Restore = &r } }
 
 func podRecreated(_ *Observed, c *Member)   { c.Pod, c.Current = "4", true }
@@ -84,6 +86,9 @@ var examples = []struct {
 	{"the finalizer is removed last", "RemoveFinalizer", statemachine.Do, with(started(), func(s *Observed) {
 		s.Ended, s.Lock.Held = true, false
 	})},
+	{"a carried request has not reported the failure", "AwaitCarried", statemachine.Wait, with(started(), func(s *Observed) {
+		s.Ended, s.Lock.Held, s.FailureUnreported = true, false, true
+	})},
 	{"cleaned up", "Finished", statemachine.Idle, with(started(), func(s *Observed) {
 		s.Ended, s.Lock.Held, s.HasFinalizer = true, false, false
 	})},
@@ -96,6 +101,23 @@ var examples = []struct {
 	})},
 	{"deleted before the start", "Cancelled", statemachine.Idle, with(pending(), func(s *Observed) { s.Deleting = true })},
 
+	{"carried, and not started", "Join", statemachine.Persist, with(pending(), carriedBy(Carrier{}))},
+	{"the carrier has failed", "CarrierFailed", statemachine.Fail, with(started(), carriedBy(Carrier{Failed: true, Reason: "MemberNotBack"}))},
+	{"carried, and deleted", "Leave", statemachine.Fail, with(started(), carriedBy(Carrier{}), func(s *Observed) { s.Deleting = true })},
+	{"carried", "AwaitCarrier", statemachine.Wait, with(started(), carriedBy(Carrier{}))},
+
+	{"the volumes grow first", "AwaitPredecessor", statemachine.Wait, with(pending(), func(s *Observed) {
+		s.Predecessor, s.Refused = "VolumeExpansion", &Refusal{Reason: "QuotaTooLarge"}
+	})},
+	{"an earlier request is approved too late", "Start", statemachine.Persist, with(pending(), func(s *Observed) {
+		s.Predecessor, s.HasFinalizer, s.Lock.Held = "VolumeExpansion", true, true
+	})},
+	{"an earlier request may be approved next", "AwaitApprovals", statemachine.Wait, with(pending(), func(s *Observed) {
+		s.EarlierProposal = true
+	})},
+	{"an earlier request stays unapproved", "AddFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
+		s.EarlierProposal, s.WaitingSince = true, s.Now.Add(-approvalGrace)
+	})},
 	{"superseded by a later request", "Superseded", statemachine.Succeed, with(pending(), func(s *Observed) { s.SupersededBy = "n" })},
 	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = "would restart" })},
 	{"not approved, and no longer needed", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
@@ -232,6 +254,13 @@ var examples = []struct {
 		podRecreated(s, c)
 		s.Uninstalling = "uninstalled"
 	})},
+	{"a member was OOM-killed", "Aborted", statemachine.Fail, with(started(), func(s *Observed) {
+		s.Aborted = &Refusal{Reason: "OutOfMemory"}
+	})},
+	{"the carrier has left work undone", "AddFinalizerLate", statemachine.Do, with(started(), func(s *Observed) { s.HasFinalizer = false })},
+	{"another change is approved", "Carry", statemachine.Persist, with(started(), func(s *Observed) {
+		s.Joining = []opsv1alpha1.CarriedRequest{{Name: "quota"}}
+	})},
 	{"the Lease was deleted", "LockAgain", statemachine.Do, with(started(), func(s *Observed) { s.Lock.Held = false })},
 	{"another job holds the Lease", "AwaitLock", statemachine.Wait, with(started(), func(s *Observed) {
 		s.Lock = LockState{Ahead: "RestoreJob"}
@@ -307,7 +336,8 @@ func TestDecideEffects(t *testing.T) {
 	stalled := effects{stalled: true}
 	want := map[string]effects{
 		"AwaitMembers": stalled, "AwaitReady": stalled, "AwaitUnblocked": stalled,
-		"AwaitInPlace": stalled, "AwaitQuorum": stalled, "Blocked": stalled,
+		"AwaitInPlace": stalled, "AwaitQuorum": stalled, "Blocked": stalled, "AwaitApprovals": stalled,
+		"Carry": {carries: true, eventType: "Normal"},
 		"Retry": {retries: true}, "InPlace": {changesInPlace: true}, "BeginRestart": {eventType: "Normal"}, "RollBack": {eventType: "Warning"},
 	}
 	for _, e := range examples {

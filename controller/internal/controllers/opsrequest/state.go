@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -21,14 +22,21 @@ type Observed struct {
 	Retries         int    // remaining, for members that do not come back
 	DowntimeAllowed bool   // by the request or the cluster
 	SupersededBy    string // a later request of the same type
+	Predecessor     string // describes an approved request that comes earlier in the rollout order
+	EarlierProposal bool   // such a request is waiting for approval
 	Proposal        string // what the request would do; empty unless it awaits approval
 	Uninstalling    string // why the controller starts no further restart
 	Lock            LockState
 	Restore         *Restore
 
+	Carrier           *Carrier                     // if set, nothing below was observed
+	Joining           []opsv1alpha1.CarriedRequest // the requests that this one can carry from the next member on
+	FailureUnreported bool                         // this request has failed, and one that it carries has not ended yet
+
 	// These fields come from the request's handler.Hooks.
 	Desired, Outcome          string
 	InPlace, Online, Replaces bool
+	Concurrent                bool
 	IfInterrupted, Overruled  string
 	ClusterStep               string // the step that is due now
 
@@ -45,6 +53,7 @@ type Observed struct {
 
 	Refused   *Refusal // why the request must not start
 	Blocked   *Refusal // why no member may be taken down now
+	Aborted   *Refusal // why the request must not change another member
 	StillFull *Refusal // a request that should free space has not done so
 	Withheld  *Refusal // why the controller does not approve the request automatically
 }
@@ -87,6 +96,7 @@ type RestartState struct {
 	RolledBack   bool      // the member has its previous values again
 	Outdated     bool      // the EtcdCluster has changed since
 	Mismatches   int       // Pods that started without the new values
+	Kept         string    // tells which new value the rollback has kept
 	Irreversible string    // why the member cannot be rolled back
 }
 
@@ -132,11 +142,14 @@ func (s Observed) evictable() bool {
 }
 
 // order returns the members that are not current: crashing ones first, then other unhealthy ones, followers, and the leader last.
+// A concurrent change starts on every member before it waits for any.
 func (s Observed) order() []*Member {
-	var crashing, unhealthy, followers, leader []*Member
+	var crashing, unhealthy, followers, leader, waiting []*Member
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
 		case m.Current:
+		case s.Concurrent && m.WaitingFor != "":
+			waiting = append(waiting, m)
 		case m.Crashing:
 			crashing = append(crashing, m)
 		case !m.Healthy && !s.Online:
@@ -147,7 +160,7 @@ func (s Observed) order() []*Member {
 			followers = append(followers, m)
 		}
 	}
-	return slices.Concat(crashing, unhealthy, followers, leader)
+	return slices.Concat(crashing, unhealthy, followers, leader, waiting)
 }
 
 // next returns the member to change next, or nil if all are current.

@@ -36,6 +36,29 @@ func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContex
 	if d.ObserveFailed { // an incomplete state would erase the recorded progress
 		return
 	}
+	if c := rc.carrier; c != nil {
+		o.Status.CarriedBy, o.Status.Members, o.Status.Done = c.Name, c.Status.Members, c.Status.Done
+		return
+	}
+	if d.Detail.carries {
+		o.Status.Carries = append(o.Status.Carries, s.Joining...)
+	}
+	updateMembers(o, s, rc, d)
+	if d.Starts && rc.hooks.OnStart != nil {
+		rc.hooks.OnStart(&rc.Context, &o.Status)
+	}
+	if s.TargetReplicas > 0 && s.Overruled == "" {
+		o.Status.Replicas = int32(s.Replicas)
+	}
+	if s.Restore != nil {
+		o.Status.RestoreJob = s.Restore.Name
+	}
+	if d.Detail.retries && d.Err == nil {
+		o.Status.Retries++
+	}
+}
+
+func updateMembers(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision) {
 	var members []opsv1alpha1.MemberStatus
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -51,18 +74,6 @@ func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContex
 		})
 	}
 	o.Status.Members, o.Status.Done = members, fmt.Sprintf("%d/%d", s.current(), s.total())
-	if d.Starts && rc.hooks.OnStart != nil {
-		rc.hooks.OnStart(&rc.Context, &o.Status)
-	}
-	if s.TargetReplicas > 0 && s.Overruled == "" {
-		o.Status.Replicas = int32(s.Replicas)
-	}
-	if s.Restore != nil {
-		o.Status.RestoreJob = s.Restore.Name
-	}
-	if d.Detail.retries && d.Err == nil {
-		o.Status.Retries++
-	}
 }
 
 func recordedStatus(o *opsv1alpha1.EtcdOpsRequest, member string) opsv1alpha1.MemberStatus {

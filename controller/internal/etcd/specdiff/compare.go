@@ -36,6 +36,16 @@ func (m Member) Crashed() bool {
 	})
 }
 
+// OOMKilledSince reports whether the member's etcd was last terminated for lack of memory, at or after the given time.
+func (m Member) OOMKilledSince(since time.Time) bool {
+	killed := func(t *corev1.ContainerStateTerminated) bool {
+		return t != nil && t.Reason == "OOMKilled" && !t.FinishedAt.Time.Before(since)
+	}
+	return m.Pod != nil && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == etcdContainer && (killed(c.State.Terminated) || killed(c.LastTerminationState.Terminated))
+	})
+}
+
 // HasResources reports whether the member's spec and its container, if any, have these resources. Additional resources on the container
 // are ignored, because a LimitRange may have added them.
 func (m Member) HasResources(want corev1.ResourceRequirements) bool {

@@ -22,12 +22,15 @@ type Edit struct {
 	Wanted any
 	// Members are the names of the members that lack it.
 	Members []string
+
+	spec map[opsv1alpha1.Type]any // the desired value of every type, whether the members have it or not
 }
 
 // Edits returns the differences between a spec and the members, in rollout order: volume and resources before options, because a larger
 // quota needs more of both, and the version last. Values are compared by meaning, not by spelling.
 func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 	var edits []Edit
+	spec := map[opsv1alpha1.Type]any{}
 	for _, part := range []struct {
 		what   opsv1alpha1.Type
 		wanted any
@@ -38,7 +41,8 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 		{opsv1alpha1.Reconfigure, tuningOf(want.Options), func(m Member) bool { return m.HasOptions(want.Options) }},
 		{opsv1alpha1.UpdateVersion, want.Version, func(m Member) bool { return m.hasVersion(want.Version) }},
 	} {
-		edit := Edit{Type: part.what, Wanted: part.wanted}
+		spec[part.what] = part.wanted
+		edit := Edit{Type: part.what, Wanted: part.wanted, spec: spec}
 		for _, m := range members {
 			if !part.has(m) {
 				edit.Members = append(edit.Members, m.Name)
@@ -55,25 +59,62 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 //
 // Its name is derived from the cluster's UID, the type, the desired value and the attempt. So no request is created twice, a restored
 // cluster gets its own requests, and an edit that is reverted and repeated gets a new one. A denied or failed request keeps representing
-// its edit until it is deleted.
+// its edit until it is deleted, or until a request that failed together with it is deleted or corrected.
 func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest) (*opsv1alpha1.EtcdOpsRequest, error) {
-	parts := []any{cluster.UID, e.Type, e.Wanted}
-	for attempt := 1; ; attempt++ {
-		raw, err := json.Marshal(parts)
+	for attempt := 0; ; attempt++ {
+		name, err := requestName(cluster, e.Type, e.Wanted, attempt)
 		if err != nil {
 			return nil, err
 		}
-		sum := sha256.Sum256(raw)
-		name := fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(e.Type)), hex.EncodeToString(sum[:4]))
 		i := slices.IndexFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == name })
 		if i < 0 {
 			return e.newRequest(cluster, name), nil
 		}
-		if phase := existing[i].Status.Phase; phase != opsv1alpha1.Successful && phase != opsv1alpha1.Skipped {
-			return &existing[i], nil
+		if r := &existing[i]; r.Status.Phase != opsv1alpha1.Successful && r.Status.Phase != opsv1alpha1.Skipped &&
+			!e.worthRetrying(cluster, r, existing) {
+			return r, nil
 		}
-		parts = append(parts[:3:3], attempt)
 	}
+}
+
+func requestName(cluster *etcdv1alpha2.EtcdCluster, t opsv1alpha1.Type, wanted any, attempt int) (string, error) {
+	parts := []any{cluster.UID, t, wanted}
+	if attempt > 0 {
+		parts = append(parts, attempt)
+	}
+	raw, err := json.Marshal(parts)
+	sum := sha256.Sum256(raw)
+	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(t)), hex.EncodeToString(sum[:4])), err
+}
+
+// worthRetrying reports whether a request failed in a shared rolling restart, of which another part has been deleted or has a new value.
+// That part may have been the cause.
+func (e Edit) worthRetrying(cluster *etcdv1alpha2.EtcdCluster, r *opsv1alpha1.EtcdOpsRequest, existing []opsv1alpha1.EtcdOpsRequest) bool {
+	if r.Status.Phase != opsv1alpha1.Failed {
+		return false
+	}
+	carrier := r
+	if r.Status.CarriedBy != "" {
+		if carrier = CarrierOf(r, existing); carrier == nil {
+			return true
+		}
+	}
+	first := opsv1alpha1.CarriedRequest{Name: carrier.Name, UID: carrier.UID, Type: carrier.Spec.Type}
+	together := append([]opsv1alpha1.CarriedRequest{first}, carrier.Status.Carries...)
+	return carrier.Status.Phase == opsv1alpha1.Failed && slices.ContainsFunc(together, func(c opsv1alpha1.CarriedRequest) bool {
+		exists := slices.ContainsFunc(existing, func(o opsv1alpha1.EtcdOpsRequest) bool { return o.UID == c.UID })
+		return c.UID != r.UID && (!exists || !e.stillWanted(cluster, c, len(existing)))
+	})
+}
+
+// stillWanted reports whether a request is one of the first attempts to roll out the value that the spec has now.
+func (e Edit) stillWanted(cluster *etcdv1alpha2.EtcdCluster, c opsv1alpha1.CarriedRequest, attempts int) bool {
+	for attempt := range attempts {
+		if name, err := requestName(cluster, c.Type, e.spec[c.Type], attempt); err == nil && name == c.Name {
+			return true
+		}
+	}
+	return false
 }
 
 func (e Edit) newRequest(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1alpha1.EtcdOpsRequest {

@@ -25,6 +25,8 @@ type Hooks struct {
 	InPlace                      func(context.Context, *Context, *Member) error
 	ClusterStep                  *ClusterStep
 	Online, Replaces, ScalesDown bool
+	Concurrent                   bool
+	Aborted                      func(*Context) *Refusal
 	WhenFull                     WhenFull
 	IfInterrupted                string
 	NeedsRestart                 func(*Context, *Member) bool
@@ -109,6 +111,10 @@ type InPlace struct {
 	WaitingFor func(*Context, *Member) string
 	// NeedsRestart reports whether the change takes effect on this member only after a restart. Optional.
 	NeedsRestart func(*Context, *Member) bool
+	// Concurrent starts the change on the other members while it waits for one. It is only for a change whose Impact is Online.
+	Concurrent bool
+	// Aborted explains why the request must end, because the change has harmed a member. Optional.
+	Aborted func(*Context) *Refusal
 	// OnStart stores values in the status that later reconciles need. Optional.
 	OnStart func(*Context, *opsv1alpha1.EtcdOpsRequestStatus)
 	// IfInterrupted describes the risk and remedy of stopping halfway. If it is set, a deleted request continues for as long as it can.
@@ -120,6 +126,7 @@ func NewInPlace(p InPlace) Handler {
 	return Handler{Hooks{
 		Goal: p.Goal, Online: p.Impact == Online, Replaces: p.Impact == Removes, WhenFull: p.WhenFull, Admit: p.Admit, Current: p.Current,
 		InPlace: p.Apply, WaitingFor: p.WaitingFor, NeedsRestart: p.NeedsRestart, OnStart: p.OnStart, IfInterrupted: p.IfInterrupted,
+		Concurrent: p.Concurrent, Aborted: p.Aborted,
 	}}
 }
 

@@ -26,6 +26,7 @@ var Defragment = handler.NewInPlace(handler.InPlace{
 	Current:    func(_ *handler.Context, m *handler.Member) bool { return m.Done },
 	Apply:      defragmentMember,
 	WaitingFor: handler.Unresponsive,
+	Aborted:    outOfMemory,
 })
 
 const (
@@ -59,6 +60,22 @@ func defragmentMember(ctx context.Context, h *handler.Context, m *handler.Member
 	}
 	m.Done = true
 	return nil
+}
+
+// outOfMemory ends the request once a member was OOM-killed. Another attempt would kill it again, and the other members have the same
+// data and limit. After five kills the operator would replace the member and its volume.
+func outOfMemory(h *handler.Context) *handler.Refusal {
+	m := h.FindMember(func(m *handler.Member) bool { return m.OOMKilledSince(h.Request.Status.StartedAt.Time) })
+	if m == nil {
+		return nil
+	}
+	limit := "no memory limit"
+	if memory := m.Spec.Resources.Limits.Memory(); !memory.IsZero() {
+		limit = "a memory limit of " + memory.String()
+	}
+	return handler.Refuse(opsv1alpha1.ReasonOutOfMemory, "member %s was OOM-killed during the defragmentation, with %s and a database of %d "+
+		"bytes, and is not tried again. Raise the memory in spec.resources (chart value resources.memory), wait for the VerticalScaling, "+
+		"and create another request", m.Name, limit, h.LargestDatabase())
 }
 
 func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (observed.MemberStatus, error) {

@@ -28,8 +28,9 @@ var VolumeExpansion = handler.NewInPlace(handler.InPlace{
 	Goal: handler.RunWith(func(spec etcdv1alpha2.EtcdClusterSpec) string {
 		return "spec.storage.size " + spec.Storage.Size.String()
 	}),
-	Impact: handler.Online,
-	Admit:  admitExpansion,
+	Impact:     handler.Online,
+	Concurrent: true,
+	Admit:      admitExpansion,
 	Current: func(h *handler.Context, m *handler.Member) bool {
 		return m.HasVolume(h.Cluster.Spec.Storage.Size) && m.Spec.Storage.Size.Cmp(h.Cluster.Spec.Storage.Size) >= 0
 	},

@@ -1,0 +1,109 @@
+package bench
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// baselineRelease restarts the members once for each change.
+const baselineRelease = "f25a9c6"
+
+// BenchmarkCombinedCommit times a commit of memory, size, quota and patch version to three real members, until the Etcd is Current. This
+// controller and that of baselineRelease take turns on the same etcd.
+func BenchmarkCombinedCommit(b *testing.B) {
+	stage.Silence()
+	e, err := env.Start(b.Context(), env.Options{Name: "commit"})
+	require.NoError(b, err)
+	b.Cleanup(e.Stop)
+	p, err := harness.Prepare(b.Context(), e)
+	require.NoError(b, err)
+	require.NoError(b, p.Operator.InstallStorageClasses(b.Context()))
+	values := harness.Quick(3)
+	maps.Copy(values, map[string]any{"changes": "Automatic", "gitops": map[string]any{"enabled": true}, "storageClass": node.PinnedClass})
+	t, err := p.InstallTenant(b.Context(), "commit", time.Hour, values)
+	require.NoError(b, err)
+
+	binaries, restartsEach := []string{p.Binary, baselineController(b, p.Root)}, []int{1, 3}
+	var times [2][]time.Duration
+	for n := range 2 * envInt(b, "BENCH_COMMITS", 3) {
+		p.Binary = binaries[n%2]
+		controller, err := p.StartController(b.Context())
+		require.NoError(b, err)
+		awaitCurrent(b, t, controller)
+		restarts, err := harness.CountRestarts(b.Context(), t.Client, t.Namespace)
+		require.NoError(b, err)
+		began := time.Now()
+		commitAll(b, t, n)
+		awaitCurrent(b, t, controller)
+		times[n%2] = append(times[n%2], time.Since(began))
+		require.Equal(b, slices.Repeat([]int{restartsEach[n%2]}, 3), slices.Collect(maps.Values(restarts())), "restarts with %s", p.Binary)
+		controller.Stop(time.Minute)
+	}
+	b.Logf("this controller: %v; %s: %v", times[0], baselineRelease, times[1])
+	now, before := median(times[0]).Seconds(), median(times[1]).Seconds()
+	b.ReportMetric(now, "commit-s")
+	b.ReportMetric(before, "baseline-s")
+	report(b, 100*now/before, "%-of-baseline", "at most 40")
+}
+
+// baselineController returns BENCH_BASELINE_CONTROLLER, or else builds the controller of baselineRelease from the Git history.
+func baselineController(b *testing.B, root string) string {
+	b.Helper()
+	if path := os.Getenv("BENCH_BASELINE_CONTROLLER"); path != "" {
+		return path
+	}
+	dir := b.TempDir()
+	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "etcd-controller")
+	for _, command := range [][]string{
+		{"git", "-C", root, "archive", "--output", archive, baselineRelease},
+		{"tar", "-xf", archive},
+		{"go", "build", "-o", binary, "./controller/cmd/etcd-controller"},
+	} {
+		cmd := exec.CommandContext(b.Context(), command[0], command[1:]...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		require.NoError(b, err, "%v: %s\nA shallow clone lacks that commit: set BENCH_BASELINE_CONTROLLER to its binary", command, out)
+	}
+	return binary
+}
+
+// commitAll gives the Etcd the nth set of new values. It bypasses the chart, whose time is the same for both controllers.
+func commitAll(b *testing.B, t *harness.Tenant, n int) {
+	b.Helper()
+	const patch = `{"spec":{"resources":{"limits":{"memory":"%dMi"}},"storage":{"size":"%dGi"},` +
+		`"options":{"quotaBackendBytes":%d},"version":%q}}`
+	e := &gitopsv1alpha1.Etcd{}
+	e.Namespace, e.Name = t.Namespace, harness.ReleaseName
+	raw := fmt.Appendf(nil, patch, 700+n, 8+n, int64(4+n)<<30, []string{"3.6.16", "3.6.11"}[n%2])
+	require.NoError(b, t.Client.Patch(b.Context(), e, client.RawPatch(types.MergePatchType, raw)))
+}
+
+func awaitCurrent(b *testing.B, t *harness.Tenant, controller *harness.Controller) {
+	b.Helper()
+	for end := time.Now().Add(5 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		e, key := &gitopsv1alpha1.Etcd{}, client.ObjectKey{Namespace: t.Namespace, Name: harness.ReleaseName}
+		require.NoError(b, client.IgnoreNotFound(t.Client.Get(b.Context(), key, e)))
+		if e.Status.ObservedGeneration == e.Generation && e.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Current {
+			return
+		}
+		if time.Now().After(end) {
+			b.Fatalf("%+v\nthe controller's log ends with:\n%s", e.Status, controller.LogTail(8192))
+		}
+	}
+}
