@@ -19,7 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var apiDirs = []string{"../controller/api/backups/v1alpha1", "../controller/api/ops/v1alpha1", "../controller/api/gitops/v1alpha1"}
+var apiDirs = []string{
+	"../controller/api/backups/v1alpha1", "../controller/api/ops/v1alpha1", "../controller/api/gitops/v1alpha1",
+	"../controller/api/mirror/v1alpha1",
+}
 
 func TestReasonsAndConditionsAreDocumented(t *testing.T) {
 	for prefix, page := range map[string]string{"Reason": "reference/reasons.md", "Condition": "reference/conditions.md"} {

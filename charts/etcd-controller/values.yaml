@@ -143,7 +143,7 @@ crds:
   # @required
   # @schema {"type": ["boolean", "string"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   install: true
-  # Install the CRDs of ops.cozy-etcd.io and gitops.cozy-etcd.io. EtcdOpsRequests and GitOps mode need them.
+  # Install the CRDs of the groups that end in cozy-etcd.io. EtcdOpsRequests, GitOps mode and BackupMirrors need them.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   ops: true
 

@@ -13,6 +13,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
@@ -27,6 +28,7 @@ func NewScheme() *runtime.Scheme {
 		strategyv1alpha1.AddToScheme,
 		opsv1alpha1.AddToScheme,
 		gitopsv1alpha1.AddToScheme,
+		mirrorv1alpha1.AddToScheme,
 		etcdv1alpha2.AddToScheme,
 		fluxv2.AddToScheme,
 		kamajiv1alpha1.AddToScheme,

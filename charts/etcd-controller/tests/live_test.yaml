@@ -34,7 +34,7 @@ tests:
     set: {crds: {install: false}}
     kubernetesProvider: *provider
     asserts:
-      - hasDocuments: {count: 2} # EtcdOpsRequests and Etcds, which only this chart installs
+      - hasDocuments: {count: 3} # EtcdOpsRequests, Etcds and BackupMirrors, which only this chart installs
   - it: updates the release's own CRDs
     template: templates/crds.yaml
     kubernetesProvider:

@@ -1,0 +1,215 @@
+package v1alpha1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// Kind is the name of the BackupMirror kind.
+const Kind = "BackupMirror"
+
+// IdentityKey is the key of the identity Secret that holds the age private keys.
+const IdentityKey = "identity.txt"
+
+// BackupMirror copies Backups to a second object store, compressed with zstd and encrypted with age. Deleting it deletes no copy.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:scope=Cluster,categories=cozy-etcd
+// +kubebuilder:printcolumn:name="Bucket",type=string,JSONPath=`.spec.destination.s3.bucket`
+// +kubebuilder:printcolumn:name="Endpoint",type=string,JSONPath=`.spec.destination.s3.endpoint`,priority=1
+// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Copies",type=integer,JSONPath=`.status.copies`
+// +kubebuilder:printcolumn:name="Pending",type=integer,JSONPath=`.status.pendingBackups`
+// +kubebuilder:printcolumn:name="Lag",type=date,JSONPath=`.status.laggingSince`
+// +kubebuilder:printcolumn:name="Checked",type=string,JSONPath=`.status.conditions[?(@.type=="Checked")].status`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+type BackupMirror struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	// Spec defines which Backups are copied, where to, and for how long.
+	Spec BackupMirrorSpec `json:"spec"`
+	// Status reports the state of the store and of its copies.
+	// +optional
+	Status BackupMirrorStatus `json:"status,omitzero"`
+}
+
+// BackupMirrorList is a list of BackupMirror.
+// +kubebuilder:object:root=true
+type BackupMirrorList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []BackupMirror `json:"items"`
+}
+
+// Duration is a length of time such as 12h, 30d or 1d12h. The units are s, m, h, d, w and y.
+// +kubebuilder:validation:MaxLength=32
+// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]+[smhdwy])+)$')",message="write a duration such as 12h or 30d"
+type Duration string
+
+// Recipient is an age public key.
+// +kubebuilder:validation:MaxLength=4096
+// +kubebuilder:validation:XValidation:rule="self.startsWith('age1')",message="use the public key that age-keygen prints: age1…"
+type Recipient string
+
+// BackupMirrorSpec defines which Backups are copied, where to, and for how long.
+type BackupMirrorSpec struct {
+	// BackupClassNames selects the Backups of these BackupClasses. Defaults to all classes.
+	// +optional
+	// +listType=set
+	BackupClassNames []string `json:"backupClassNames,omitempty"`
+	// NamespaceSelector selects the Backups in namespaces with these labels. Defaults to all namespaces. To select by name, use the label
+	// kubernetes.io/metadata.name.
+	// +optional
+	NamespaceSelector *metav1.LabelSelector `json:"namespaceSelector,omitempty"`
+	// Destination is where the copies are stored. Tenants must not be able to write there.
+	Destination Destination `json:"destination"`
+	// Encryption names the keys of the copies.
+	Encryption Encryption `json:"encryption"`
+	// Retention deletes old copies. Without it, the controller deletes nothing.
+	// +optional
+	Retention *Retention `json:"retention,omitempty"`
+	// ObjectLock locks each new copy. The bucket must have Object Lock enabled.
+	// +optional
+	ObjectLock *ObjectLock `json:"objectLock,omitempty"`
+	// DailyLimit is the maximum number of copies written for one namespace in 24 hours. Further Backups wait. Backups that are older than
+	// a day are copied only while less than half of the limit is used. Defaults to 100.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	DailyLimit *int32 `json:"dailyLimit,omitempty"`
+	// PrimaryRetentionWait is how long a Plan's retention keeps a Backup that has not been copied yet, counted from when this mirror
+	// selected it. Defaults to 7d. With 0, retention does not wait.
+	// +optional
+	PrimaryRetentionWait Duration `json:"primaryRetentionWait,omitempty"`
+	// CheckInterval is the pause between two checks. A check downloads every copy and compares its size and hash. With an identity, it also
+	// test-restores the newest copy of each etcd. Any edit of the spec starts a check. Defaults to 7d; the minimum is 1m, and 0 means never.
+	// +optional
+	CheckInterval Duration `json:"checkInterval,omitempty"`
+	// ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that rehearses a recovery
+	// from another cluster's mirror.
+	// +optional
+	ReadOnly bool `json:"readOnly,omitempty"`
+}
+
+// Destination is an object store. Only S3 is supported.
+type Destination struct {
+	// S3 is a location in an S3-compatible object store.
+	S3 S3 `json:"s3"`
+}
+
+// S3 is a location in an S3 bucket.
+type S3 struct {
+	// Endpoint is the http or https URL of the object store, such as https://s3.example.com.
+	// +kubebuilder:validation:MinLength=1
+	Endpoint string `json:"endpoint"`
+	// Bucket is the name of the bucket.
+	// +kubebuilder:validation:MinLength=1
+	Bucket string `json:"bucket"`
+	// Key is the prefix of the object keys, such as the name of the Kubernetes cluster. It is not a template. Each cluster needs its own.
+	// +optional
+	Key string `json:"key,omitempty"`
+	// Region is the region of the bucket, if the object store requires one.
+	// +optional
+	Region string `json:"region,omitempty"`
+	// ForcePathStyle puts the bucket name in the URL path instead of the host name. Defaults to false.
+	// +optional
+	ForcePathStyle bool `json:"forcePathStyle,omitempty"`
+	// CABundle holds PEM certificates that are trusted for this endpoint, in addition to the system roots.
+	// +optional
+	CABundle string `json:"caBundle,omitempty"`
+	// CredentialsSecretRef refers to a Secret in the controller's namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+	CredentialsSecretRef SecretRef `json:"credentialsSecretRef"`
+}
+
+// SecretRef refers to a Secret in the controller's namespace.
+type SecretRef struct {
+	// Name is the name of the Secret.
+	// +kubebuilder:validation:MinLength=1
+	Name string `json:"name"`
+}
+
+// Encryption names the keys of the copies.
+type Encryption struct {
+	// Recipients are age public keys. The private key of any one of them reads a copy. A change applies to new copies only.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=20
+	// +listType=atomic
+	Recipients []Recipient `json:"recipients"`
+	// IdentitySecretRef refers to a Secret in the controller's namespace whose key identity.txt holds age private keys, one per line. Only
+	// test restores and restores from the mirror need it, so it may be missing. Defaults to the BackupMirror's name followed by -identity.
+	// +optional
+	IdentitySecretRef *SecretRef `json:"identitySecretRef,omitempty"`
+}
+
+// Retention deletes old copies.
+type Retention struct {
+	// MaxAge is the age of a snapshot at which its copy is deleted, at least 1d. The newest copy of each lineage is always kept.
+	MaxAge Duration `json:"maxAge"`
+}
+
+// Modes of ObjectLock.
+const (
+	LockCompliance = "Compliance"
+	LockGovernance = "Governance"
+)
+
+// ObjectLock locks each new copy.
+type ObjectLock struct {
+	// Period is how long a copy is locked after it was written. It cannot exceed retention.maxAge.
+	Period Duration `json:"period"`
+	// Mode is Compliance, which no user can lift, or Governance, which users with a special permission can. Defaults to Compliance.
+	// +optional
+	// +kubebuilder:validation:Enum=Compliance;Governance
+	Mode string `json:"mode,omitempty"`
+}
+
+// BackupMirrorStatus is the observed state of a BackupMirror.
+type BackupMirrorStatus struct {
+	// ObservedGeneration is the generation that the Ready condition describes.
+	// +optional
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// Conditions are Ready, Checked, TestRestored and Pruned.
+	// +optional
+	// +listType=map
+	// +listMapKey=type
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// PendingBackups counts the selected Backups that have no intact copy yet.
+	// +optional
+	PendingBackups *int32 `json:"pendingBackups,omitempty"`
+	// LaggingSince is since when a Backup has waited that is newer than the newest copy of its etcd. It is absent if none does.
+	// +optional
+	LaggingSince *metav1.Time `json:"laggingSince,omitempty"`
+	// Copies counts the complete copies in the store.
+	// +optional
+	Copies *int32 `json:"copies,omitempty"`
+	// StoredBytes is their total size.
+	// +optional
+	StoredBytes int64 `json:"storedBytes,omitempty"`
+	// DamagedCopies names the copies that failed their last check, up to 100.
+	// +optional
+	// +listType=atomic
+	DamagedCopies []string `json:"damagedCopies,omitempty"`
+	// Check is the progress of the current or last check.
+	// +optional
+	Check *CheckStatus `json:"check,omitempty"`
+}
+
+// CheckStatus is the progress of a check. A restarted controller continues from it.
+type CheckStatus struct {
+	// Generation is the generation of the BackupMirror at which the check started.
+	Generation int64 `json:"generation"`
+	// StartedAt is when the check started.
+	StartedAt metav1.Time `json:"startedAt"`
+	// CompletedAt is when it ended. It is absent while the check runs.
+	// +optional
+	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
+	// LastCopy names the last copy that was checked. Copies are checked in the order of their names.
+	// +optional
+	LastCopy string `json:"lastCopy,omitempty"`
+	// Checked counts the copies whose size and hash were compared.
+	// +optional
+	Checked int32 `json:"checked,omitempty"`
+	// TestRestored counts the copies from which an etcd was started.
+	// +optional
+	TestRestored int32 `json:"testRestored,omitempty"`
+	// TestRestoreProblem describes the first test restore of this check that did not pass.
+	// +optional
+	TestRestoreProblem string `json:"testRestoreProblem,omitempty"`
+}

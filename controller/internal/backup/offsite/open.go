@@ -1,0 +1,113 @@
+// Package offsite connects BackupMirrors and Backups: it validates a BackupMirror and opens its store, and it reads and writes what a
+// Backup records about its copies. The format of the copies is in backupstrategy/mirror.
+package offsite
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"filippo.io/age"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get
+// +kubebuilder:rbac:groups="",resources=secrets,verbs=get
+
+// Opener opens BackupMirrors. It reads their Secrets only from the controller's namespace.
+type Opener struct {
+	Reader    client.Reader // uncached
+	Namespace string        // the controller's
+}
+
+// Mirror is an open BackupMirror.
+type Mirror struct {
+	Name   string
+	Bucket mirror.Bucket
+	Settings
+
+	opener Opener
+}
+
+// Open reads a BackupMirror and its credentials. It sends no request to the store.
+func (o Opener) Open(ctx context.Context, name string) (*Mirror, error) {
+	notFound := fault.Terminalf(mirrorv1alpha1.ReasonMirrorNotFound,
+		"BackupMirror %q does not exist: create it with the same destination", name)
+	if !backupsv1alpha1.PossibleName(name) {
+		return nil, notFound
+	}
+	m := &mirrorv1alpha1.BackupMirror{}
+	err := o.Reader.Get(ctx, client.ObjectKey{Name: name}, m)
+	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+		return nil, notFound
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read BackupMirror %q: %w", name, err)
+	}
+	return o.OpenObject(ctx, m)
+}
+
+// OpenObject is Open for a BackupMirror that has already been read.
+func (o Opener) OpenObject(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*Mirror, error) {
+	settings, err := SettingsOf(m)
+	if err != nil {
+		return nil, err
+	}
+	to := settings.Destination
+	key, secret := client.ObjectKey{Namespace: o.Namespace, Name: to.CredentialsSecretName}, &corev1.Secret{}
+	err = o.Reader.Get(ctx, key, secret)
+	if apierrors.IsNotFound(err) {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
+			"Secret %s with the credentials of BackupMirror %q was not found: create it with the keys %s and %s",
+			key, m.Name, etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read Secret %s: %w", key, err)
+	}
+	if field, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
+			"Secret %s with the credentials of BackupMirror %q: key %s %s", key, m.Name, field, problem)
+	}
+	bucket := s3.New(s3.Config{
+		Endpoint: to.Endpoint, Bucket: to.Bucket, Region: to.Region, ForcePathStyle: to.ForcePathStyle, Roots: settings.Roots,
+		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
+		CredentialsFrom: "Secret " + key.String(),
+		TrustAdvice:     fmt.Sprintf("put the CA's certificate into spec.destination.s3.caBundle of BackupMirror %q", m.Name),
+	})
+	return &Mirror{Name: m.Name, Bucket: mirror.Bucket{Store: bucket, Prefix: to.Prefix}, Settings: settings, opener: o}, nil
+}
+
+// Identities reads the private keys. There are none if their Secret does not exist.
+func (m *Mirror) Identities(ctx context.Context) ([]age.Identity, error) {
+	key, secret := client.ObjectKey{Namespace: m.opener.Namespace, Name: m.IdentitySecret}, &corev1.Secret{}
+	err := m.opener.Reader.Get(ctx, key, secret)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read Secret %s: %w", key, err)
+	}
+	identities, err := sealing.Identities(bytes.NewReader(secret.Data[mirrorv1alpha1.IdentityKey]))
+	if err != nil {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonMirrorKeyRequired, "key %s of Secret %s: %w", mirrorv1alpha1.IdentityKey, key, err)
+	}
+	return identities, nil
+}
+
+// KeyAdvice says how an administrator supplies the private key.
+func (m *Mirror) KeyAdvice() string {
+	return fmt.Sprintf("an administrator can supply the private keys of BackupMirror %q, one per line in FILE, with: "+
+		"kubectl -n %s create secret generic %s --from-file=%s=FILE", m.Name, m.opener.Namespace, m.IdentitySecret, mirrorv1alpha1.IdentityKey)
+}

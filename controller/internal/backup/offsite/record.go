@@ -1,0 +1,158 @@
+package offsite
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// Record is what a Backup says about its copy in one mirror. It is a stored format. Tenants can edit it, so it never decides what is
+// deleted or overwritten in a mirror.
+type Record struct {
+	Mirror string `json:"mirror"`
+	State  string `json:"state"`
+	// Since is when the Backup began to wait for its copy, and HoldUntil how long the primary's retention keeps it for that.
+	Since     time.Time `json:"since,omitzero"`
+	HoldUntil time.Time `json:"holdUntil,omitzero"`
+	// MaxAge is the mirror's retention under which the copy expired. After a change, the Backup is considered again.
+	MaxAge string        `json:"maxAge,omitempty"`
+	Stored mirror.Stored `json:"stored,omitzero"`
+}
+
+// states are in the order in which they decide the label.
+var states = []string{
+	mirrorv1alpha1.StateDamaged, mirrorv1alpha1.StateLimited, mirrorv1alpha1.StatePending, mirrorv1alpha1.StateCopied,
+	mirrorv1alpha1.StateExpired,
+}
+
+// Waiting reports whether a state, or a value of the label, means that a copy has yet to be written.
+func Waiting(state string) bool {
+	return state == mirrorv1alpha1.StatePending || state == mirrorv1alpha1.StateLimited || state == mirrorv1alpha1.StateDamaged
+}
+
+// RecordsOf returns the records of a Backup, at most one for each mirror. It skips invalid ones, and those of another namespace's copy.
+func RecordsOf(backup metav1.Object) []Record {
+	var all, valid []Record
+	if text := backup.GetAnnotations()[mirrorv1alpha1.AnnotationCopies]; text == "" || json.Unmarshal([]byte(text), &all) != nil {
+		return nil
+	}
+	seen := map[string]bool{}
+	for _, r := range all {
+		foreign := r.State == mirrorv1alpha1.StateCopied && r.Stored.Name.Namespace != backup.GetNamespace()
+		if slices.Contains(states, r.State) && backupsv1alpha1.PossibleName(r.Mirror) && !foreign && !seen[r.Mirror] {
+			valid, seen[r.Mirror] = append(valid, r), true
+		}
+	}
+	return valid
+}
+
+// RecordOf returns the record of a Backup for one mirror. Its State is empty if there is none.
+func RecordOf(backup metav1.Object, mirrorName string) Record {
+	for _, r := range RecordsOf(backup) {
+		if r.Mirror == mirrorName {
+			return r
+		}
+	}
+	return Record{Mirror: mirrorName}
+}
+
+// CopiesOf returns the records of the copies that a restore can use. All are in the Backup's own namespace.
+func CopiesOf(backup metav1.Object) []Record {
+	return slices.DeleteFunc(RecordsOf(backup), func(r Record) bool { return r.State != mirrorv1alpha1.StateCopied })
+}
+
+// OnlyInMirror reports whether a Backup was imported from a mirror, so that the primary store need not have its object.
+func OnlyInMirror(backup metav1.Object) bool {
+	return backupsv1alpha1.IsImported(backup) && len(CopiesOf(backup)) > 0
+}
+
+// HoldUntil returns until when the primary's retention keeps a Backup because a copy is still to be written. It is zero if none is.
+func HoldUntil(backup metav1.Object) (until time.Time) {
+	for _, r := range RecordsOf(backup) {
+		if Waiting(r.State) && r.HoldUntil.After(until) {
+			until = r.HoldUntil
+		}
+	}
+	return until
+}
+
+// SetCopy prepares a Backup that is imported from a mirror. It records the copy, and takes the Backup out of the verification of the
+// primary store.
+func SetCopy(b *backupsv1alpha1.Backup, mirrorName string, stored mirror.Stored) {
+	delete(b.Labels, backupsv1alpha1.LabelProof)
+	SetRecords(b, []Record{{Mirror: mirrorName, State: mirrorv1alpha1.StateCopied, Stored: stored}}, func(string) bool { return true })
+}
+
+// SetRecords replaces the records of a Backup, and derives its label and condition from those whose mirror exists.
+func SetRecords(b *backupsv1alpha1.Backup, records []Record, exists func(mirrorName string) bool) {
+	records = slices.SortedFunc(slices.Values(records), func(a, b Record) int { return cmp.Compare(a.Mirror, b.Mirror) })
+	delete(b.Annotations, mirrorv1alpha1.AnnotationCopies)
+	if raw, err := json.Marshal(records); err == nil && len(records) > 0 {
+		metav1.SetMetaDataAnnotation(&b.ObjectMeta, mirrorv1alpha1.AnnotationCopies, string(raw))
+	}
+	records = slices.DeleteFunc(records, func(r Record) bool { return !exists(r.Mirror) })
+	if len(records) == 0 {
+		delete(b.Labels, mirrorv1alpha1.LabelMirror)
+		meta.RemoveStatusCondition(&b.Status.Conditions, mirrorv1alpha1.ConditionMirrored)
+		return
+	}
+	state, copied := StateOf(records), metav1.ConditionFalse
+	if state == mirrorv1alpha1.StateCopied {
+		copied = metav1.ConditionTrue
+	}
+	var messages []string
+	for _, r := range records {
+		messages = append(messages, r.describe())
+	}
+	metav1.SetMetaDataLabel(&b.ObjectMeta, mirrorv1alpha1.LabelMirror, state)
+	conditions := status.Conditions{List: &b.Status.Conditions}
+	conditions.Set(mirrorv1alpha1.ConditionMirrored, copied, reasons[state], "%s", strings.Join(messages, "; "))
+}
+
+// StateOf returns the value of the label for these records. It is empty if there are none.
+func StateOf(records []Record) string {
+	for _, state := range states {
+		if slices.ContainsFunc(records, func(r Record) bool { return r.State == state }) {
+			return state
+		}
+	}
+	return ""
+}
+
+var reasons = map[string]string{
+	mirrorv1alpha1.StateDamaged: backupsv1alpha1.ReasonCopyDamaged, mirrorv1alpha1.StateLimited: mirrorv1alpha1.ReasonDailyLimitReached,
+	mirrorv1alpha1.StatePending: mirrorv1alpha1.ReasonCopyPending, mirrorv1alpha1.StateCopied: mirrorv1alpha1.ReasonCopied,
+	mirrorv1alpha1.StateExpired: mirrorv1alpha1.ReasonCopyExpired,
+}
+
+// describe is read by tenants, so it names no endpoint or bucket.
+func (r Record) describe() string {
+	var text string
+	switch r.State {
+	case mirrorv1alpha1.StateCopied:
+		return fmt.Sprintf("BackupMirror %q holds the encrypted copy %s, %d bytes", r.Mirror, r.Stored.Name, r.Stored.Data.SizeBytes)
+	case mirrorv1alpha1.StateExpired:
+		return fmt.Sprintf("BackupMirror %q keeps no copy, because the Backup is older than %s", r.Mirror, r.MaxAge)
+	case mirrorv1alpha1.StateLimited:
+		text = fmt.Sprintf("the copy to BackupMirror %q waits, because this namespace has used its daily limit", r.Mirror)
+	case mirrorv1alpha1.StateDamaged:
+		text = fmt.Sprintf("the copy in BackupMirror %q failed a check, and will be written again", r.Mirror)
+	default:
+		text = fmt.Sprintf("the copy to BackupMirror %q has not been written yet", r.Mirror)
+	}
+	if r.HoldUntil.After(r.Since) {
+		text += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
+	}
+	return text
+}
