@@ -86,6 +86,7 @@ CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_V
 CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_getting-started := TestGettingStarted
+CLUSTER_TEST_private-ca := TestPrivateCA
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }

@@ -92,6 +92,12 @@ extraVolumes: []
 # @schema {"items": {"type": "object", "required": ["name", "mountPath"], "properties": {"name": {"type": "string"}, "mountPath": {"type": "string"}}}}
 extraVolumeMounts: []
 
+# @section Store
+# The S3 stores that strategies name. A BackupMirror has its own CA bundle.
+store:
+  # PEM certificates of [private CAs](../../docs/guides/install.md#s3-with-a-private-ca), trusted in addition to the public roots. The cluster must serve MutatingAdmissionPolicy.
+  caBundle: ""
+
 # @section Metrics
 # A ServiceMonitor for the metrics Service. The cluster must serve monitoring.coreos.com/v1.
 serviceMonitor:

@@ -11,7 +11,7 @@ spec:
     destination:
       s3:
         # With scheme, without a path. The etcd operator, its snapshot Job and a restored member reach the store at this
-        # address, and verify it with the root certificates of their images. A private CA is not supported.
+        # address, and verify its certificate. For a private CA, set store.caBundle in the controller's chart.
         endpoint: "{{ .Parameters.endpoint }}"
         bucket: "{{ .Parameters.bucket }}"
         # A prefix that no other cluster has; it ends in a slash, so that "acme" is never the beginning of "acme-prod".

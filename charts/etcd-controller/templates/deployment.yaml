@@ -1,5 +1,6 @@
 {{- include "etcd-controller.normalize" . -}}
 {{- include "etcd-controller.checks" . -}}
+{{- include "etcd-controller.addStoreCA" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -35,13 +35,14 @@ func setupBackups(mgr ctrl.Manager, o options, leases cache.Cache, g *cozystack.
 	c, live := mgr.GetClient(), mgr.GetAPIReader()
 	r := &backupjob.Reconciler{
 		Client: c, APIReader: live, Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Verifier{Reader: live},
-		Credentials: copier(mgr, o), RepairCertificates: o.fixCertificates,
+		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Verifier{Reader: live, Roots: o.storeCA.Roots()},
+		Credentials: copier(mgr, o), StoreCA: storeTrust(mgr, o), RepairCertificates: o.fixCertificates,
 		Deadline: o.backupDeadline, MaxRunning: o.maxSnapshots, QueueLimit: o.queueLimit, Concurrency: o.concurrency, Wrap: g.Wrap,
 		Leases: leases, Locks: &lock.Store{Client: c, Leases: leases, Live: live, Cached: c, Now: time.Now},
 	}
 	return errors.Join(
 		add(mgr, "BackupJobs", r),
+		setupStoreCA(mgr, o),
 		add(mgr, "the strategy controller", &strategy.Reconciler{Client: c, Wrap: g.Wrap}),
 		add(mgr, "the finalizer cleanup", &finalizers.Reconciler{Client: c, Wrap: g.WrapExclusive}),
 		add(mgr, "the misspelling warnings", &misspelling.Reconciler{Client: c, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}),
@@ -67,7 +68,8 @@ func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler)
 	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
 	deleter := &backupdeletion.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
-		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: &verifier.Verifier{Reader: live, Credentials: copier(mgr, o)},
+		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live},
+		Objects: &verifier.Verifier{Reader: live, Credentials: copier(mgr, o), Roots: o.storeCA.Roots()},
 	}
 	return errors.Join(add(mgr, "retention", marker), add(mgr, "the deletion of Backups", deleter))
 }

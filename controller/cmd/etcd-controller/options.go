@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -33,6 +34,7 @@ type options struct {
 	restoreMinors   string
 	operator        types.NamespacedName
 	credentials     types.NamespacedName
+	storeCA         *storeca.Bundle
 	builtInDriver   string
 	handBack        bool
 	resolve         etcd.Resolver
@@ -61,6 +63,8 @@ func (o *options) register(fs *flag.FlagSet) {
 		"determine which etcd minor versions it can restore (default: no detection)", parseNamespacedName(&o.operator))
 	fs.Func("credentials-source", "`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.SecretName+
 		" in the namespace of each job, as Cozystack's built-in driver does (default: no copies)", parseNamespacedName(&o.credentials))
+	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name; "+
+		"an admission policy of charts/etcd-controller gives them to the etcd-operator's Pods (default: none)", o.loadStoreCA)
 	fs.StringVar(&o.builtInDriver, "stock-driver-namespace", cozystack.DefaultNamespace,
 		"`namespace` of Cozystack's built-in driver, backupstrategy-controller; while it holds its Lease, "+
 			"new jobs start only if the admission policies of charts/etcd-controller are active")

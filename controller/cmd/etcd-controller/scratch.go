@@ -40,7 +40,7 @@ func newVerifier(reader client.Reader, o options) (*verifier.Verifier, error) {
 	if dir == "" {
 		dir = etcdutlDir()
 	}
-	return &verifier.Verifier{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}}, nil
+	return &verifier.Verifier{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}, Roots: o.storeCA.Roots()}, nil
 }
 
 // etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.

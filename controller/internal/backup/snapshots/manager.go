@@ -23,6 +23,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -35,12 +36,17 @@ type Manager struct {
 	Reader client.Reader // uncached
 	Etcd   etcd.Dialer
 	Store  Store
+	// StoreCA, if set, gives the store's private CA to the Pods of snapshots.
+	StoreCA *storeca.Trust
 	// RepairCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.
 	RepairCertificates bool
 }
 
 // Submit creates the EtcdSnapshot. An existing one is accepted only if this job controls it.
 func (m Manager) Submit(ctx context.Context, job metav1.Object, snapshot *etcdv1alpha2.EtcdSnapshot) error {
+	if err := m.StoreCA.PrepareSnapshot(ctx, snapshot); err != nil {
+		return err
+	}
 	err := m.Client.Create(ctx, snapshot)
 	switch {
 	case apierrors.IsAlreadyExists(err):

@@ -101,11 +101,14 @@ func (c *checker) run(ctx context.Context) []result {
 		run  func(context.Context, *result) error
 	}{
 		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
-		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"DataStores", c.checkDataStores}, {"Plans", c.checkPlans},
+		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
+		{"Plans", c.checkPlans},
 	} {
 		r := result{Name: check.name}
-		r.conclude(check.run(ctx, &r))
-		results = append(results, r)
+		if err := check.run(ctx, &r); !errors.Is(err, errUnused) {
+			r.conclude(err)
+			results = append(results, r)
+		}
 	}
 	return results
 }

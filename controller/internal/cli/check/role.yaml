@@ -14,6 +14,15 @@ rules:
   - patch
 - apiGroups:
   - ""
+  resourceNames:
+  - cozy-etcd-store-ca
+  resources:
+  - configmaps
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - ""
   resources:
   - limitranges
   - resourcequotas
@@ -82,6 +91,14 @@ rules:
   verbs:
   - create
   - patch
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - etcd-store-ca.cozy-etcd.io
+  resources:
+  - mutatingadmissionpolicies
+  verbs:
+  - get
 - apiGroups:
   - apiregistration.k8s.io
   resources:

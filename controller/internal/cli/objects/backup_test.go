@@ -29,6 +29,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
 // fakeTenant has a Backup "nightly" in a fake S3 server, and the objects of a fake cluster.
@@ -44,7 +45,7 @@ type fakeTenant struct {
 }
 
 func newFakeTenant(t *testing.T) *fakeTenant {
-	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_CA_BUNDLE"} {
 		t.Setenv(name, "")
 	}
 	content, err := os.ReadFile(fakeSnapshot(t,
@@ -127,6 +128,22 @@ func TestBackupIsReadWithTheUsersCredentials(t *testing.T) {
 
 	f.backup.Status.Artifact.Checksum = fmt.Sprintf("sha256:%064d", 0)
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, "changed or damaged after the backup")
+}
+
+func TestAPrivateCAIsTrustedOnlyIfItIsGiven(t *testing.T) {
+	f := newFakeTenant(t)
+	proxy, err := envs3.StartTLSProxy(f.endpoint)
+	require.NoError(t, err)
+	defer proxy.Stop()
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	require.NoError(t, os.WriteFile(file, proxy.CA, 0o600))
+
+	assert.Contains(t, f.run(command.ExitError, "ls", "nightly", "--endpoint", proxy.Endpoint).stderr, "with --ca-bundle")
+	assert.Contains(t, f.run(command.ExitUsage, "ls", "nightly", "--ca-bundle", file+".missing").stderr, "read the CA bundle")
+	assert.Zero(t, f.requests.Load())
+	f.run(0, "ls", "nightly", "--endpoint", proxy.Endpoint, "--ca-bundle", file)
+	t.Setenv("AWS_CA_BUNDLE", file)
+	f.run(0, "ls", "nightly", "--endpoint", proxy.Endpoint)
 }
 
 func TestEndpointThatATenantCanWriteGetsNoRequest(t *testing.T) {

@@ -94,7 +94,7 @@ var storeAdvice = map[string]advice{
 		"If they are valid, check the region and the clocks"},
 	backupsv1alpha1.ReasonStoreUnavailable: {text: "Check the endpoint in the BackupClass or its strategy, the store itself, " +
 		"and the network policies of the controller and this namespace"},
-	backupsv1alpha1.ReasonStoreUntrusted: {text: "Give the store a certificate from a publicly trusted CA"},
+	backupsv1alpha1.ReasonStoreUntrusted: {text: "Set store.caBundle in the chart etcd-controller, and run kubectl cozy-etcd check"},
 	backupsv1alpha1.ReasonStoreRefused:   {text: "Fix the store's error in the message, such as an exhausted quota or a wrong endpoint"},
 	backupsv1alpha1.ReasonObjectNotFound: {
 		text: "The snapshot is not in the bucket. Remove its delete marker if there is one, or choose another Backup", command: listBackups,

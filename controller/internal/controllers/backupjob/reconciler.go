@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lastbackup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
@@ -44,6 +45,8 @@ type Reconciler struct {
 	Etcd    etcd.Dialer
 	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
 	Credentials *credentials.Copier
+	// StoreCA gives the store's private CA to the Pods of snapshots. It may be nil.
+	StoreCA *storeca.Trust
 	// RepairCertificates allows adding a missing name to a server certificate.
 	RepairCertificates bool
 	// Store is probed to diagnose a failing snapshot.

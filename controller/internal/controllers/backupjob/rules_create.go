@@ -182,5 +182,7 @@ func (r *Reconciler) submitSnapshot(ctx context.Context, job *backupsv1alpha1.Ba
 }
 
 func (r *Reconciler) maker(o *observation) snapshots.Manager {
-	return snapshots.Manager{Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, RepairCertificates: r.RepairCertificates}
+	return snapshots.Manager{
+		Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, StoreCA: r.StoreCA, RepairCertificates: r.RepairCertificates,
+	}
 }

@@ -209,6 +209,9 @@ func (rc *reconcileContext) dryRunRecreate(ctx context.Context) error {
 	if err := rc.checkPodsCanTerminate(ctx); err != nil {
 		return err
 	}
+	if err := rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.DryRun); err != nil {
+		return err
+	}
 	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint), client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
 	switch {
 	case apierrors.IsAlreadyExists(err): // admission and validation come first

@@ -19,6 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -54,6 +55,8 @@ type Tools struct {
 	MissingFence bool
 	// RepairCertificates lets safety snapshots add a missing name to a server certificate.
 	RepairCertificates bool
+	// StoreCA, if set, gives the store's private CA to safety snapshots and to the first member of a recreated cluster.
+	StoreCA *storeca.Trust
 	// Artifacts verifies and stages snapshots. Background runs that work outside the reconciles.
 	Artifacts  staging.Artifacts
 	Background *statemachine.Background[*checkpoint.Checkpoint]
@@ -91,7 +94,9 @@ func (t *Tools) Staging() *staging.Cleaner {
 }
 
 func (t *Tools) snapshots() snapshots.Manager {
-	return snapshots.Manager{Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, RepairCertificates: t.RepairCertificates}
+	return snapshots.Manager{
+		Client: t.Client, Reader: t.Reader, Etcd: t.Dialer, Store: t.Artifacts, StoreCA: t.StoreCA, RepairCertificates: t.RepairCertificates,
+	}
 }
 
 func (t *Tools) queueLimit() time.Duration { return cmp.Or(t.QueueLimit, lock.DefaultQueueLimit) }

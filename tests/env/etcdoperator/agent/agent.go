@@ -4,10 +4,15 @@ package agent
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"os"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
@@ -37,7 +42,21 @@ func (a Agent) Run(ctx context.Context, command string, env map[string]string, p
 	}
 }
 
-func store(env map[string]string) *s3.Client {
+// store returns the agent's S3 client. As with the SDK's default configuration, the file in AWS_CA_BUNDLE replaces the system roots, and
+// must be valid even for plain HTTP.
+func store(env map[string]string, path func(string) string) (*s3.Client, error) {
+	transport := awshttp.NewBuildableClient()
+	if file := env["AWS_CA_BUNDLE"]; file != "" {
+		text, err := os.ReadFile(path(file))
+		if err != nil {
+			return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, errors.New("AWS_CA_BUNDLE has no certificate")
+		}
+		transport = transport.WithTransportOptions(func(t *http.Transport) { t.TLSClientConfig.RootCAs = roots })
+	}
 	region := env["S3_REGION"]
 	if region == "" {
 		region = "us-east-1"
@@ -47,5 +66,6 @@ func store(env map[string]string) *s3.Client {
 		Credentials:                credentials.NewStaticCredentialsProvider(env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"], ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-	})
+		HTTPClient:                 transport,
+	}), nil
 }

@@ -30,7 +30,11 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if err := os.RemoveAll(fresh); err != nil {
 		return "", err
 	}
-	if err := download(ctx, store(env), env["S3_BUCKET"], env["S3_KEY"], file); err != nil {
+	bucket, err := store(env, path)
+	if err != nil {
+		return "", err
+	}
+	if err := download(ctx, bucket, env["S3_BUCKET"], env["S3_KEY"], file); err != nil {
 		return "", err
 	}
 	defer func() { _ = os.Remove(file) }()

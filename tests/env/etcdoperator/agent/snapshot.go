@@ -87,7 +87,11 @@ func (a Agent) snapshot(ctx context.Context, env map[string]string, path func(st
 		return "", fmt.Errorf("read the snapshot stream: %w", err)
 	}
 	key := ObjectKey(env["S3_KEY"], env["SNAPSHOT_NAME"])
-	if err := upload(ctx, store(env), env["S3_BUCKET"], key, env["SNAPSHOT_UID"], file); err != nil {
+	bucket, err := store(env, path)
+	if err != nil {
+		return "", err
+	}
+	if err := upload(ctx, bucket, env["S3_BUCKET"], key, env["SNAPSHOT_UID"], file); err != nil {
 		return "", err
 	}
 	return Uploaded{"s3://" + env["S3_BUCKET"] + "/" + key, size, hex.EncodeToString(sum.Sum(nil))}.line(), nil

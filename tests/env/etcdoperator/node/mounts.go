@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -67,6 +68,8 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 			return "", err
 		}
 		return r.writeSecret(v.Name, secret)
+	case v.ConfigMap != nil:
+		return r.writeConfigMap(ctx, v)
 	case v.PersistentVolumeClaim != nil:
 		claim := &corev1.PersistentVolumeClaim{}
 		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName},
@@ -81,6 +84,20 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 		dir := filepath.Join(r.podDir(), "volumes", v.Name)
 		return r.remember(v.Name, dir), os.MkdirAll(dir, 0o700)
 	}
+}
+
+// writeConfigMap mounts a ConfigMap as it is when the Pod starts. An optional one that is missing is an empty directory.
+func (r *runner) writeConfigMap(ctx context.Context, v corev1.Volume) (string, error) {
+	configMap := &corev1.ConfigMap{}
+	err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.ConfigMap.Name}, configMap)
+	if err != nil && (!apierrors.IsNotFound(err) || !deref(v.ConfigMap.Optional)) {
+		return "", err
+	}
+	files := &corev1.Secret{ObjectMeta: configMap.ObjectMeta, Data: map[string][]byte{}}
+	for name, content := range configMap.Data {
+		files.Data[name] = []byte(content)
+	}
+	return r.writeSecret(v.Name, files)
 }
 
 func (r *runner) remember(volume, dir string) string {

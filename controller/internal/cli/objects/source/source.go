@@ -18,11 +18,12 @@ import (
 )
 
 // Options are the flags that say how a Backup is downloaded.
-type Options struct{ endpoint, downloadDir string }
+type Options struct{ endpoint, caBundle, downloadDir string }
 
 // AddFlags adds the flags to a command.
 func (o *Options) AddFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.endpoint, "endpoint", "", "S3 endpoint `URL` to use instead of the strategy's, such as a port-forward")
+	cmd.Flags().StringVar(&o.caBundle, "ca-bundle", "", "PEM `file` with the store's private CA (default: $AWS_CA_BUNDLE)")
 	cmd.Flags().StringVar(&o.downloadDir, "download-dir", "",
 		"Keep downloaded snapshots in this `directory`, and reuse them. They contain all Secrets of their control planes")
 	cobra.CheckErr(cmd.MarkFlagDirname("download-dir"))

@@ -1,0 +1,162 @@
+// Package storeca makes the controller and the etcd-operator's Pods trust a primary store that has a private CA.
+//
+// The operator has no setting for a CA, but its AWS SDK reads AWS_CA_BUNDLE. An admission policy of the controller's chart sets that
+// variable, and mounts a ConfigMap of the Pod's namespace.
+//
+//   - bundle.go reads the administrator's CAs, and finds out whether a store needs them.
+//   - policy.go finds the admission policy, and tests it with a dry run.
+//   - trust.go writes the ConfigMap, and refuses snapshots and restores whose Pod would not trust the store.
+package storeca
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	nss "golang.org/x/crypto/x509roots/fallback/bundle"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+)
+
+const (
+	// maxBundleBytes leaves space for the public roots in a ConfigMap, which holds 1 MiB.
+	maxBundleBytes = 512 << 10
+	// probeTimeout bounds the request to the store, which runs inside a reconcile.
+	probeTimeout    = 5 * time.Second
+	certificateType = "CERTIFICATE"
+)
+
+// readFile returns the certificates of a PEM file, and a pool with them and the system roots.
+func readFile(file string) ([]*x509.Certificate, *x509.CertPool, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the CA bundle: %w", err)
+	}
+	private, err := s3.ParseBundle(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf("CA bundle %s: %w", file, err)
+	}
+	roots, err := s3.RootsWith(text)
+	return private, roots, err
+}
+
+// ReadRoots returns the system roots and the CAs in a PEM file. Without a file name it returns nil, which means the system roots.
+func ReadRoots(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	_, roots, err := readFile(file)
+	return roots, err
+}
+
+// Bundle is the administrator's CAs and the public roots.
+type Bundle struct {
+	// mounted is the file that the operator's Pods get. It has the public roots too, because AWS_CA_BUNDLE replaces those of the image.
+	mounted string
+	pods    *x509.CertPool   // parsed from mounted
+	own     *x509.CertPool   // the controller's
+	public  sets.Set[string] // DER
+}
+
+// Load reads the administrator's CAs from a PEM file. Without a file name it returns nil.
+func Load(file string) (*Bundle, error) {
+	if file == "" {
+		return nil, nil
+	}
+	private, own, err := readFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var public [][]byte
+	for root := range nss.Roots() {
+		public = append(public, root.Certificate)
+	}
+	return newBundle(private, public, own)
+}
+
+func newBundle(private []*x509.Certificate, public [][]byte, own *x509.CertPool) (*Bundle, error) {
+	b := &Bundle{pods: x509.NewCertPool(), own: own, public: sets.New[string]()}
+	var text []byte
+	for _, certificate := range private {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: certificate.Raw})...)
+	}
+	if len(text) > maxBundleBytes {
+		return nil, fmt.Errorf("the CA bundle has %d bytes, and at most %d are allowed: keep only the store's CAs", len(text), maxBundleBytes)
+	}
+	text = append(text, "# Mozilla's root certificates (MPL-2.0, https://mozilla.org/MPL/2.0/)\n"...)
+	for _, der := range public {
+		b.public.Insert(string(der))
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})...)
+	}
+	b.mounted = string(text)
+	b.pods.AppendCertsFromPEM(text)
+	return b, nil
+}
+
+// Roots returns what the controller trusts for the primary store. It is nil, meaning the system roots, for a nil Bundle.
+func (b *Bundle) Roots() *x509.CertPool {
+	if b == nil {
+		return nil
+	}
+	return b.own
+}
+
+// neededBy reports whether a store is trusted only through a private CA. It sends one request, without credentials, and trusts exactly what
+// a Pod with the bundle does. The error is terminal if such a Pod would reject the certificate.
+func (b *Bundle) neededBy(ctx context.Context, store location.Source) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodHead, bucketURL(store), nil)
+	if err != nil {
+		return false, fmt.Errorf("check the store's certificate: %w", err)
+	}
+	client := &http.Client{CheckRedirect: onlyToHTTPS, Transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: b.pods},
+	}}
+	response, err := client.Do(request)
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return false, fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted, "the etcd-operator's Pods would reject the certificate of %s: %w. "+
+			"Correct that certificate, or add its CA to store.caBundle of the chart etcd-controller", store.Endpoint, rejected.Err)
+	}
+	if err != nil {
+		return false, fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable, "check the store's certificate: %w", err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	isPublic := func(chain []*x509.Certificate) bool { return b.public.Has(string(chain[len(chain)-1].Raw)) }
+	return response.TLS != nil && !slices.ContainsFunc(response.TLS.VerifiedChains, isPublic), nil
+}
+
+// bucketURL returns the URL of the bucket with the host name that the AWS SDK uses, which selects the certificate.
+func bucketURL(store location.Source) string {
+	u, err := url.Parse(store.Endpoint)
+	if err != nil {
+		return store.Endpoint // the request reports it
+	}
+	if store.ForcePathStyle || net.ParseIP(u.Hostname()) != nil || u.Scheme == "https" && strings.Contains(store.Bucket, ".") {
+		return u.JoinPath(store.Bucket).String()
+	}
+	u.Host = store.Bucket + "." + u.Host
+	return u.String()
+}
+
+// onlyToHTTPS follows the one redirect that keeps an S3 signature valid: from http to https on the same host.
+func onlyToHTTPS(r *http.Request, via []*http.Request) error {
+	if from := via[len(via)-1].URL; from.Scheme == "http" && r.URL.Scheme == "https" && from.Hostname() == r.URL.Hostname() {
+		return nil
+	}
+	return http.ErrUseLastResponse
+}

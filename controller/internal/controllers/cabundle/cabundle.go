@@ -1,0 +1,80 @@
+// Package cabundle keeps the primary store's CA bundle in each namespace that has an EtcdCluster. Jobs write it too, but the admission
+// policy also mounts it for snapshots and restores that other clients request, and it may be edited or deleted while a restore runs.
+package cabundle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/cluster"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// +kubebuilder:rbac:groups="",resources=configmaps,resourceNames=cozy-etcd-store-ca,verbs=list;watch
+
+// policyRecheck is the interval at which a missing admission policy is looked for.
+const policyRecheck = time.Minute
+
+// Reconciler writes the ConfigMap of one namespace.
+type Reconciler struct {
+	Clusters client.Reader // cached
+	Trust    *storeca.Trust
+}
+
+// SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps in a cache of their own that selects them by name.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	copies, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
+		o.Scheme, o.HTTPClient = mgr.GetScheme(), mgr.GetHTTPClient()
+		o.Cache.DefaultFieldSelector = fields.OneTermEqualSelector("metadata.name", storeca.ConfigMapName)
+	})
+	if err == nil {
+		err = mgr.Add(copies)
+	}
+	if err != nil {
+		return fmt.Errorf("set up the cache of ConfigMaps: %w", err)
+	}
+	configMap := &metav1.PartialObjectMetadata{}
+	configMap.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	toCopy := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []ctrl.Request {
+		return []ctrl.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: storeca.ConfigMapName}}}
+	})
+	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }}
+	b := ctrl.NewControllerManagedBy(mgr).Named("cabundle").
+		Watches(etcdv1alpha2.WholeCluster(), toCopy, builder.WithPredicates(recreated)).
+		WatchesRawSource(source.Kind[client.Object](copies.GetCache(), configMap, toCopy))
+	return ratelimit.Complete(b, controller.Options{}, r)
+}
+
+// Reconcile creates or repairs the ConfigMap, if the namespace has an EtcdCluster.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	clusters := &unstructured.UnstructuredList{}
+	clusters.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	if err := r.Clusters.List(ctx, clusters, client.InNamespace(req.Namespace)); err != nil || len(clusters.Items) == 0 {
+		return ctrl.Result{}, err
+	}
+	switch err := r.Trust.Copy(ctx, req.Namespace); {
+	case errors.Is(err, storeca.ErrNoPolicyAPI): // the chart restarts the controller when it adds the policy
+		return ctrl.Result{}, nil
+	case errors.Is(err, storeca.ErrNoPolicy):
+		return ctrl.Result{RequeueAfter: policyRecheck}, nil
+	default:
+		return ctrl.Result{}, err
+	}
+}

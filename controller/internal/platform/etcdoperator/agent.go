@@ -1,0 +1,64 @@
+package etcdoperator
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// Agent is one of the operator's containers that connect to S3.
+type Agent struct {
+	container, command string
+	init               bool
+}
+
+// The container of a snapshot's Job, and the init container of a restored cluster's first member.
+var (
+	SnapshotAgent = Agent{container: "snapshot-agent", command: "snapshot-agent"}
+	RestoreAgent  = Agent{container: "restore", command: "restore-agent", init: true}
+)
+
+// Pod returns an unnamed Pod with what identifies the agent to an admission policy. It is for dry runs, and could not do the agent's work.
+// Like the operator's Pods, it meets the restricted Pod Security level.
+func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
+	resources := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
+	plain := corev1.Container{
+		Name: "etcd", Image: "ghcr.io/cozystack/etcd-operator:v" + OldestSupported.String(),
+		Resources: corev1.ResourceRequirements{Requests: resources, Limits: resources},
+		SecurityContext: &corev1.SecurityContext{
+			AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+		},
+	}
+	agent := *plain.DeepCopy()
+	agent.Name, agent.Command = a.container, []string{"/manager", a.command}
+	agent.Env = []corev1.EnvVar{{Name: "S3_ENDPOINT", Value: endpoint}}
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{etcdv1alpha2.LabelCluster: "dry-run"}},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{agent}, AutomountServiceAccountToken: new(false),
+			SecurityContext: &corev1.PodSecurityContext{
+				RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+			},
+		},
+	}
+	if a.init {
+		pod.Spec.InitContainers, pod.Spec.Containers = pod.Spec.Containers, []corev1.Container{plain}
+	}
+	return pod
+}
+
+// ContainerOf returns the agent's container in a Pod, or nil.
+func (a Agent) ContainerOf(pod *corev1.Pod) *corev1.Container {
+	containers := pod.Spec.Containers
+	if a.init {
+		containers = pod.Spec.InitContainers
+	}
+	if i := slices.IndexFunc(containers, func(c corev1.Container) bool { return c.Name == a.container }); i >= 0 {
+		return &containers[i]
+	}
+	return nil
+}

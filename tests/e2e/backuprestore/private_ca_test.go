@@ -1,0 +1,236 @@
+package backuprestore
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/chart"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+const (
+	caConfigMap = "cozy-etcd-store-ca"
+	caKey       = "ca-bundle.crt"
+)
+
+// caPolicy is the chart's admission policy for a CA bundle, and its binding.
+type caPolicy struct{ policy, binding *unstructured.Unstructured }
+
+// newCAPolicy renders the objects, and deletes them when the test ends.
+func newCAPolicy(t *testing.T, ca string) caPolicy {
+	t.Helper()
+	objects, err := chart.Objects(chart.Request{
+		Chart: "charts/etcd-controller", Values: fmt.Sprintf("store: {caBundle: %q}", ca),
+		Kinds: []string{"admissionregistration.k8s.io/v1/MutatingAdmissionPolicy"},
+	})
+	require.NoError(t, err)
+	find := func(kind string) *unstructured.Unstructured {
+		o := objects[slices.IndexFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == kind })]
+		t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(platform.Client.Delete(context.Background(), o))) })
+		return o
+	}
+	return caPolicy{find("MutatingAdmissionPolicy"), find("MutatingAdmissionPolicyBinding")}
+}
+
+func (p caPolicy) install(t *testing.T) {
+	t.Helper()
+	require.NoError(t, platform.Apply(t.Context(), p.policy))
+	require.NoError(t, platform.Apply(t.Context(), p.binding))
+	awaitCAMounted(t, true)
+}
+
+func awaitCAMounted(t *testing.T, want bool) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		pod := operatorPod(nil, agent("snapshot-agent", "/manager", "snapshot-agent", "https://s3.example"))
+		require.NoError(c, platform.Client.Create(t.Context(), pod, client.DryRunAll))
+		require.Equal(c, want, len(pod.Spec.Volumes) == 2)
+	}, time.Minute, 100*time.Millisecond)
+}
+
+func agent(name, program, command, endpoint string) corev1.Container {
+	return corev1.Container{
+		Name: name, Image: "operator", Command: []string{program, command},
+		Env: []corev1.EnvVar{
+			{Name: "AWS_ACCESS_KEY_ID", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
+				LocalObjectReference: corev1.LocalObjectReference{Name: "credentials"}, Key: "AWS_ACCESS_KEY_ID",
+			}}},
+			{Name: "S3_ENDPOINT", Value: endpoint}, {Name: "S3_REGION"},
+		},
+		VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: "/var/lib/etcd"}},
+	}
+}
+
+func operatorPod(init []corev1.Container, containers ...corev1.Container) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pod", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}},
+		Spec: corev1.PodSpec{
+			InitContainers: init, Containers: containers, AutomountServiceAccountToken: new(false),
+			Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+		},
+	}
+}
+
+func startTLSStore(t *testing.T) *s3.Proxy {
+	t.Helper()
+	proxy, err := s3.StartTLSProxy(platform.S3.Endpoint)
+	require.NoError(t, err)
+	t.Cleanup(proxy.Stop)
+	return proxy
+}
+
+func TestTheCAPolicyChangesOnlyTheOperatorsS3Containers(t *testing.T) {
+	const https, http = "https://s3.example", "http://s3.example"
+	type list = []corev1.Container
+	plain := func(name string) corev1.Container { return corev1.Container{Name: name, Image: name} }
+	snapshot, restore := agent("snapshot-agent", "/manager", "snapshot-agent", https), agent("restore", "/manager", "restore-agent", https)
+	unlabelled := operatorPod(nil, snapshot)
+	unlabelled.Labels = nil
+	cases := map[string]struct {
+		pod     *corev1.Pod
+		changed string
+	}{
+		"snapshot":              {operatorPod(nil, snapshot), "snapshot-agent"},
+		"snapshot and sidecars": {operatorPod(list{plain("init")}, plain("before"), snapshot, plain("after")), "snapshot-agent"},
+		"restored member":       {operatorPod(list{restore}, plain("etcd")), "restore"},
+		"later operator": {
+			operatorPod(list{plain("tools"), agent("restore", "/tools/manager", "restore-agent", https), plain("last")}, plain("etcd")), "restore",
+		},
+		"member":           {operatorPod(nil, plain("etcd")), ""},
+		"plain HTTP":       {operatorPod(nil, agent("snapshot-agent", "/manager", "snapshot-agent", http)), ""},
+		"no S3":            {operatorPod(nil, corev1.Container{Name: "snapshot-agent", Image: "operator", Command: snapshot.Command}), ""},
+		"another program":  {operatorPod(list{agent("restore", "/bin/restore", "postgres", https)}, plain("etcd")), ""},
+		"not the operator": {unlabelled, ""},
+	}
+	admit := func(pod *corev1.Pod) corev1.PodSpec {
+		pod = pod.DeepCopy()
+		require.NoError(t, platform.Client.Create(t.Context(), pod, client.DryRunAll))
+		return pod.Spec
+	}
+	awaitCAMounted(t, false)
+	before := map[string]corev1.PodSpec{}
+	for name, c := range cases {
+		before[name] = admit(c.pod)
+	}
+	newCAPolicy(t, string(startTLSStore(t).CA)).install(t)
+	for name, c := range cases {
+		got := admit(c.pod)
+		if c.changed != "" {
+			got.Volumes = removeOne(t, got.Volumes, func(v corev1.Volume) bool {
+				return v.Name == caConfigMap && v.ConfigMap.Name == caConfigMap && *v.ConfigMap.Optional
+			})
+		}
+		for _, containers := range []list{got.InitContainers, got.Containers} {
+			if i := slices.IndexFunc(containers, func(o corev1.Container) bool { return o.Name == c.changed }); i >= 0 {
+				mount := corev1.VolumeMount{Name: caConfigMap, MountPath: "/etc/cozy-etcd/store-ca", ReadOnly: true}
+				variable := corev1.EnvVar{Name: "AWS_CA_BUNDLE", Value: mount.MountPath + "/" + caKey}
+				containers[i].Env = removeOne(t, containers[i].Env, func(e corev1.EnvVar) bool { return e == variable })
+				containers[i].VolumeMounts = removeOne(t, containers[i].VolumeMounts, func(m corev1.VolumeMount) bool {
+					return assert.ObjectsAreEqual(mount, m)
+				})
+			}
+		}
+		assert.Equal(t, before[name], got, name)
+	}
+}
+
+func removeOne[T any](t *testing.T, list []T, match func(T) bool) []T {
+	t.Helper()
+	i := slices.IndexFunc(list, match)
+	require.GreaterOrEqual(t, i, 0, "%+v", list)
+	return slices.Delete(list, i, i+1)
+}
+
+func TestBackupAndRestoreWithAPrivateCA(t *testing.T) {
+	ctx, store := t.Context(), startTLSStore(t)
+	ca := string(store.CA)
+	require.NoError(t, platform.InstallBackupClassAt(ctx, store.Endpoint))
+	t.Cleanup(func() { require.NoError(t, platform.InstallBackupClass(context.Background())) })
+	start := func(bundle string) *harness.Controller {
+		file := filepath.Join(t.TempDir(), "ca.crt")
+		require.NoError(t, os.WriteFile(file, []byte(bundle), 0o600))
+		return stage.Controller(t, platform, "--store-ca-bundle="+file)
+	}
+	controller, policy := start(ca), newCAPolicy(t, ca)
+	tenant := stage.Tenant(t, platform, "tenant-private-ca", time.Hour, harness.Quick(1))
+	copied := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: caConfigMap}}
+	awaitCopy := func(private string) {
+		t.Helper()
+		require.Eventually(t, func() bool {
+			return platform.Client.Get(ctx, client.ObjectKeyFromObject(copied), copied) == nil && strings.HasPrefix(copied.Data[caKey], private)
+		}, time.Minute, 50*time.Millisecond)
+		require.Greater(t, strings.Count(copied.Data[caKey], "BEGIN CERTIFICATE"), 50, "the public roots")
+	}
+
+	t.Log("without the policy, a backup is refused")
+	_, err := tenant.Backup(ctx, "refused")
+	require.NoError(t, err)
+	_, err = tenant.AwaitBackup(ctx, "refused", time.Minute)
+	require.ErrorContains(t, err, backupsv1alpha1.ReasonStoreUntrusted+": the store "+store.Endpoint+" has a private CA")
+
+	policy.install(t)
+	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/data/", "before", 5))
+	want, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
+	require.NoError(t, err)
+	stage.Backup(t, tenant, "private")
+	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/data/", "after", 8))
+
+	t.Log("an edited or deleted ConfigMap is repaired")
+	awaitCopy(ca)
+	copied.Data[caKey] = "edited"
+	require.NoError(t, platform.Client.Update(ctx, copied))
+	awaitCopy(ca)
+	require.NoError(t, platform.Client.Delete(ctx, copied))
+	awaitCopy(ca)
+
+	t.Log("a policy without effect stops a restore before it deletes anything, even without a safety snapshot")
+	previous, err := tenant.Cluster(ctx)
+	require.NoError(t, err)
+	require.NoError(t, platform.Client.Delete(ctx, policy.binding))
+	awaitCAMounted(t, false)
+	_, err = tenant.Restore(ctx, "refused", "private", map[string]any{"safetySnapshot": false})
+	require.NoError(t, err)
+	_, err = tenant.AwaitRestore(ctx, "refused", 2*time.Minute)
+	require.ErrorContains(t, err, backupsv1alpha1.ReasonStoreUntrusted)
+	require.ErrorContains(t, err, "did not mount the CA bundle")
+	require.Equal(t, previous.UID, requireHealthy(t, tenant).UID)
+
+	t.Log("a new bundle reaches the namespace, and a restore works with it")
+	policy.install(t)
+	controller.Stop(10 * time.Second)
+	rotated := string(startTLSStore(t).CA) + ca
+	start(rotated)
+	awaitCopy(rotated)
+	_, err = tenant.Restore(ctx, "private", "private", nil)
+	require.NoError(t, err)
+	_, err = tenant.AwaitRestore(ctx, "private", 3*time.Minute)
+	require.NoError(t, err)
+	require.NotEqual(t, previous.UID, requireHealthy(t, tenant).UID)
+	got, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
+	require.NoError(t, err)
+	require.Empty(t, want.Diff(got))
+
+	t.Log("the ConfigMap is deleted with the policy")
+	require.NoError(t, platform.Client.Delete(ctx, policy.policy))
+	require.Eventually(t, func() bool {
+		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(copied), copied))
+	}, time.Minute, 50*time.Millisecond)
+}
