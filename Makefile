@@ -84,6 +84,7 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=â
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
 CLUSTER_TEST_main := TestMainJob
+CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_private-ca := TestPrivateCA
@@ -92,7 +93,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=â€¦"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
 	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestOneRestartPerMember|TestGettingStarted|TestMatrix)'
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestOneRestartPerMember|TestGettingStarted|TestPowerCut|TestMatrix)'
 
 ##@ Build
 .PHONY: build

@@ -43,6 +43,8 @@ var noise = []struct {
 	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds)\\": )[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8} UTC`), "<time>"},
 	{regexp.MustCompile(`("resourceVersion":)"[0-9]+"`), `$1"<rv>"`},
+	// Elections and the operator's requests add entries to the raft log.
+	{regexp.MustCompile(`("raftIndex":)[0-9]+`), `$1<n>`},
 	// A job that retries releases the lock in between.
 	{regexp.MustCompile(`("leaseTransitions":)[0-9]+`), `$1<n>`},
 	{regexp.MustCompile(`("observedGeneration":)[0-9]+`), `$1<n>`},

@@ -31,9 +31,11 @@ func (p *Platform) installRBAC(ctx context.Context) error {
 	}
 	for _, o := range objects {
 		if o.GetKind() == "Deployment" {
-			continue
+			err = p.loadImageOf(o)
+		} else {
+			err = p.Apply(ctx, o)
 		}
-		if err := p.Apply(ctx, o); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,8 @@ type Platform struct {
 	flags      []string // of the Deployment, if there is one
 	mu         sync.Mutex
 	starts     int
+
+	chartVariables []string // of the Deployment
 }
 
 // Prepare installs the RBAC objects of the controller's chart in a running environment and builds the controller.
@@ -75,6 +77,7 @@ func (p *Platform) readFlags(ctx context.Context) error {
 		return fmt.Errorf("the controller's chart is not installed: %w", err)
 	}
 	p.flags = d.Spec.Template.Spec.Containers[0].Args
+	p.loadImage(d)
 	return nil
 }
 
@@ -168,7 +171,7 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 		"--etcdutl-dir="+p.Bin, "--scratch-dir="+filepath.Join(p.Dir, "scratch"),
 	), append(extra, "--etcd-resolve=*="+p.Front.Addr())...) // the first matching --etcd-resolve wins
 	c.Process, err = process.Start(ctx, process.Spec{
-		Name: name, Path: p.Binary, Args: args, Dir: p.Dir, Env: p.Variables,
+		Name: name, Path: p.Binary, Args: args, Dir: p.Dir, Env: slices.Concat(p.chartVariables, p.Variables),
 		Ready: process.AnswersOK(http.DefaultClient, c.Health+until),
 	})
 	if err != nil {

@@ -292,6 +292,12 @@ rules:
   - patch
   - watch
 - apiGroups:
+  - mirror.cozy-etcd.io
+  resources:
+  - backupmirrors
+  verbs:
+  - get
+- apiGroups:
   - ops.cozy-etcd.io
   resources:
   - etcdopsrequests

@@ -67,6 +67,7 @@ spec:
               valueFrom:
                 resourceFieldRef: {resource: limits.memory}
             {{- end }}
+            {{- include "etcd-controller.readerEnv" . | nindent 12 }}
             {{- range .Values.extraEnv }}
             {{- $variable := deepCopy . }}
             {{- if hasKey . "value" }}

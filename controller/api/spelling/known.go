@@ -27,5 +27,5 @@ var otherNames = []string{
 	"lock", "lost-control-planes", "namespace", "ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by",
 	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
 	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",
-	"uninstall-since", "unreadable", "verification-attempts", "wrapper",
+	"uninstall-since", "unreadable", "verification-attempts", "volume-reader", "wrapper",
 }

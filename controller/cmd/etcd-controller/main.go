@@ -16,6 +16,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
 
@@ -29,6 +30,9 @@ func main() {
 func run() error {
 	if len(os.Args) > 1 && os.Args[1] == importCommand {
 		return runImport(os.Args[2:])
+	}
+	if len(os.Args) > 1 && os.Args[1] == volumereader.Command {
+		return volumereader.Run(ctrl.SetupSignalHandler(), os.Args[2:])
 	}
 	var o options
 	o.register(flag.CommandLine)

@@ -33,10 +33,14 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 	}
 	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
 	connector := &members.Connector{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
+	readers, err := volumeReaders(mgr, o)
+	if err != nil {
+		return err
+	}
 	r := &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
 			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
-			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v,
+			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v, Readers: readers,
 			MemberClient: connector, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},

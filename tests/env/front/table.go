@@ -86,12 +86,16 @@ func (t *table) change(f func(*table)) {
 }
 
 // lookup resolves <service>.<namespace>.svc[.domain] and <pod>.<service>.<namespace>.svc[.domain]. As in Kubernetes, a Pod's name resolves
-// only under the Service that its subdomain names, and only if that Service selects it.
+// only under the Service that its subdomain names, and only if that Service selects it. <pod>.<namespace>.pod stands for the Pod's IP.
 func (t *table) lookup(host string) (string, error) {
 	labels := strings.Split(strings.TrimSuffix(host, "."), ".")
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
+	case len(labels) == 3 && labels[2] == "pod":
+		if p, ok := t.pods[key{labels[1], labels[0]}]; ok {
+			return p.Addr, nil
+		}
 	case len(labels) > 2 && labels[2] == "svc":
 		if s, ok := t.services[key{labels[1], labels[0]}]; ok {
 			return t.any(host, labels[1], s.selects)

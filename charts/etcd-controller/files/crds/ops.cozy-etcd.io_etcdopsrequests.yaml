@@ -567,6 +567,59 @@ spec:
                   before its first change.
                 format: date-time
                 type: string
+              volumes:
+                description: Volumes describes the volumes that a RecoverFromQuorumLoss
+                  has read, for the members that do not respond.
+                items:
+                  description: VolumeStatus describes the data on the volume of a
+                    member that does not respond.
+                  properties:
+                    claimUID:
+                      description: ClaimUID is the UID of the PersistentVolumeClaim
+                        that was read.
+                      type: string
+                    logOnlyEntries:
+                      description: |-
+                        LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered. It is unset if the log
+                        cannot be read.
+                      format: int64
+                      type: integer
+                    member:
+                      description: Member is the name of the EtcdMember.
+                      type: string
+                    message:
+                      description: Message explains why the database or the log cannot
+                        be read.
+                      type: string
+                    raftIndex:
+                      description: RaftIndex is the index of the last entry that was
+                        applied to the database.
+                      format: int64
+                      type: integer
+                    readAt:
+                      description: ReadAt is the time at which the volume was read.
+                      format: date-time
+                      type: string
+                    revision:
+                      description: Revision is the latest revision in the database.
+                        It is unset if the volume has no usable database.
+                      format: int64
+                      type: integer
+                    uncommittedEntries:
+                      description: |-
+                        UncommittedEntries is the number of further entries in the log. The member does not know whether the others committed them. They are not
+                        recovered.
+                      format: int64
+                      type: integer
+                  required:
+                  - claimUID
+                  - member
+                  - readAt
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - member
+                x-kubernetes-list-type: map
               waitingSince:
                 description: WaitingSince is the time since which the request has
                   made no progress.

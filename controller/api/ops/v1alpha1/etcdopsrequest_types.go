@@ -253,6 +253,11 @@ type EtcdOpsRequestStatus struct {
 	// restores the Backup of the same name.
 	// +optional
 	RestoreJob string `json:"restoreJob,omitempty"`
+	// Volumes describes the volumes that a RecoverFromQuorumLoss has read, for the members that do not respond.
+	// +optional
+	// +listType=map
+	// +listMapKey=member
+	Volumes []VolumeStatus `json:"volumes,omitempty"`
 	// WaitingSince is the time since which the request has made no progress.
 	// +optional
 	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`

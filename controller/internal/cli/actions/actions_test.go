@@ -129,6 +129,27 @@ func current(t *testing.T, c client.Client) *opsv1alpha1.EtcdOpsRequest {
 	return r
 }
 
+func TestApproveWaitsUntilTheVolumesAreRead(t *testing.T) {
+	reading := proposed(opsv1alpha1.RecoverFromQuorumLoss, opsv1alpha1.ReasonReadingVolumes, "reading")
+	reading.Status.Phase = opsv1alpha1.Pending
+	c := interceptor.NewClient(fakeCluster(reading), interceptor.Funcs{
+		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+			if err := c.Get(ctx, key, o); err != nil {
+				return err
+			}
+			if r := current(t, c); r.Status.Phase == opsv1alpha1.Pending { // the controller finishes after the first read
+				r.Status = recovery("m", "").Status
+				return c.Update(ctx, r)
+			}
+			return nil
+		},
+	})
+	output, code := execute(t, c, strings.NewReader(""), "ops approve r --yes --member m --wait=false")
+	require.Zero(t, code, output)
+	require.Contains(t, output, "Waiting until the controller has read")
+	require.Equal(t, "m", current(t, c).Spec.Member)
+}
+
 func TestApproveAsksBeforeWhatCannotBeUndone(t *testing.T) {
 	rolling := proposed(opsv1alpha1.Reconfigure, opsv1alpha1.ReasonProposed, "would roll out")
 	upgrade := proposed(opsv1alpha1.UpdateVersion, opsv1alpha1.ReasonVersionNotRestorable, "cannot be undone")

@@ -114,6 +114,15 @@ func (a *approval) readProposal(ctx context.Context, ref kinds.Ref) (*opsv1alpha
 			return nil, fmt.Errorf("the controller has not said what %s would do, so it was not approved: %w", ref, err)
 		}
 	}
+	read := func(s kinds.State) bool { return s.Reason != opsv1alpha1.ReasonReadingVolumes }
+	if o.(*opsv1alpha1.EtcdOpsRequest).AwaitsWord() && !read(kinds.StateOf(o)) {
+		a.Notef("Waiting until the controller has read the members' volumes.\n")
+		f := a.follower()
+		f.Printf = func(string, ...any) {}
+		if o, err = f.Until(ctx, o, read); err != nil {
+			return nil, fmt.Errorf("the volumes have not been read, so %s was not approved: %w", ref, err)
+		}
+	}
 	return o.(*opsv1alpha1.EtcdOpsRequest), nil
 }
 

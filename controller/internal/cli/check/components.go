@@ -179,6 +179,7 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-authority": admissionv1.Deny, "etcd-in-use": admissionv1.Deny, "etcd-versions": admissionv1.Deny,
 	"etcd-restore-fence": admissionv1.Deny, "etcd-restore-credentials": admissionv1.Deny, "etcd-restore-pods": admissionv1.Deny,
 	"etcd-restore-leases": admissionv1.Audit, "etcd-restorable-versions": admissionv1.Warn,
+	"etcd-volume-reader": admissionv1.Deny, "etcd-volume-reader-claims": admissionv1.Deny,
 	"etcd-takeover": admissionv1.Deny, "etcd-takeover-restores": admissionv1.Deny, "etcd-takeover-snapshots": admissionv1.Deny,
 }
 

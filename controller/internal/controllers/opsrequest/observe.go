@@ -31,6 +31,7 @@ type reconcileContext struct {
 	locks    *lock.Store
 	ctx      context.Context
 	lock     *lock.Lock
+	volumes  volumeContext
 	restarts map[string]*restartRecord    // by member name
 	others   []opsv1alpha1.EtcdOpsRequest // see otherRequests
 	carrier  *opsv1alpha1.EtcdOpsRequest  // set with state.Carrier

@@ -61,7 +61,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 func (r *Reconciler) initMachine() {
 	r.machine = statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
+		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeWithReaders,
 		New:    func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
 		Status: statusOf,
 		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{

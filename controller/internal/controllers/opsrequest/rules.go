@@ -36,6 +36,7 @@ type effects struct {
 
 // Table holds the rules of an EtcdOpsRequest. The first rule that matches decides.
 var Table = statemachine.Table[Observed, *reconcileContext, effects]{
+	{Name: "reading volumes", When: Observed.usesReaders, Rules: readerRules},
 	{Name: "ended", When: func(s Observed) bool { return s.Ended }, Rules: cleanupRules},
 	{Name: "deleted before the start", When: func(s Observed) bool { return s.Deleting && s.Started.IsZero() }, Rules: cancelRules},
 	{Name: "carried by another request", When: func(s Observed) bool { return s.Carrier != nil }, Rules: carriedRules},

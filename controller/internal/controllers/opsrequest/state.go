@@ -28,6 +28,7 @@ type Observed struct {
 	Uninstalling    string // why the controller starts no further restart
 	Lock            LockState
 	Restore         *Restore
+	Readers         ReaderState
 
 	Carrier           *Carrier                     // if set, nothing below was observed
 	Joining           []opsv1alpha1.CarriedRequest // the requests that this one can carry from the next member on

@@ -50,6 +50,7 @@ func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContex
 	if s.TargetReplicas > 0 && s.Overruled == "" {
 		o.Status.Replicas = int32(s.Replicas)
 	}
+	rc.recordVolumes(&o.Status)
 	if s.Restore != nil {
 		o.Status.RestoreJob = s.Restore.Name
 	}

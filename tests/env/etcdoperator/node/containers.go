@@ -32,7 +32,10 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 		return at, 1
 	}
 	var err error
-	if strings.HasSuffix(c.Command[0], "/manager") {
+	switch {
+	case len(c.Command) == 0:
+		err = r.runEntrypoint(c, status)
+	case strings.HasSuffix(c.Command[0], "/manager"):
 		r.started(status)
 		if status.Name == snapshotContainer {
 			r.ready(status, true)
@@ -41,7 +44,7 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 		shown := time.AfterFunc(agentShownAfter, func() { _ = r.publish(r.ctx) })
 		err = r.runAgent(c, env)
 		shown.Stop()
-	} else {
+	default:
 		err = r.runEtcd(c, status)
 	}
 	if err != nil && r.ctx.Err() == nil {
@@ -79,12 +82,15 @@ func (r *runner) prepare(c corev1.Container, status *corev1.ContainerStatus) (ma
 	return nil, false
 }
 
-// checkImage simulates a failed image pull if there is no binary for the etcd version.
+// checkImage simulates a failed image pull if there is no binary for the image.
 func (r *runner) checkImage(c corev1.Container) error {
-	if c.Command[0] != "etcd" {
+	binary := r.etcdBinary(c.Image)
+	if len(c.Command) == 0 {
+		binary = r.entrypoint(c.Image)
+	} else if c.Command[0] != "etcd" {
 		return nil
 	}
-	if _, err := os.Stat(r.etcdBinary(c.Image)); err != nil {
+	if _, err := os.Stat(binary); err != nil {
 		return errWaiting{"ErrImagePull", fmt.Sprintf("failed to pull image %q: not found", c.Image)}
 	}
 	return nil

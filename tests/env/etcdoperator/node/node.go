@@ -1,5 +1,5 @@
-// Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members and snapshot
-// Jobs. Containers are child processes or in-process functions, volumes are directories, and the network is loopback.
+// Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members, snapshot
+// Jobs and volume readers. Containers are child processes or in-process functions, volumes are directories, and the network is loopback.
 package node
 
 import (
@@ -73,6 +73,7 @@ type Node struct {
 	manager ctrl.Manager
 	peers   *peerNetwork
 	kubelet *httptest.Server
+	images  sync.Map // image → path of its entrypoint
 
 	mu      sync.Mutex
 	runners map[types.UID]*runner

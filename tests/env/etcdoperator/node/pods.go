@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// pods starts a runner for each Pod of a member or a snapshot Job, and stops it when the Pod is deleted.
+// pods starts a runner for each Pod that the node runs, and stops it when the Pod is deleted.
 type pods struct{ *Node }
 
 func (n *Node) setupPods(m ctrl.Manager) error {
@@ -71,13 +71,13 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	return ctrl.Result{}, nil
 }
 
-// ours reports whether this node runs the Pod. It only runs the Pods of members and snapshot Jobs.
+// ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs and EtcdOpsRequests.
 func ours(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
 		return false
 	}
-	return owner.Kind == "EtcdMember" || owner.Kind == "Job" && pod.Labels[ClusterLabel] != ""
+	return owner.Kind == "EtcdMember" || owner.Kind == "EtcdOpsRequest" || owner.Kind == "Job" && pod.Labels[ClusterLabel] != ""
 }
 
 func (n *Node) runner(uid types.UID) *runner {

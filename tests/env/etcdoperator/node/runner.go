@@ -143,7 +143,7 @@ func (r *runner) keepRunning(c corev1.Container, status *corev1.ContainerStatus,
 		if r.ctx.Err() != nil {
 			return false
 		}
-		r.ended(status, started, code, never)
+		r.ended(status, started, code, never && (!init || code != 0))
 		r.retry(r.publish)
 		if code == 0 && init || never {
 			return code == 0

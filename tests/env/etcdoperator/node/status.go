@@ -125,6 +125,7 @@ func (r *runner) ended(status *corev1.ContainerStatus, startedAt time.Time, code
 		status.Ready, status.Started = code == 0 && r.isInit(status), ptr.To(false)
 		status.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 			ExitCode: code, Reason: reason, StartedAt: metav1.NewTime(startedAt), FinishedAt: metav1.Now(),
+			Message: r.terminationMessage(status.Name),
 		}}
 		r.finished = final
 	})

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
@@ -75,6 +76,8 @@ type Dependencies struct {
 	Objects      Objects
 	// Restores checks the RestoreJob that a request would create; nil checks nothing.
 	Restores Restores
+	// Readers reads the volumes of members; nil reads none.
+	Readers *volumereader.Readers
 }
 
 // Objects uploads snapshots to the object store.

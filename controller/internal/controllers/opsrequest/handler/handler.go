@@ -33,6 +33,7 @@ type Hooks struct {
 	Irreversible                 func(*Context, Values) string
 	OnStart                      func(*Context, *opsv1alpha1.EtcdOpsRequestStatus)
 	Propose, Overruled           func(*Context) string
+	Volumes                      func(*Context) VolumePlan
 }
 
 // Goal describes the result of a request in messages. Use Outcome or RunWith to create one.
@@ -164,6 +165,8 @@ type Recreate struct {
 	Overruled  func(*Context) string // optional
 	// Propose describes the request and how to confirm it.
 	Propose func(*Context) string
+	// Volumes selects the volumes to read before the request continues. Optional.
+	Volumes func(*Context) VolumePlan
 	// ScalesDown means that Step scales the control planes to zero. They are scaled back up when the request ends.
 	ScalesDown bool
 }
@@ -172,6 +175,6 @@ type Recreate struct {
 func NewRecreate(r Recreate) Handler {
 	return Handler{Hooks{
 		Goal: r.Goal, Online: true, Admit: r.Admit, Current: r.Current, WaitingFor: r.WaitingFor, ClusterStep: &r.Step,
-		Overruled: r.Overruled, Propose: r.Propose, ScalesDown: r.ScalesDown,
+		Overruled: r.Overruled, Propose: r.Propose, ScalesDown: r.ScalesDown, Volumes: r.Volumes,
 	}}
 }

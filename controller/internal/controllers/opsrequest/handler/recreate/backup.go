@@ -83,6 +83,33 @@ func encodeOptions(options map[string]any) (*runtime.RawExtension, error) {
 	return &runtime.RawExtension{Raw: raw}, err
 }
 
+// snapshotSource streams one snapshot of a member.
+type snapshotSource struct {
+	size    int64 // an estimate
+	version string
+	stream  func(context.Context, io.Writer) error
+	close   func() error
+}
+
+// openSource reads from the member's etcd if that responds, and from its volume otherwise.
+func openSource(ctx context.Context, h *handler.Context, m *handler.Member) (snapshotSource, error) {
+	if volumeOf(h, m) != nil {
+		return openVolume(ctx, h, m)
+	}
+	target, err := h.Target(ctx, m)
+	return snapshotSource{
+		size: m.Answer.DBSize, version: m.Answer.Version, close: func() error { return nil },
+		stream: func(ctx context.Context, to io.Writer) error {
+			s, err := h.Dialer.DialSnapshot(target)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = s.Close() }()
+			return s.Snapshot(ctx, to)
+		},
+	}, err
+}
+
 // takeBackup streams the member's database to the object store, verifies it on the way, and creates a Backup.
 func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
@@ -91,25 +118,19 @@ func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, n
 	if err != nil {
 		return err
 	}
-	target, err := h.Target(ctx, from)
+	source, err := openSource(ctx, h, from)
 	if err != nil {
 		return err
 	}
+	defer func() { _ = source.close() }()
 	if h.ScaledDown() {
 		var stop func()
 		ctx, stop = limitScratchWait(ctx, maxScratchWait)
 		defer stop()
 	}
 	d := request.Destination
-	object := objectIn(d, name, from.Answer.DBSize)
-	verified, err := h.Objects.Store(ctx, h.Request.Namespace, string(h.Request.UID), object, func(ctx context.Context, to io.Writer) error {
-		s, err := h.Dialer.DialSnapshot(target)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = s.Close() }()
-		return s.Snapshot(ctx, to)
-	})
+	object := objectIn(d, name, source.size)
+	verified, err := h.Objects.Store(ctx, h.Request.Namespace, string(h.Request.UID), object, source.stream)
 	if cause := context.Cause(ctx); err != nil && fault.ClassOf(cause) == fault.Terminal {
 		return cause
 	}
@@ -121,7 +142,7 @@ func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, n
 		return err
 	}
 	request.Facts = backupstrategy.Facts{
-		Version: from.Answer.Version, Revision: strconv.FormatInt(verified.Revision, 10), ClusterUID: string(h.Cluster.UID),
+		Version: source.version, Revision: strconv.FormatInt(verified.Revision, 10), ClusterUID: string(h.Cluster.UID),
 		ClusterID: h.Cluster.Status.ClusterID,
 	}
 	manager := snapshots.Manager{Client: h.Client, Reader: h.Reader}

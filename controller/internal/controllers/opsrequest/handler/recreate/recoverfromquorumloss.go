@@ -10,17 +10,20 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// RecoverFromQuorumLoss recreates a cluster from its most up-to-date surviving member. The operator can neither start a member with
-// --force-new-cluster nor remove one without a quorum. A user confirms by naming the survivor; only the RestoreJob deletes anything.
+// RecoverFromQuorumLoss recreates a cluster from its most up-to-date surviving member, or from that member's volume. The operator can
+// neither start a member with --force-new-cluster nor remove one without a quorum. A user confirms by naming the survivor; only the
+// RestoreJob deletes anything.
 var RecoverFromQuorumLoss = handler.NewRecreate(handler.Recreate{
 	Goal:       handler.Outcome("are healthy"),
 	Admit:      admitRecovery,
 	Propose:    proposeRecovery,
 	Current:    func(h *handler.Context, m *handler.Member) bool { return h.Problem(m) == "" },
-	WaitingFor: (*handler.Context).Problem,
+	WaitingFor: describeMember,
+	Volumes:    planVolumes,
 	Overruled:  recoveryOverruled,
 	Step: handler.ClusterStep{Due: nextRecoveryStep, Do: func(ctx context.Context, h *handler.Context) error {
 		if taken, err := ensureBackup(ctx, h, h.Member(h.Request.Spec.Member)); err != nil || taken {
@@ -30,57 +33,84 @@ var RecoverFromQuorumLoss = handler.NewRecreate(handler.Recreate{
 	}},
 })
 
-// survivor returns the member with the highest applied index, or explains why no recovery is possible or needed.
+// position is how far a member's data goes.
+type position struct {
+	revision int64
+	index    uint64
+}
+
+// positionOf returns false if the member's data cannot be copied. A request that names a running member disregards all volumes.
+func positionOf(h *handler.Context, m *handler.Member) (position, bool) {
+	if responds(m) {
+		return position{m.Answer.Revision, m.Answer.Applied}, true
+	}
+	if v := volumeOf(h, m); v != nil && v.Revision > 0 && !namedResponds(h) {
+		return position{v.Revision, uint64(v.RaftIndex)}, true
+	}
+	return position{}, false
+}
+
+// survivor returns the member with the highest applied index, preferably a running one, or explains why no recovery is possible or needed.
 func survivor(h *handler.Context) (*handler.Member, *handler.Refusal) {
+	if refusal := recoveryUnneeded(h); refusal != nil {
+		return nil, refusal
+	}
+	if len(planVolumes(h).Unread) > 0 {
+		return nil, handler.Refuse(opsv1alpha1.ReasonReadingVolumes, "the volumes of the members have not been read yet")
+	}
 	var best *handler.Member
-	voters, answers := 0, 0
+	var highest uint64
 	for _, m := range h.Members {
-		if m.Status.IsVoter {
-			voters++
-		}
-		if m.Answer.HasLeader && h.NoSpace() {
-			return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere, "etcd has a quorum (member %s sees a leader), but the NOSPACE alarm "+
-				"makes its Pods unready. Nothing was changed. Raise the quota, or compact and defragment the database", m.Name)
-		}
-		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve other clients.
-		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
-			return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere,
-				"etcd has a quorum (member %s is ready or sees a leader): replace lost members one by one (type ReplaceMember)", m.Name)
-		}
-		if !m.Answer.Queried || m.Answer.Error != "" {
-			continue
-		}
-		answers++
-		if best == nil || m.Answer.Applied > best.Answer.Applied {
-			best = m
+		if p, ok := positionOf(h, m); ok && (best == nil || p.index > highest || p.index == highest && responds(m) && !responds(best)) {
+			best, highest = m, p.index
 		}
 	}
-	voters = max(voters, h.Replicas)
-	ended := count(h, func(m *handler.Member) bool { return m.PodEnded() && hasVolume(m) })
-	switch {
-	case answers >= quorum.Of(voters):
-		return nil, handler.Refuse(opsv1alpha1.ReasonQuorumThere,
-			"%d of %d members respond, which is enough for a quorum once they reach each other: "+
-				"check their logs, the network and the peer certificates", answers, voters)
-	case ended > 0 && answers+ended >= quorum.Of(voters):
-		return nil, handler.Refuse(opsv1alpha1.ReasonPodsEnded, "no recovery is needed: %s ended, and the volumes are intact. "+
-			"Delete the ended Pods, or create a Restart request: the operator recreates them with their data%s",
-			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), memberProblems(h, nil))
-	case best == nil:
-		return nil, handler.Refuse(opsv1alpha1.ReasonNobodyAnswers, "no member responds, so there is nothing to copy%s. %s",
+	if best == nil {
+		return nil, handler.Refuse(opsv1alpha1.ReasonNobodyAnswers, "no member responds, and there is nothing to copy%s. %s",
 			memberProblems(h, nil), advice(h))
 	}
 	return best, nil
 }
 
-// advice recommends a restore only if no volume is left: a restore loses everything since the Backup.
-func advice(h *handler.Context) string {
-	volumes := count(h, hasVolume)
-	if volumes == 0 {
-		return "No member has a volume any more: restore the last Backup"
+// recoveryUnneeded explains why the cluster has a quorum, or can get one without a loss of data.
+func recoveryUnneeded(h *handler.Context) *handler.Refusal {
+	for _, m := range h.Members {
+		if m.Answer.HasLeader && h.NoSpace() {
+			return handler.Refuse(opsv1alpha1.ReasonQuorumThere, "etcd has a quorum (member %s sees a leader), but the NOSPACE alarm "+
+				"makes its Pods unready. Nothing was changed. Raise the quota, or compact and defragment the database", m.Name)
+		}
+		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve other clients.
+		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
+			return handler.Refuse(opsv1alpha1.ReasonQuorumThere,
+				"etcd has a quorum (member %s is ready or sees a leader): replace lost members one by one (type ReplaceMember)", m.Name)
+		}
 	}
-	return fmt.Sprintf("The data is still on %s, and a restarted member responds only once a quorum is running. "+
-		"Keep the volumes, and fix what keeps the Pods from running", text.Count(volumes, "volume"))
+	voters := max(count(h, func(m *handler.Member) bool { return m.Status.IsVoter }), h.Replicas)
+	answers, ended := count(h, responds), count(h, func(m *handler.Member) bool { return m.PodEnded() && hasVolume(m) })
+	switch {
+	case answers >= quorum.Of(voters):
+		return handler.Refuse(opsv1alpha1.ReasonQuorumThere,
+			"%d of %d members respond, which is enough for a quorum once they reach each other: "+
+				"check their logs, the network and the peer certificates", answers, voters)
+	case ended > 0 && answers+ended >= quorum.Of(voters):
+		return handler.Refuse(opsv1alpha1.ReasonPodsEnded, "no recovery is needed: %s ended, and the volumes are intact. "+
+			"Delete the ended Pods, or create a Restart request: the operator recreates them with their data%s",
+			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), memberProblems(h, nil))
+	}
+	return nil
+}
+
+// advice recommends a restore only if no volume with data is left: a restore loses everything since the Backup.
+func advice(h *handler.Context) string {
+	volumes := count(h, func(m *handler.Member) bool {
+		v := volumeOf(h, m)
+		return hasVolume(m) && (v == nil || v.Message != volumereader.NoData)
+	})
+	if volumes == 0 {
+		return "No member has a volume with data any more: restore the last Backup"
+	}
+	return fmt.Sprintf("The data may still be on %s. Keep the volumes, fix what keeps them from being read or the Pods from running, "+
+		"and create another request", text.Count(volumes, "volume"))
 }
 
 func hasVolume(m *handler.Member) bool {
@@ -102,20 +132,26 @@ func memberProblems(h *handler.Context, except *handler.Member) string {
 	var text strings.Builder
 	for _, m := range h.Members {
 		if m != except {
-			fmt.Fprintf(&text, "; member %s: %s", m.Name, h.Problem(m))
+			fmt.Fprintf(&text, "; member %s: %s", m.Name, describeMember(h, m))
 		}
 	}
 	return text.String()
 }
 
+// describeMember returns a member's problem, and what is known of its volume.
+func describeMember(h *handler.Context, m *handler.Member) string {
+	return h.Problem(m) + describeVolume(h, m)
+}
+
 func admitRecovery(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	best, refusal := survivor(h)
-	if refusal != nil {
+	if refusal != nil && refusal.Reason != opsv1alpha1.ReasonReadingVolumes {
 		return refusal, nil
 	}
-	if named := h.Request.Spec.Member; named != "" && named != best.Name {
+	if named := h.Request.Spec.Member; best != nil && named != "" && named != best.Name {
 		return handler.Refuse(opsv1alpha1.ReasonMemberNotFound,
-			"spec.member is %q, and the most up-to-date member is %q: create another request that names it", named, best.Name), nil
+			"spec.member is %q, and the most up-to-date member is %q: create another request that names it%s",
+			named, best.Name, memberProblems(h, best)), nil
 	}
 	_, err := backupRequest(ctx, h)
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
@@ -126,10 +162,15 @@ func proposeRecovery(h *handler.Context) string {
 	if refusal != nil {
 		return refusal.Message
 	}
-	return fmt.Sprintf("would recreate the cluster from member %s, the most up to date, at revision %d (raft index %d)%s. "+
-		"If one of those can be repaired, do that instead: writes that only they have would be lost. "+
+	p, _ := positionOf(h, best)
+	source, warning := "", "If one of those can be repaired, do that instead: writes that only they have would be lost"
+	if v := volumeOf(h, best); v != nil {
+		source = ". Its database is read from its volume, and " + describeLog(v)
+		warning = "If a quorum can be started, do that instead: writes that only the log or the other members have would be lost"
+	}
+	return fmt.Sprintf("would recreate the cluster from member %s, the most up to date, at revision %d (raft index %d)%s%s. %s. "+
 		`Confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"member":"%s"}}'`,
-		best.Name, best.Answer.Revision, best.Answer.Applied, memberProblems(h, best), h.Request.Namespace, h.Request.Name, best.Name)
+		best.Name, p.revision, p.index, source, memberProblems(h, best), warning, h.Request.Namespace, h.Request.Name, best.Name)
 }
 
 func nextRecoveryStep(h *handler.Context) string {
@@ -137,18 +178,26 @@ func nextRecoveryStep(h *handler.Context) string {
 	if refusal != nil || best.Name != h.Request.Spec.Member {
 		return ""
 	}
-	return fmt.Sprintf("recovering the cluster from member %s at revision %d", best.Name, best.Answer.Revision)
+	p, _ := positionOf(h, best)
+	return fmt.Sprintf("recovering the cluster from member %s at revision %d", best.Name, p.revision)
 }
 
-// recoveryOverruled detects that other members have come back since the start. Nothing has been deleted at that point.
+// recoveryOverruled detects that other members have come back since the start, or that the survivor's data is gone. Nothing has been
+// deleted at that point.
 func recoveryOverruled(h *handler.Context) string {
-	best, refusal := survivor(h)
-	named := h.Member(h.Request.Spec.Member)
-	switch {
-	case refusal != nil && refusal.Reason != opsv1alpha1.ReasonNobodyAnswers:
+	if refusal := recoveryUnneeded(h); refusal != nil {
 		return "nothing was deleted, because members have come back: " + refusal.Message
-	case refusal == nil && best.Name != h.Request.Spec.Member && named != nil && named.Answer.Error == "":
-		return fmt.Sprintf("nothing was deleted, because member %s has come back and is ahead of %s: create another request that names it",
+	}
+	named := h.Member(h.Request.Spec.Member)
+	if named == nil {
+		return ""
+	}
+	if v := volumeOf(h, named); v != nil && v.Revision == 0 {
+		return fmt.Sprintf("nothing was deleted, because the volume of member %s cannot be used: %s", named.Name, v.Message)
+	}
+	best, _ := survivor(h)
+	if _, available := positionOf(h, named); available && best != nil && best != named {
+		return fmt.Sprintf("nothing was deleted, because member %s is now ahead of %s: create another request that names it",
 			best.Name, named.Name)
 	}
 	return ""

@@ -1,0 +1,105 @@
+{{- /*
+The controller may create only the Pod that reads a member's volume for a quorum recovery, and delete only such Pods and members. It
+creates none until this policy has rejected a dry run. The permission is in this file, so that it is never rendered without the policy.
+*/ -}}
+{{- include "etcd-controller.normalize" . -}}
+{{- $name := include "etcd-controller.name" . -}}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-volume-reader.cozy-etcd.io
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE, DELETE]}
+  matchConditions:
+    - name: by-the-controller
+      expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ $name }}'
+    # This dry run shows how other admission plugins would change a member's Pod. It stores nothing.
+    - name: not-the-ca-check
+      expression: >-
+        !(request.operation == 'CREATE' && request.?dryRun.orValue(false)
+        && object.metadata.?generateName.orValue('') == 'cozy-etcd-ca-check-')
+  variables:
+    - {name: deletes, expression: request.operation == 'DELETE'}
+    - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}
+    - {name: spec, expression: object.spec}
+    - {name: containers, expression: "variables.spec.?initContainers.orValue([]) + variables.spec.containers"}
+  validations:
+    - expression: >-
+        !variables.deletes || ['cozy-etcd.io/volume-reader', 'etcd-operator.cozystack.io/cluster'].exists(l, l in oldObject.metadata.?labels.orValue({}))
+      reason: Forbidden
+      message: the controller may delete only the Pods of etcd clusters and of volume readers
+    - expression: >-
+        variables.deletes || 'cozy-etcd.io/volume-reader' in object.metadata.?labels.orValue({})
+        && !object.metadata.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/'))
+      reason: Forbidden
+      message: the Pod must have the label cozy-etcd.io/volume-reader, and none of the etcd-operator's
+    - expression: variables.deletes || variables.containers.all(c, c.image == variables.image)
+      reason: Forbidden
+      messageExpression: "'the Pod may run only the image ' + variables.image"
+    - expression: >-
+        variables.deletes || size(variables.containers) == 2 && size(variables.spec.containers) == 1
+        && variables.containers[0].args == ['read-volume', '--key-file=/run/reader/key', '--public-key-file=/dev/termination-log']
+        && size(variables.containers[1].args) == 5
+        && ['read-volume', '--key-file=/run/reader/key', '--listen=:2379'] == [0, 1, 2].map(i, variables.containers[1].args[i])
+        && variables.containers[1].args[3].matches('^--data-dir=/var/lib/etcd(/[a-zA-Z0-9][-a-zA-Z0-9._]*)?$')
+        && variables.containers[1].args[4].matches('^--client-key=[0-9a-f]{64}$')
+        && variables.containers.all(c, !has(c.command) && !has(c.env) && !has(c.envFrom) && !has(c.lifecycle) && !has(c.ports)
+        && !has(c.startupProbe) && !has(c.readinessProbe) && !has(c.livenessProbe))
+      reason: Forbidden
+      message: the Pod may run only the command read-volume, without variables, hooks, probes or ports
+    - expression: >-
+        variables.deletes || size(variables.spec.?volumes.orValue([])) == 2 && has(variables.spec.volumes[0].emptyDir)
+        && variables.spec.volumes[1].?persistentVolumeClaim.?claimName.orValue('').startsWith('data-')
+        && variables.containers.all(c, !has(c.volumeDevices) && c.?volumeMounts.orValue([]).all(m, m.name == variables.spec.volumes[0].name
+        ? m.mountPath == '/run/reader' : m.mountPath == '/var/lib/etcd' && m.?readOnly.orValue(false)))
+      reason: Forbidden
+      message: the Pod may mount only an empty directory and, read-only, the volume of a member
+    - expression: >-
+        variables.deletes || !variables.spec.?hostNetwork.orValue(false) && !variables.spec.?hostPID.orValue(false)
+        && !variables.spec.?hostIPC.orValue(false) && !variables.spec.?automountServiceAccountToken.orValue(true)
+        && variables.spec.?serviceAccountName.orValue('default') == 'default'
+        && variables.spec.restartPolicy == 'Never' && variables.spec.?activeDeadlineSeconds.orValue(3601) <= 3600
+        && variables.spec.securityContext.?runAsNonRoot.orValue(false)
+        && variables.spec.securityContext.?seccompProfile.?type.orValue('') == 'RuntimeDefault'
+        && !has(variables.spec.securityContext.fsGroup) && !has(variables.spec.securityContext.sysctls)
+        && !has(variables.spec.securityContext.appArmorProfile) && !variables.spec.securityContext.?seLinuxOptions.?type.hasValue()
+        && variables.containers.all(c, !c.?securityContext.?allowPrivilegeEscalation.orValue(true)
+        && c.securityContext.?capabilities.?drop.orValue([]) == ['ALL'] && !has(c.securityContext.capabilities.add)
+        && c.securityContext.?runAsNonRoot.orValue(true) && !has(c.securityContext.seccompProfile) && !has(c.securityContext.procMount)
+        && !has(c.securityContext.appArmorProfile) && !c.securityContext.?seLinuxOptions.?type.hasValue())
+      reason: Forbidden
+      message: the Pod must be unprivileged, have no service account token, and end within an hour
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-volume-reader.cozy-etcd.io
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+spec:
+  policyName: etcd-volume-reader.cozy-etcd.io
+  validationActions: [Deny]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-readers
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [pods], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}-readers
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}-readers}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}

@@ -1,0 +1,118 @@
+package volumereader
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+var request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "recover", UID: "0123456789"}}
+
+func member() specdiff.Member {
+	return specdiff.Member{
+		EtcdMember: &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}},
+		Claim:      &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-etcd-a"}},
+	}
+}
+
+func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
+	r := &Readers{Options: Options{PullSecrets: []string{"platform", "both"}}, identity: key(t)}
+	m := member()
+	pod := r.pod(request, m)
+	require.Empty(t, pod.Spec.NodeName)
+	require.EqualValues(t, operatorUser, *pod.Spec.SecurityContext.RunAsUser)
+
+	m.Annotations = map[string]string{annotationSubPath: "default.etcd"}
+	m.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "both"}}
+	m.Pod = &corev1.Pod{Spec: corev1.PodSpec{
+		NodeName: "node2", Tolerations: []corev1.Toleration{{Key: "dedicated"}},
+		SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(1)), RunAsGroup: new(int64(2)), FSGroup: new(int64(3))},
+		Containers:      []corev1.Container{{Name: "etcd", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(4))}}},
+	}}
+	spec := r.pod(request, m).Spec
+	require.Equal(t, "node2", spec.NodeName)
+	require.Contains(t, spec.Tolerations, corev1.Toleration{Key: "dedicated"})
+	c := spec.SecurityContext
+	require.Equal(t, []int64{4, 2, 3}, append([]int64{*c.RunAsUser, *c.RunAsGroup}, c.SupplementalGroups...))
+	require.Contains(t, spec.Containers[0].Args, "--data-dir=/var/lib/etcd/default.etcd")
+	require.Equal(t, []corev1.LocalObjectReference{{Name: "both"}, {Name: "platform"}}, spec.ImagePullSecrets)
+
+	m.Annotations[annotationSubPath] = "../other" // which the operator ignores too
+	require.Contains(t, r.pod(request, m).Spec.Containers[0].Args, "--data-dir=/var/lib/etcd")
+}
+
+func TestAReaderThatDoesNotRun(t *testing.T) {
+	forbidden := func(cause string) error {
+		return apierrors.NewForbidden(corev1.Resource("pods"), "p", errors.New(cause))
+	}
+	denied := forbidden("ValidatingAdmissionPolicy '" + policy + "' denied request")
+	pulling := func(p *corev1.Pod) {
+		p.Status.InitContainerStatuses = []corev1.ContainerStatus{
+			{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}},
+		}
+	}
+	for name, c := range map[string]struct {
+		probe, create error
+		existing      func(*corev1.Pod)
+		age           time.Duration
+		class         fault.Class
+		message       string
+		pods          int
+	}{
+		"it is created":      {probe: denied, class: fault.Waiting, message: "starting", pods: 1},
+		"there is no policy": {class: fault.Terminal, message: policy + " is not active"},
+		"a quota is full":    {probe: denied, create: forbidden("exceeded quota"), class: fault.Terminal, message: "exceeded quota"},
+		"the probe fails":    {probe: errors.New("timeout"), class: fault.Transient, message: "timeout"},
+		"the pull fails":     {existing: pulling, class: fault.Waiting, message: "ImagePullBackOff", pods: 1},
+		"it keeps failing":   {existing: pulling, age: startLimit + time.Minute, class: fault.Terminal, message: "ImagePullBackOff", pods: 1},
+		"it was evicted": {
+			existing: func(p *corev1.Pod) { p.Status.Phase, p.Status.Reason = corev1.PodFailed, "Evicted" },
+			class:    fault.Terminal, message: "Evicted", pods: 1,
+		},
+		"it has the key of a previous controller": {
+			existing: func(p *corev1.Pod) { p.Spec.Containers[0].Args = nil }, class: fault.Waiting, message: "starting",
+		},
+		"its name is taken": {existing: func(p *corev1.Pod) { p.OwnerReferences = nil }, class: fault.Terminal, message: "does not belong"},
+	} {
+		now := time.Now()
+		r := &Readers{Options: Options{Now: func() time.Time { return now.Add(c.age) }}, identity: key(t)}
+		api := fake.NewClientBuilder().WithInterceptorFuncs(interceptor.Funcs{
+			Create: func(ctx context.Context, api client.WithWatch, o client.Object, options ...client.CreateOption) error {
+				if len(options) > 0 {
+					return c.probe
+				} else if c.create != nil {
+					return c.create
+				}
+				return api.Create(ctx, o)
+			},
+		})
+		if c.existing != nil {
+			pod := r.pod(request, member())
+			pod.CreationTimestamp = metav1.NewTime(now)
+			c.existing(pod)
+			api.WithObjects(pod)
+		}
+		r.Client = api.Build()
+		r.Reader = r.Client
+		_, err := r.Report(t.Context(), request, member())
+		require.ErrorContains(t, err, c.message, name)
+		require.Equal(t, c.class, fault.ClassOf(err), name)
+		pods, err := r.List(t.Context(), request)
+		require.NoError(t, err)
+		require.Len(t, pods, c.pods, name)
+	}
+}

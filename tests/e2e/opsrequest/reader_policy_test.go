@@ -1,0 +1,126 @@
+package opsrequest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// forbiddenReaders maps the message of a policy to the changes of a reader Pod that it rejects.
+var forbiddenReaders = map[string][]func(*corev1.Pod){
+	"must have the label": {
+		func(p *corev1.Pod) { delete(p.Labels, opsv1alpha1.LabelVolumeReader) },
+		func(p *corev1.Pod) { p.Labels[etcdv1alpha2.LabelCluster] = "etcd" },
+	},
+	"only the image": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].Image += "-other" },
+		func(p *corev1.Pod) { p.Spec.InitContainers[0].Image = "busybox" },
+	},
+	"only the command": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].Command = []string{"etcdutl"} },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Args[0] = "import" },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Args[3] = "--data-dir=/var/lib/etcd/.." },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Args = append(p.Spec.Containers[0].Args, "--help") },
+		func(p *corev1.Pod) { p.Spec.InitContainers[0].Args = []string{"--version"} },
+		func(p *corev1.Pod) { p.Spec.InitContainers = nil },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "A"}} },
+		func(p *corev1.Pod) {
+			p.Spec.Containers[0].LivenessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"a"}}}}
+		},
+		func(p *corev1.Pod) {
+			p.Spec.Containers = append(p.Spec.Containers, p.Spec.Containers[0])
+			p.Spec.Containers[1].Name = "second"
+		},
+	},
+	"may mount only": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[1].ReadOnly = false },
+		func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[1].MountPath = "/usr/local/bin" },
+		func(p *corev1.Pod) { p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = "uploads" },
+		func(p *corev1.Pod) { p.Spec.Volumes[0].VolumeSource = secretVolume },
+		func(p *corev1.Pod) { p.Spec.Volumes[1].VolumeSource = secretVolume },
+		func(p *corev1.Pod) {
+			p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: "third", VolumeSource: secretVolume})
+		},
+	},
+	"is not the volume of an etcd member": {
+		func(p *corev1.Pod) { p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = "data-mysql-0" },
+	},
+	"must be unprivileged": {
+		func(p *corev1.Pod) { p.Spec.HostNetwork = true },
+		func(p *corev1.Pod) { p.Spec.HostPID = true },
+		func(p *corev1.Pod) { p.Spec.ActiveDeadlineSeconds = nil },
+		func(p *corev1.Pod) { p.Spec.SecurityContext.RunAsNonRoot = nil },
+		func(p *corev1.Pod) { p.Spec.SecurityContext.FSGroup = new(int64(1)) },
+		func(p *corev1.Pod) { p.Spec.InitContainers[0].SecurityContext = nil },
+		func(p *corev1.Pod) {
+			p.Spec.Containers[0].SecurityContext.Capabilities.Add = []corev1.Capability{"DAC_OVERRIDE"}
+		},
+	},
+	"etcd-volume-reader.cozy-etcd.io": {
+		func(p *corev1.Pod) { p.Spec.AutomountServiceAccountToken = nil },
+	},
+}
+
+var secretVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}
+
+// testReaderPolicy sends variants of a Pod that the controller has created to the API server, as dry runs with the controller's token.
+func testReaderPolicy(t *testing.T, created *corev1.Pod) {
+	ctx := t.Context()
+	config := rest.AnonymousClientConfig(platform.Config)
+	config.BearerToken, config.QPS = platform.Token, -1
+	controller, err := client.New(config, client.Options{})
+	require.NoError(t, err)
+	reader := func(namespace string) *corev1.Pod {
+		p := created.DeepCopy()
+		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "variant", Labels: p.Labels}, Spec: p.Spec}
+	}
+
+	restricted := metav1.ObjectMeta{Name: "ops-restricted", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
+	require.NoError(t, platform.Client.Create(ctx, &corev1.Namespace{ObjectMeta: restricted}))
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // once the namespace has its ServiceAccount
+		require.NoError(t, controller.Create(ctx, reader(restricted.Name), client.DryRunAll))
+	}, time.Minute, 50*time.Millisecond)
+
+	other := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: "data-mysql-0"}}
+	other.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	other.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+	require.NoError(t, platform.Client.Create(ctx, other))
+	require.Eventually(t, func() bool { // once the API server's cache has the claim
+		p := reader(created.Namespace)
+		p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = other.Name
+		return controller.Create(ctx, p, client.DryRunAll) != nil
+	}, time.Minute, 50*time.Millisecond)
+	require.NoError(t, controller.Create(ctx, reader(created.Namespace), client.DryRunAll))
+	for message, changes := range forbiddenReaders {
+		for i, change := range changes {
+			p := reader(created.Namespace)
+			change(p)
+			assert.ErrorContains(t, controller.Create(ctx, p, client.DryRunAll), message, "change %d", i)
+		}
+	}
+
+	unrelated := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: "unrelated"}}
+	unrelated.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
+	require.NoError(t, platform.Client.Create(ctx, unrelated), "the policy applies only to the controller")
+	require.ErrorContains(t, controller.Delete(ctx, unrelated, client.DryRunAll), "may delete only")
+	member := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace}}
+	member.Name = strings.TrimPrefix(created.Spec.Volumes[1].PersistentVolumeClaim.ClaimName, "data-")
+	require.NoError(t, controller.Delete(ctx, member, client.DryRunAll))
+
+	check := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "cozy-etcd-ca-check-"}}
+	check.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
+	require.NoError(t, controller.Create(ctx, check.DeepCopy(), client.DryRunAll))
+	require.ErrorContains(t, controller.Create(ctx, check), "etcd-volume-reader.cozy-etcd.io", "only the dry run is exempt")
+	require.NoError(t, platform.Client.Delete(ctx, unrelated))
+}

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/front"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
+)
+
+// LoadImage makes an image available whose entrypoint is this binary.
+func (n *Node) LoadImage(image, binary string) { n.images.Store(image, binary) }
+
+// entrypoint returns the binary of a loaded image, or an empty string.
+func (n *Node) entrypoint(image string) string {
+	binary, _ := n.images.Load(image)
+	path, _ := binary.(string)
+	return path
+}
+
+// runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths and the port in its flags are
+// translated for the host. Neither its user nor read-only mounts are enforced.
+func (r *runner) runEntrypoint(c corev1.Container, status *corev1.ContainerStatus) error {
+	port, err := ports.Free()
+	if err != nil {
+		return err
+	}
+	defer ports.Release(port)
+	if err := os.MkdirAll(r.podDir(), 0o700); err != nil {
+		return err
+	}
+	var args []string
+	for _, arg := range c.Args {
+		switch flag, value, hasValue := strings.Cut(arg, "="); {
+		case flag == "--listen":
+			arg = flag + "=" + ports.Join(port)
+		case value == c.TerminationMessagePath:
+			arg = flag + "=" + r.terminationLog(c.Name)
+		case hasValue:
+			arg = flag + "=" + r.hostPath(c, value)
+		}
+		args = append(args, arg)
+	}
+	child, err := process.Start(r.ctx, process.Spec{Name: c.Name, Path: r.entrypoint(c.Image), Dir: r.podDir(), Args: args})
+	if err != nil {
+		return err
+	}
+	defer child.Stop(r.opts.Timing.StopGrace)
+	r.started(status)
+	if !r.isInit(status) {
+		r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{Labels: r.pod.Labels, Addr: ports.Join(port), Ready: true})
+		r.ready(status, true)
+		r.retry(r.publish)
+	}
+	select {
+	case <-child.Done():
+		return child.Err()
+	case <-r.ctx.Done():
+		return nil
+	}
+}
+
+func (r *runner) terminationLog(container string) string {
+	return filepath.Join(r.podDir(), container+".termination-log")
+}
+
+// terminationMessage returns what a container has written to its termination log, if anything.
+func (r *runner) terminationMessage(container string) string {
+	message, _ := os.ReadFile(r.terminationLog(container))
+	return string(message)
+}

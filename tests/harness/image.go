@@ -1,0 +1,29 @@
+package harness
+
+import (
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// loadImage gives the node the controller's binary as the Deployment's image, and the controller the variable that names it.
+func (p *Platform) loadImage(d *appsv1.Deployment) {
+	container := d.Spec.Template.Spec.Containers[0]
+	if p.Operator != nil {
+		p.Operator.LoadImage(container.Image, p.Binary)
+	}
+	for _, variable := range container.Env {
+		if variable.Name == "READER_IMAGE" {
+			p.chartVariables = []string{variable.Name + "=" + variable.Value}
+		}
+	}
+}
+
+func (p *Platform) loadImageOf(deployment *unstructured.Unstructured) error {
+	d := &appsv1.Deployment{}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(deployment.Object, d); err != nil {
+		return err
+	}
+	p.loadImage(d)
+	return nil
+}
