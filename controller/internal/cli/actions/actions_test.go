@@ -244,8 +244,8 @@ func TestCompletion(t *testing.T) {
 	waiting := proposed(opsv1alpha1.Restart, opsv1alpha1.ReasonProposed, "")
 	cluster := fakeCluster(waiting, done, &backupsv1alpha1.Backup{ObjectMeta: named("b1")})
 	for typed, want := range map[string]string{
-		"why back": "backupjob/\nbackup/\n", "why etcdops/d": "etcdops/done\n", "follow etcdops d": "done\n", "follow backup/": "",
-		"restore b": "b1\n", "ops approve r": "r\n", "ops approve d": "",
+		"why back": "backupjob/\nbackup/\nbackupmirror/\n", "why etcdops/d": "etcdops/done\n", "follow etcdops d": "done\n",
+		"follow backup/": "", "restore b": "b1\n", "ops approve r": "r\n", "ops approve d": "",
 	} {
 		output, _ := execute(t, cluster, nil, cobra.ShellCompRequestCmd+" "+typed)
 		suggestions, _, _ := strings.Cut(output, ":")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -29,6 +30,8 @@ type item struct {
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
 	Lineage      string    `json:"lineage"`
+	// Mirror is the state of its off-site copy. It is empty unless a BackupMirror selects it.
+	Mirror string `json:"mirror,omitempty"`
 	// CurrentLineage is nil if there is no cluster to compare with.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
 	// Retention is nil if the user may not read what it depends on.
@@ -111,6 +114,7 @@ func newItem(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verd
 		Namespace: b.Namespace, Name: b.Name, Etcd: b.Spec.ApplicationRef.Name, TakenAt: b.Spec.TakenAt.UTC(),
 		Verification: cmp.Or(b.Labels[backupsv1alpha1.LabelProof], backupsv1alpha1.ProofPending), Lineage: lineage.OfBackup(b, cluster),
 		HalfRestored: meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored),
+		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
 	}
 	if b.Status.Phase == backupsv1alpha1.BackupFailed {
 		found.Verification = backupsv1alpha1.ProofFailed

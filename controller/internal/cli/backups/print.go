@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -22,8 +23,12 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		return
 	}
 	several := slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd })
+	mirrored := slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" })
 	table := t.Table()
-	row := func(ofNamespace, ofEtcd string, cells ...any) {
+	row := func(ofNamespace, ofEtcd, mirror string, cells ...any) {
+		if mirrored {
+			cells = slices.Insert(cells, len(cells)-2, any(mirror))
+		}
 		if several {
 			cells = slices.Insert(cells, 0, any(ofEtcd))
 		}
@@ -32,10 +37,10 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		}
 		table.Row(cells...)
 	}
-	row("NAMESPACE", "ETCD", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
+	row("NAMESPACE", "ETCD", "MIRROR", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
 	for _, b := range items {
-		row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes),
-			b.verification(), b.lineage(), b.retention(now))
+		row(b.Namespace, b.Etcd, cmp.Or(b.Mirror, "-"), b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt),
+			text.Size(b.SizeBytes), b.verification(), b.lineage(), b.retention(now))
 	}
 	table.Print()
 }

@@ -146,6 +146,9 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Plans", failed, "a/etcd has no Plan", func(i in) { i.Plan = nil }},
 		{"Plans", failed, "starts no runs: spec.schedule.cron", func(i in) { i.Plan.Spec.Schedule.Cron = "x" }},
 		{"Plans", failed, "why plan/nightly", func(i in) { i.Backup.Spec.TakenAt.Time = fleettest.Now.AddDate(0, 0, -2) }},
+		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},
+		{"Mirrors", failed, "offsite: Not Ready (Why): details", func(i in) { i.Mirror("False", "Copied") }},
+		{"Mirrors", failed, "why backup/last-night", func(i in) { i.Mirror("True", "Pending") }},
 		{"Plans", warning, "backup --wait", func(i in) { i.Backup = nil }},
 	} {
 		i := newInstallation(t)

@@ -92,6 +92,7 @@ type backupFields struct {
 	Metadata struct {
 		Name, Namespace     string
 		Labels, Annotations map[string]string
+		CreationTimestamp   metav1.Time
 		DeletionTimestamp   *metav1.Time
 	}
 	Spec struct {
@@ -109,6 +110,7 @@ type backupFields struct {
 func (f *backupFields) backup() *backupsv1alpha1.Backup {
 	b, m := &backupsv1alpha1.Backup{}, f.Metadata
 	b.Name, b.Namespace, b.Labels, b.Annotations, b.DeletionTimestamp = m.Name, m.Namespace, m.Labels, m.Annotations, m.DeletionTimestamp
+	b.CreationTimestamp = m.CreationTimestamp
 	b.Spec.ApplicationRef, b.Spec.DriverMetadata = f.Spec.ApplicationRef, f.Spec.DriverMetadata
 	b.Spec.TakenAt.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(f.Spec.TakenAt))
 	b.Status.Phase, b.Status.Artifact = f.Status.Phase, f.Status.Artifact

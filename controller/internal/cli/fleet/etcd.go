@@ -43,7 +43,8 @@ const (
 	NoBackup     Protection = "NoBackup" // no usable Backup has the data of the running cluster
 	NoPlan       Protection = "NoPlan"
 	PlanNotReady Protection = "PlanNotReady"
-	Overdue      Protection = "Overdue" // a scheduled run left no usable Backup
+	Overdue      Protection = "Overdue"      // a scheduled run left no usable Backup
+	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
 	// ProtectionUnknown means that the user may not read Backups or Plans.
 	ProtectionUnknown Protection = "Unknown"
 )
@@ -66,6 +67,8 @@ type Etcd struct {
 	NextRun              *Run        `json:"nextRun,omitempty"`
 	Operations           []Operation `json:"operations,omitempty"`
 	PendingApprovals     []Operation `json:"pendingApprovals,omitempty"`
+	// Mirror is nil unless a BackupMirror selects its Backups.
+	Mirror *Mirror `json:"mirror,omitempty"`
 	// Plans has the Plans that back it up.
 	Plans []Plan `json:"-"`
 
@@ -147,6 +150,8 @@ func (e *Etcd) Advice() string {
 		return fmt.Sprintf("Plan %s starts no runs: %s", e.Plans[0].Name, e.Plans[0].Problem)
 	case Overdue:
 		return "A scheduled run left no usable Backup. See: " + e.Command("why", "plan/"+e.NextRun.Plan)
+	case MirrorBehind:
+		return "Its newest Backups have no off-site copy. See: " + e.Command("why", "backup/"+e.Mirror.newestPending.Name)
 	}
 	return ""
 }
@@ -163,7 +168,7 @@ func (e *Etcd) conclude(now time.Time) {
 		e.Health != Degraded {
 		e.Health = Restoring
 	}
-	overdue := false
+	overdue, behind := false, e.Mirror.conclude(now)
 	for _, p := range e.Plans {
 		if p.Problem != "" || e.Health == ScaledToZero {
 			continue
@@ -176,14 +181,14 @@ func (e *Etcd) conclude(now time.Time) {
 	switch {
 	case e.NewestBackup == nil:
 		e.Protection = NoBackup
-	case e.Health == ScaledToZero: // its data cannot change
-		e.Protection = Protected
-	case len(e.Plans) == 0:
+	case len(e.Plans) == 0 && e.Health != ScaledToZero: // its data cannot change
 		e.Protection = NoPlan
-	case e.NextRun == nil:
+	case e.NextRun == nil && e.Health != ScaledToZero:
 		e.Protection = PlanNotReady
 	case overdue:
 		e.Protection = Overdue
+	case behind:
+		e.Protection = MirrorBehind
 	default:
 		e.Protection = Protected
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -205,9 +206,27 @@ func (l *loader) addBackup(b *backupsv1alpha1.Backup) {
 	}
 	e := l.etcd(b.Namespace, b.Spec.ApplicationRef.Name)
 	e.Operations = append(e.Operations, restores...)
+	found := e.current(b)
+	if b.Labels[mirrorv1alpha1.LabelMirror] != "" {
+		e.Mirror = cmp.Or(e.Mirror, &Mirror{})
+		e.Mirror.add(b, found)
+	}
+	if found == nil {
+		return
+	}
+	if e.NewestBackup == nil || found.TakenAt.After(e.NewestBackup.TakenAt) {
+		e.NewestBackup = found
+	}
+	if deletionmark.IsVerified(b) && (e.NewestVerifiedBackup == nil || found.TakenAt.After(e.NewestVerifiedBackup.TakenAt)) {
+		e.NewestVerifiedBackup = found
+	}
+}
+
+// current describes a Backup, or returns nil unless it is usable and of the running cluster's lineage.
+func (e *Etcd) current(b *backupsv1alpha1.Backup) *Backup {
 	if !deletionmark.IsUsable(b) || meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) ||
 		e.cluster != nil && lineage.OfBackup(b, e.cluster) != lineage.OfCluster(e.cluster) {
-		return
+		return nil
 	}
 	found := &Backup{
 		Name: b.Name, TakenAt: b.Spec.TakenAt.UTC(), Verification: b.Labels[backupsv1alpha1.LabelProof], StoreError: storeError(b),
@@ -216,12 +235,7 @@ func (l *loader) addBackup(b *backupsv1alpha1.Backup) {
 	if b.Status.Artifact != nil {
 		found.SizeBytes = b.Status.Artifact.SizeBytes
 	}
-	if e.NewestBackup == nil || found.TakenAt.After(e.NewestBackup.TakenAt) {
-		e.NewestBackup = found
-	}
-	if deletionmark.IsVerified(b) && (e.NewestVerifiedBackup == nil || found.TakenAt.After(e.NewestVerifiedBackup.TakenAt)) {
-		e.NewestVerifiedBackup = found
-	}
+	return found
 }
 
 func storeError(b *backupsv1alpha1.Backup) string {

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -24,7 +25,7 @@ type Kind struct {
 	list         client.ObjectList
 }
 
-// The kinds. Etcd is the GitOps wrapper.
+// The kinds. Etcd is the GitOps wrapper. Mirror is cluster-scoped, so the client ignores the namespace for it.
 var (
 	BackupJob  = &Kind{"BackupJob", backupsv1alpha1.Group, "bjob", &backupsv1alpha1.BackupJob{}, &backupsv1alpha1.BackupJobList{}}
 	RestoreJob = &Kind{"RestoreJob", backupsv1alpha1.Group, "rjob", &backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{}}
@@ -33,13 +34,14 @@ var (
 	Plan       = &Kind{"Plan", backupsv1alpha1.Group, "bplan", &backupsv1alpha1.Plan{}, &backupsv1alpha1.PlanList{}}
 	Cluster    = &Kind{"EtcdCluster", etcdv1alpha2.Group, "", &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdClusterList{}}
 	Etcd       = &Kind{"Etcd", gitopsv1alpha1.Group, "etcdgit", &gitopsv1alpha1.Etcd{}, &gitopsv1alpha1.EtcdList{}}
+	Mirror     = &Kind{"BackupMirror", mirrorv1alpha1.Group, "", &mirrorv1alpha1.BackupMirror{}, &mirrorv1alpha1.BackupMirrorList{}}
 )
 
 var (
 	// Operations are the kinds that run once and take the lock, in the order of their priority.
 	Operations = []*Kind{RestoreJob, Request, BackupJob}
 	// All lists every kind.
-	All = []*Kind{BackupJob, RestoreJob, Request, Backup, Plan, Cluster, Etcd}
+	All = []*Kind{BackupJob, RestoreJob, Request, Backup, Mirror, Plan, Cluster, Etcd}
 )
 
 // New returns an empty object.

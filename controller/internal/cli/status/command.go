@@ -40,7 +40,8 @@ With -A, each etcd gets one line from the API server alone, and those that need 
 from the first failed readiness probes.
 
 The exit code is 3 if an etcd is unhealthy or unprotected. It is protected if it has a usable Backup of the running cluster's lineage,
-and a Plan whose last run is not more than 2 hours overdue.`,
+and a Plan whose last run is not more than 2 hours overdue.
+If a BackupMirror selects its Backups, the mirror's lag must not exceed 2 hours either.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A
   kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,

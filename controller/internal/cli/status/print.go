@@ -32,16 +32,47 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 		}
 		return terminal.Age(now, b.TakenAt)
 	}
-	table := t.Table("NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
+	table, mirrored := t.Table(), slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.Mirror != nil })
+	row := func(mirror any, cells ...any) {
+		if mirrored {
+			cells = slices.Insert(cells, len(cells)-2, mirror)
+		}
+		table.Row(cells...)
+	}
+	row("MIRROR LAG", "NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
 	for _, e := range etcds {
 		next := none
 		if e.NextRun != nil {
 			next = terminal.Duration(e.NextRun.Time.Sub(now))
 		}
-		table.Row(e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none), protection(e.Protection),
+		row(mirrorLag(e.Mirror, now), e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none), protection(e.Protection),
 			age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
 	}
 	table.Print()
+}
+
+func mirrorLag(m *fleet.Mirror, now time.Time) string {
+	switch {
+	case m == nil:
+		return none
+	case m.LaggingSince.IsZero():
+		return "0s"
+	}
+	return terminal.Age(now, m.LaggingSince)
+}
+
+func offsiteCopy(m *fleet.Mirror, now time.Time) string {
+	line := "none"
+	if b := m.NewestCopy; b != nil {
+		line = fmt.Sprintf("%s, %s ago", b.Name, terminal.Age(now, b.TakenAt))
+	}
+	if m.PendingBackups > 0 {
+		line += "; " + text.Count(m.PendingBackups, "Backup") + " pending"
+	}
+	if !m.LaggingSince.IsZero() {
+		line += ", lag " + mirrorLag(m, now)
+	}
+	return line
 }
 
 func health(h fleet.Health) any {
@@ -122,6 +153,9 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 			table.Row("Newest Backup:", backup(s.NewestBackup))
 		}
 		table.Row("Verified Backup:", backup(s.NewestVerifiedBackup))
+		if s.Mirror != nil {
+			table.Row("Off-site copy:", offsiteCopy(s.Mirror, now))
+		}
 		next := "none"
 		if r := s.NextRun; r != nil {
 			next = fmt.Sprintf("in %s (%s, Plan %s)", terminal.Duration(r.Time.Sub(now)), r.Time.Format(time.RFC3339), r.Plan)

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -39,6 +41,12 @@ func TestStatusWithoutMembers(t *testing.T) {
 		{restore(backupsv1alpha1.RestoreJobRunning), `(?s)Health: +Restoring.*restorejob/r +Restore +Running .*wait\\x1b\\n\n`, 1},
 		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*why restorejob/r -n a`, 1},
 		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Verified Backup: +last-night, 10h ago`, 0},
+		{func(a *fleettest.Tenant) { a.Mirror("True", "Copied") }, `Off-site copy: +last-night, 10h ago\n`, 0},
+		{func(a *fleettest.Tenant) { a.Mirror("True", "Pending") }, `(?s)MirrorBehind.*none; 1 Backup pending, lag 10h.*why backup/last-night`, 1},
+		{func(a *fleettest.Tenant) {
+			a.Backup.Spec.TakenAt.Time = fleettest.Now.Add(-time.Minute)
+			a.Mirror("True", "Pending")
+		}, `(?s)Protected.*lag 60s`, 0},
 		{func(a *fleettest.Tenant) {
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "j"}}
 			job.CreationTimestamp.Time = fleettest.Now
@@ -107,4 +115,18 @@ func TestSharesAreBytesOfTheNewestVerifiedBackup(t *testing.T) {
 		s.addSizes()
 		require.Regexp(t, want, printed(s))
 	}
+}
+
+func TestTheFleetShowsTheLagOnlyWithAMirror(t *testing.T) {
+	a, b := fleettest.NewTenant("a"), fleettest.NewTenant("b")
+	table := func() string {
+		etcds, err := fleettest.Source(fleettest.Builder(a, b).Build()).Load(t.Context(), "", &command.Omissions{})
+		require.NoError(t, err)
+		var out strings.Builder
+		printAll(terminal.New(strings.NewReader(""), &out, &out), etcds, fleettest.Now)
+		return out.String()
+	}
+	require.Regexp(t, `VERIFIED +NEXT`, table())
+	b.Mirror("True", "Pending")
+	require.Regexp(t, `VERIFIED +MIRROR LAG +NEXT.*\nb .*MirrorBehind +10h +10h +10h +14h .*\na .*Protected +10h +10h +- +14h`, table())
 }

@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
@@ -115,6 +116,9 @@ func (w *walker) explain(ctx context.Context, o client.Object) *Finding {
 		w.request(ctx, f, o)
 	case *backupsv1alpha1.Backup:
 		w.backup(f, o)
+		w.copies(ctx, f, o)
+	case *mirrorv1alpha1.BackupMirror:
+		w.mirror(ctx, f, o)
 	case *backupsv1alpha1.Plan:
 		w.plan(ctx, f, o)
 	case *etcdv1alpha2.EtcdCluster:

@@ -31,7 +31,8 @@ var (
 
 var apiVersions = map[string]string{
 	"BackupJob": "backups.cozystack.io/v1alpha1", "RestoreJob": "backups.cozystack.io/v1alpha1", "Backup": "backups.cozystack.io/v1alpha1",
-	"Plan": "backups.cozystack.io/v1alpha1", "EtcdOpsRequest": "ops.cozy-etcd.io/v1alpha1", "Etcd": "gitops.cozy-etcd.io/v1alpha1",
+	"BackupMirror": "mirror.cozy-etcd.io/v1alpha1",
+	"Plan":         "backups.cozystack.io/v1alpha1", "EtcdOpsRequest": "ops.cozy-etcd.io/v1alpha1", "Etcd": "gitops.cozy-etcd.io/v1alpha1",
 	"EtcdCluster": "etcd-operator.cozystack.io/v1alpha2", "EtcdMember": "etcd-operator.cozystack.io/v1alpha2",
 	"EtcdSnapshot": "etcd-operator.cozystack.io/v1alpha2", "Lease": "coordination.k8s.io/v1", "Job": "batch/v1", "Deployment": "apps/v1",
 	"Pod": "v1", "Secret": "v1", "Event": "v1",

@@ -13,6 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
@@ -81,4 +83,17 @@ func Source(c client.Reader) fleet.Source {
 		return command.Each(ctx, c, &backupsv1alpha1.BackupList{}, visit, client.InNamespace(namespace))
 	}
 	return fleet.Source{Reader: c, Now: Now, EachBackup: each}
+}
+
+// Mirror adds a BackupMirror with this Ready status, and records the state of the Backup's copy since it was taken.
+func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	m.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Status: ready, Reason: "Why", Message: "details"}}
+	t.Others = append(t.Others, m)
+	t.Backup.CreationTimestamp = t.Backup.Spec.TakenAt
+	record := offsite.Record{Mirror: m.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
+	if state == mirrorv1alpha1.StateCopied {
+		record.Stored.Name.Namespace = t.Backup.Namespace
+	}
+	offsite.SetRecords(t.Backup, []offsite.Record{record}, func(string) bool { return true })
 }
