@@ -298,3 +298,25 @@ func TestCompactTakesARevision(t *testing.T) {
 	spec := current(t, cluster).Spec
 	require.Equal(t, []any{opsv1alpha1.Compact, int64(7)}, []any{spec.Type, spec.Revision})
 }
+
+func TestSeveralRequestsAreApprovedTogetherOrNotAtAll(t *testing.T) {
+	for _, c := range []struct {
+		reason, stdin string
+		code          int
+	}{
+		{opsv1alpha1.ReasonProposed, "", command.ExitOK},
+		{opsv1alpha1.ReasonVersionNotRestorable, "ns/etcd\n", command.ExitOK},
+		{opsv1alpha1.ReasonVersionNotRestorable, "no\n", command.ExitError},
+		{opsv1alpha1.ReasonDowntimeNotAllowed, "", command.ExitFailed},
+	} {
+		second := proposed(opsv1alpha1.UpdateVersion, c.reason, "")
+		second.Name = "s"
+		cluster := fakeCluster(proposed(opsv1alpha1.Reconfigure, opsv1alpha1.ReasonProposed, ""), second)
+		listed, _ := execute(t, cluster, nil, "ops list")
+		require.Equal(t, c.code != command.ExitFailed, strings.Contains(listed, "ops approve r s -n ns"), listed)
+		output, code := execute(t, cluster, strings.NewReader(c.stdin), "ops approve r s r --wait=false")
+		require.Equal(t, c.code, code, output)
+		require.NoError(t, cluster.Get(t.Context(), client.ObjectKeyFromObject(second), second))
+		require.Equal(t, []bool{code != 0, code != 0}, []bool{current(t, cluster).AwaitsWord(), second.AwaitsWord()}, output)
+	}
+}

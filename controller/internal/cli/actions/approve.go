@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -34,25 +35,26 @@ func approveCommand(env *command.Env) *cobra.Command {
 		a approval
 	)
 	cmd := &cobra.Command{
-		Use:   "approve REQUEST",
-		Short: "Approve a proposed request, and follow it",
+		Use:   "approve REQUEST...",
+		Short: "Approve proposed requests, and follow them",
 		Long: `Print what a proposed request will do, approve it, and follow it. A request that changes after it was printed is not approved.
+Changes of resources, options and the patch version that you approve together restart each member only once.
 
 You must type the cluster's name for a request that recreates the cluster, and for an upgrade after which Backups cannot be restored.
 A quorum recovery can lose writes, so you must type the name of the surviving member, or give both --yes and --member.`,
 		Example: `  kubectl cozy-etcd ops approve etcd-updateversion-3fa1c07b -n tenant-a
+  kubectl cozy-etcd ops approve etcd-verticalscaling-ffe9f1ff etcd-reconfigure-5d0c2a17 -n tenant-a
   kubectl cozy-etcd ops approve recover -n tenant-a --yes --member etcd-x7k2p`,
-		Args:              oneArg("the request to approve", "ops list"),
-		ValidArgsFunction: command.FirstArg(env.Complete(approvable)),
+		ValidArgsFunction: env.Complete(approvable),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := kinds.Parse(args, kinds.Request)
+			refs, err := parseRequests(args)
 			if err != nil {
 				return err
 			}
 			if a.session, err = connect(env, o); err != nil {
 				return err
 			}
-			return a.run(cmd.Context(), ref)
+			return a.run(cmd.Context(), refs)
 		},
 	}
 	o.addWaitFlags(cmd)
@@ -60,6 +62,22 @@ A quorum recovery can lose writes, so you must type the name of the surviving me
 	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "Do not ask for a confirmation")
 	cmd.Flags().StringVar(&a.member, "member", "", "The `name` of the member whose data a quorum recovery must keep")
 	return cmd
+}
+
+func parseRequests(args []string) (refs []kinds.Ref, err error) {
+	if len(args) == 0 {
+		return nil, command.Errorf(command.ExitUsage, "name the requests to approve. '%s ops list' lists the choices", command.Name)
+	}
+	for _, arg := range args {
+		ref, err := kinds.Parse([]string{arg}, kinds.Request)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(refs, ref) {
+			refs = append(refs, ref)
+		}
+	}
+	return refs, nil
 }
 
 func approvable(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
@@ -71,34 +89,72 @@ func approvable(ctx context.Context, r client.Reader, namespace string) (names [
 	return names, err
 }
 
-func (a *approval) run(ctx context.Context, ref kinds.Ref) error {
+// run approves nothing until all requests are confirmed, and then all at once, so that they can share a rolling restart.
+func (a *approval) run(ctx context.Context, refs []kinds.Ref) (err error) {
+	requests := make([]*opsv1alpha1.EtcdOpsRequest, len(refs))
+	for i, ref := range refs {
+		if requests[i], err = a.review(ctx, ref); err != nil {
+			return err
+		}
+	}
+	for _, r := range requests {
+		if !kinds.Approvable(r) {
+			continue
+		}
+		if err := a.ask(ctx, r); err != nil {
+			return err
+		}
+	}
+	for i, r := range requests {
+		if !kinds.Approvable(r) {
+			continue
+		}
+		if requests[i], err = a.approve(ctx, r); err != nil {
+			return err
+		}
+		a.say("Approved %s.\n", refs[i])
+	}
+	return a.awaitAll(ctx, requests)
+}
+
+// review prints what a request would do, and returns an error if it waits for an approval that cannot be given.
+func (a *approval) review(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
 	r, err := a.readProposal(ctx, ref)
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case !r.AwaitsWord() || r.Status.Phase.Terminal():
 		a.say("%s is not waiting for approval.\n", ref)
-		a.wait = a.wait || r.Status.Phase.Terminal() // so that a denial is reported
-		return a.await(ctx, r)
+		return r, nil
 	case !kinds.Approvable(r):
 		a.printFailure(ctx, r)
-		return command.Errorf(command.ExitFailed, "%s cannot run now, and was not approved", ref)
+		return nil, command.Errorf(command.ExitFailed, "%s cannot run now, and was not approved", ref)
 	}
 	if err := a.show(r); err != nil {
-		return err
+		return nil, err
 	}
 	// RBAC and admission policies refuse a dry run as they would the approval, so the user does not confirm in vain.
 	if err := a.client.Patch(ctx, withApproval(r), client.MergeFrom(r), client.DryRunAll); err != nil {
-		return fmt.Errorf("approve %s: %w", ref, err)
+		return nil, fmt.Errorf("approve %s: %w", ref, err)
 	}
-	if err := a.ask(ctx, r); err != nil {
-		return err
+	return r, nil
+}
+
+// awaitAll follows the requests one after another. One that fails does not stop the others.
+func (a *approval) awaitAll(ctx context.Context, requests []*opsv1alpha1.EtcdOpsRequest) (failure error) {
+	wait := a.wait
+	for i, r := range requests {
+		if i > 0 && a.output == command.YAML {
+			a.Printf("---\n")
+		}
+		a.wait = wait || r.Status.Phase.Terminal() // so that a denial is reported
+		err := a.await(ctx, r)
+		if err != nil && command.ExitCode(err) != command.ExitFailed {
+			return err
+		}
+		failure = cmp.Or(failure, err)
 	}
-	if r, err = a.approve(ctx, r); err != nil {
-		return err
-	}
-	a.say("Approved %s.\n", ref)
-	return a.await(ctx, r)
+	return failure
 }
 
 // readProposal reads a request. If that is new, it waits until the controller has said what it would do.

@@ -87,9 +87,16 @@ func (s *session) printRequests(requests []*opsv1alpha1.EtcdOpsRequest, all bool
 	}
 	table.Print()
 	if waiting := slices.DeleteFunc(requests, func(r *opsv1alpha1.EtcdOpsRequest) bool { return !kinds.Approvable(r) }); len(waiting) > 0 {
-		s.Notef("\n%s %s for approval. To approve the first:\n  %s\n",
+		first, names := waiting[0], []string{waiting[0].Name}
+		for _, r := range waiting {
+			if clusterOf(r) == clusterOf(first) && kinds.ApproveTogether(first.Spec.Type, r.Spec.Type) {
+				names = append(names, r.Name)
+			}
+		}
+		s.Notef("\n%s %s for approval. To approve the first%s:\n  %s\n",
 			text.Count(len(waiting), "request"), text.Form(len(waiting), "waits", "wait"),
-			s.hints.In(waiting[0].Namespace).Plugin("ops", "approve", waiting[0].Name))
+			text.Form(len(names), "", ", and those that roll out with it"),
+			s.hints.In(first.Namespace).Plugin(append([]string{"ops", "approve"}, names...)...))
 	}
 }
 

@@ -100,6 +100,10 @@ func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
 		return "Waiting for approval"
 	case r.Status.Phase == opsv1alpha1.Proposed:
 		return phaseStarting
+	case s.Reason == opsv1alpha1.ReasonReadingVolumes:
+		return "Reading the volumes"
+	case s.Reason == opsv1alpha1.ReasonCarried:
+		return "Carried by " + r.Status.CarriedBy
 	case !s.Started, s.Reason == opsv1alpha1.ReasonWaitingForQuorum:
 		return "Waiting for the cluster"
 	case s.Reason == opsv1alpha1.ReasonWaitingForSleep:

@@ -26,6 +26,9 @@ func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
 		step.Text = "To abort " + ref.String() + ", delete it. Its unfinished snapshot is discarded:"
 	case ref.Kind == kinds.RestoreJob:
 		step.Text = "To abort " + ref.String() + ", delete it. That works only until it begins to delete the cluster or write keys:"
+	case s.Reason == opsv1alpha1.ReasonCarried:
+		step.Text = "To withdraw the change of " + ref.String() + ", delete it, and revert the edit if it is for one. " +
+			"The rolling restart that carries it continues:"
 	case o.GetLabels()[opsv1alpha1.LabelEdited] != "":
 		step.Text = "To abort " + ref.String() + ", revert the change that it rolls out. Deleting it stops it after the current member, " +
 			"but the controller creates another:"

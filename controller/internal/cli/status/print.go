@@ -9,7 +9,9 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -124,7 +126,14 @@ func (s *report) print(t *terminal.Terminal, now time.Time) {
 	printOperations(t, "OPERATION", s.Operations, now)
 	printOperations(t, "PENDING APPROVAL", s.PendingApprovals, now)
 	if len(s.PendingApprovals) > 0 {
-		t.Printf("To approve: %s\n", s.Command("ops", "approve", s.PendingApprovals[0].Name))
+		first := s.PendingApprovals[0]
+		args := []string{"ops", "approve", first.Name}
+		for _, o := range s.PendingApprovals {
+			if kinds.ApproveTogether(opsv1alpha1.Type(first.Type), opsv1alpha1.Type(o.Type)) {
+				args = append(args, o.Name)
+			}
+		}
+		t.Printf("To approve: %s\n", s.Command(args...))
 	}
 	if len(s.Problems) > 0 {
 		t.Printf("\n%s\n", terminal.Red("Needs attention:"))

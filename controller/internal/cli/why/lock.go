@@ -83,7 +83,7 @@ func (w *walker) running(ctx context.Context, etcd string, except client.Object)
 func (w *walker) worksOn(ctx context.Context, o client.Object, etcd string) bool {
 	switch o := o.(type) {
 	case *opsv1alpha1.EtcdOpsRequest:
-		return o.Spec.ClusterRef.Name == etcd
+		return o.Spec.ClusterRef.Name == etcd && kinds.StateOf(o).Reason != opsv1alpha1.ReasonCarried
 	case *backupsv1alpha1.BackupJob: // it takes the lock only for its snapshot
 		return backupstrategy.IsEtcdApplication(o.Spec.ApplicationRef) && o.Spec.ApplicationRef.Name == etcd &&
 			kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored).Type != ""

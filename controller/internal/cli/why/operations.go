@@ -186,6 +186,8 @@ func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOps
 	}
 	switch {
 	case s.Succeeded:
+	case r.Status.CarriedBy != "" && (s.Reason == opsv1alpha1.ReasonCarried || operationIn(s.Message).Name == r.Status.CarriedBy):
+		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Request, Name: r.Status.CarriedBy}))
 	case r.Status.RestoreJob != "":
 		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.RestoreJob, Name: r.Status.RestoreJob}))
 	case slices.Contains(clusterReasons, s.Reason):

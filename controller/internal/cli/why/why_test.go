@@ -168,6 +168,20 @@ func TestCausesAndRemedies(t *testing.T) {
 			arg:   "bjob/j", chain: "BackupJob/j EtcdOpsRequest/o", fine: true,
 			has: []string{"you lack the RBAC permission to get leases in namespace ns"},
 		},
+		"a carried request holds no lock": {
+			scene: scene{forbidden: "Lease", objects: []string{
+				waiter, request("a", "Reconfigure", status("Progressing", "Carried", "")),
+				request("b", "VerticalScaling", status("Progressing", "ChangingMember", "")),
+			}},
+			arg: "bjob/j", chain: "BackupJob/j EtcdOpsRequest/b", fine: true,
+		},
+		"a carried request leads to its carrier": {
+			scene: scene{objects: []string{
+				request("a", "Reconfigure", `status: {phase: Progressing, carriedBy: b, conditions: [`+ready("Carried", "")+`]}`),
+				request("b", "VerticalScaling", status("Progressing", "ChangingMember", "")),
+			}},
+			arg: "etcdops/a", chain: "EtcdOpsRequest/a EtcdOpsRequest/b", fine: true,
+		},
 		"an unknown holder": {
 			scene: scene{objects: []string{waiter, lease("script")}},
 			arg:   "bjob/j", chain: "BackupJob/j Lease/etcd-lock.cozy-etcd.io", has: []string{`-p '{"spec":{"holderIdentity":null}}'`},
