@@ -87,16 +87,16 @@ func (s *session) printRequests(requests []*opsv1alpha1.EtcdOpsRequest, all bool
 	}
 	table.Print()
 	if waiting := slices.DeleteFunc(requests, func(r *opsv1alpha1.EtcdOpsRequest) bool { return !kinds.Approvable(r) }); len(waiting) > 0 {
-		first, names := waiting[0], []string{waiting[0].Name}
+		next, names := waiting[0], []string{waiting[0].Name}
 		for _, r := range waiting {
-			if clusterOf(r) == clusterOf(first) && kinds.ApproveTogether(first.Spec.Type, r.Spec.Type) {
+			if clusterOf(r) == clusterOf(next) && kinds.ApproveTogether(next.Spec.Type, r.Spec.Type) {
 				names = append(names, r.Name)
 			}
 		}
 		s.Notef("\n%s %s for approval. To approve the first%s:\n  %s\n",
 			text.Count(len(waiting), "request"), text.Form(len(waiting), "waits", "wait"),
 			text.Form(len(names), "", ", and those that roll out with it"),
-			s.hints.In(first.Namespace).Plugin(append([]string{"ops", "approve"}, names...)...))
+			s.hints.In(next.Namespace).Plugin(append([]string{"ops", "approve"}, names...)...))
 	}
 }
 

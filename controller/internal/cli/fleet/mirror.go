@@ -14,9 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// MaxMirrorLag is the lag from which a mirror needs attention, as in the alert.
-const MaxMirrorLag = 2 * time.Hour
-
 // Mirror describes the off-site copies of an etcd's Backups.
 type Mirror struct {
 	// NewestCopy is the newest Backup of the running cluster's lineage that has a copy.
@@ -51,7 +48,7 @@ func (m *Mirror) conclude(now time.Time) (behind bool) {
 		return false
 	}
 	m.LaggingSince = m.backlog.LaggingSince().UTC()
-	return !m.LaggingSince.IsZero() && now.Sub(m.LaggingSince) > MaxMirrorLag
+	return !m.LaggingSince.IsZero() && now.Sub(m.LaggingSince) > offsite.MaxLag
 }
 
 // MirrorFindings returns what is wrong with a BackupMirror. A mirror may be unable to delete on purpose, so that is only a warning.
@@ -69,7 +66,7 @@ func MirrorFindings(m *mirrorv1alpha1.BackupMirror, now time.Time) (failures, wa
 	if meta.FindStatusCondition(m.Status.Conditions, backupsv1alpha1.ConditionReady) == nil {
 		warnings = append(warnings, "The controller has not checked it yet.")
 	}
-	if since := m.Status.LaggingSince; since != nil && now.Sub(since.Time) > MaxMirrorLag {
+	if since := m.Status.LaggingSince; since != nil && !m.Spec.ReadOnly && now.Sub(since.Time) > offsite.MaxLag {
 		failures = append(failures, "A Backup has waited "+terminal.Age(now, since.Time)+" for its copy. 'status -A' shows which etcds lag.")
 	}
 	return failures, warnings

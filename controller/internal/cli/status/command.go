@@ -41,7 +41,7 @@ from the first failed readiness probes.
 
 The exit code is 3 if an etcd is unhealthy or unprotected. It is protected if it has a usable Backup of the running cluster's lineage,
 and a Plan whose last run is not more than 2 hours overdue.
-If a BackupMirror selects its Backups, the mirror's lag must not exceed 2 hours either.`,
+If a BackupMirror selects its Backups, the mirror's lag must not exceed 6 hours.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A
   kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,

@@ -24,7 +24,7 @@ func (w *walker) copies(ctx context.Context, f *Finding, b *backupsv1alpha1.Back
 		switch {
 		case r.State == mirrorv1alpha1.StateLimited:
 			f.advise("Take fewer backups, or ask an administrator to raise spec.dailyLimit of BackupMirror "+r.Mirror+".", "")
-		case r.State == mirrorv1alpha1.StateDamaged, !r.Since.IsZero() && w.Now.Sub(r.Since) > fleet.MaxMirrorLag:
+		case r.State == mirrorv1alpha1.StateDamaged, !r.Since.IsZero() && w.Now.Sub(r.Since) > offsite.MaxLag:
 			f.Problem = true
 			f.fallback = []hint.Step{{
 				Text:    "The controller keeps trying to write the copy. An administrator can check the mirror:",
