@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -40,7 +41,10 @@ func newVerifier(reader client.Reader, o options) (*verifier.Verifier, error) {
 	if dir == "" {
 		dir = etcdutlDir()
 	}
-	return &verifier.Verifier{Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}, Roots: o.storeCA.Roots()}, nil
+	return &verifier.Verifier{
+		Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}, Roots: o.storeCA.Roots(),
+		Mirrors: offsite.Opener{Reader: reader, Namespace: o.namespace},
+	}, nil
 }
 
 // etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.

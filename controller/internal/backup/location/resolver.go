@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -84,10 +85,15 @@ func (s Resolver) find(
 	if err != nil {
 		return Source{}, err
 	}
+	return SourceOf(object), nil
+}
+
+// SourceOf returns an object as a Source without copies.
+func SourceOf(object backupstrategy.S3Object) Source {
 	return Source{
 		Endpoint: object.Endpoint, Bucket: object.Bucket, Key: object.Key, Region: object.Region, ForcePathStyle: object.ForcePathStyle,
 		CredentialsSecretName: object.CredentialsSecretName, SizeBytes: object.SizeBytes, Checksum: object.Checksum,
-	}, nil
+	}
 }
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
@@ -141,6 +147,17 @@ type Source struct {
 	CredentialsSecretName string `json:"credentialsSecretName"`
 	SizeBytes             int64  `json:"sizeBytes,omitempty"` // as recorded in the Backup, or 0
 	Checksum              string `json:"checksum,omitempty"`  // sha256:<hex> as recorded in the Backup, or empty
+
+	// Copies can stand in for the object in a restore. FromMirror says which one does and why, once the restore has turned to one.
+	Copies     []Copy `json:"copies,omitempty"`
+	FromMirror string `json:"fromMirror,omitempty"`
+}
+
+// Copy is a copy of a Source in a BackupMirror.
+type Copy struct {
+	Mirror          string      `json:"mirror"`
+	Name            mirror.Name `json:"name"`
+	ManifestVersion string      `json:"manifestVersion,omitempty"`
 }
 
 // BackupRequest returns a request with the strategy, parameters and destination that a BackupClass gives an application. Invalid

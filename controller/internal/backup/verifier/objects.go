@@ -55,7 +55,7 @@ func (v *Verifier) Exists(ctx context.Context, namespace string, source location
 
 // CheckWritable checks that the object store would accept an object at the source's key, which must not exist.
 func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
-	to, err := v.store(ctx, namespace, source)
+	to, err := v.storeWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@
 // directory and etcdutl.
 //
 //   - verify.go checks the hashes and pages of a snapshot, before a restore or in the background.
+//   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
 //   - testrestore.go starts a snapshot in a temporary etcd.
 //   - login.go checks that the operator can log in to the restored cluster.
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
@@ -29,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // Verifier works in a scratch directory, whose slots limit how many snapshots are unpacked at a time.
@@ -40,6 +42,8 @@ type Verifier struct {
 	Credentials *credentials.Copier
 	// Roots verify the primary store's certificate. Nil means the system roots.
 	Roots *x509.CertPool
+	// Mirrors opens the mirrors that a restore falls back on.
+	Mirrors offsite.Opener
 }
 
 func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {

@@ -151,10 +151,6 @@ func corruptMember(alarms []artifact.Alarm) string {
 }
 
 func (v *Verifier) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
-	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
-	if err != nil {
-		return artifact.File{}, nil, err
-	}
 	need := source.SizeBytes
 	if need > 0 {
 		// Do not download a snapshot if there is no space to stage it.
@@ -164,7 +160,7 @@ func (v *Verifier) fetch(ctx context.Context, namespace string, source location.
 	if err != nil {
 		return artifact.File{}, nil, err
 	}
-	file, err := artifact.Fetch(ctx, from, source.Key, artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
+	file, err := v.fetchAnywhere(ctx, namespace, source, w)
 	if err != nil {
 		return artifact.File{}, nil, errors.Join(err, w.Close())
 	}

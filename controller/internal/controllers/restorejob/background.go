@@ -49,7 +49,7 @@ func (rc *reconcileContext) runInBackground(ctx context.Context, step background
 	if err := rc.recordAttempt(ctx, string(step)); err != nil {
 		return err
 	}
-	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, work)
+	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
 	if err != nil || apply == nil {
 		return err
 	}

@@ -50,7 +50,8 @@ func (r *Reconciler) emitConditionEvent(rc *reconcileContext, now metav1.Conditi
 		kind = corev1.EventTypeWarning
 	}
 	switch now.Reason {
-	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings:
+	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings,
+		backupsv1alpha1.ReasonPrimaryUnusable:
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(rc.Job, nil, kind, now.Reason, "Restore", "%s", text.Truncate(now.Type+": "+now.Message, maxEventNote))

@@ -170,6 +170,7 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 	if cp.GraceUntil != nil {
 		f.GraceUntil = cp.GraceUntil.Time
 	}
+	f.FromMirror = cp.Source.FromMirror
 	if cp.Findings != nil {
 		f.Warnings = cp.Findings.Warnings
 	}

@@ -114,6 +114,7 @@ func (rc *reconcileContext) observeSource(ctx context.Context) error {
 		}
 		return nil
 	}
+	source.Copies = copiesOf(rc.Request.Backup)
 	rc.Request.Source = source
 	return err
 }

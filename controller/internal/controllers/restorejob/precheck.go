@@ -15,7 +15,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -117,9 +116,6 @@ const readyTimeout = 10 * time.Second
 // Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch folder has a
 // free slot and enough space.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
-	if err := p.Verifier.Credentials.Refresh(ctx, namespace, safetysnapshot.DestinationBeside(source)); err != nil {
-		return err
-	}
 	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := p.Verifier.CheckWritable(storeCtx, namespace, source); err != nil {

@@ -90,6 +90,9 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 	}
 	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s",
 		formatCaptured(s.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID)))
+	if note := s.Checkpoint.FromMirror; note != "" {
+		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable, "%s", note)
+	}
 	rc.safetyConditions(c)
 	rc.suspendedCondition(c)
 	rc.reportedCondition(c)

@@ -43,6 +43,9 @@ var resultRules = []rule{
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded },
 		Then: func(s state.Observed) decision {
 			message := s.Checkpoint.Outcome.Message + aftermathNote(s) + s.Checkpoint.WarningsNote()
+			if note := s.Checkpoint.FromMirror; note != "" {
+				message += ". Warning: " + note
+			}
 			return decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message)
 		}},
 	{Name: "Failed", When: always, Then: func(s state.Observed) decision {

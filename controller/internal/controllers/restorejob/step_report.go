@@ -147,6 +147,9 @@ func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, err
 		Deleted: f.Deleted, Created: f.Created, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: f.Warnings,
 		Nodes: report.Nodes{Removed: report.Names(f.RemovedNodes), Returning: report.Names(f.ReturningNodes)},
 	}
+	if note := cp.Source.FromMirror; note != "" {
+		out.Warnings = append([]string{note}, out.Warnings...)
+	}
 	if out.Snapshot.EtcdVersion == "" {
 		out.Snapshot.EtcdVersion = cp.Verified.Minor
 	}

@@ -69,10 +69,13 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 	if !replaces(rc.State) {
 		return rc.verifySnapshotLive(ctx)
 	}
-	namespace, source, version := rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.EtcdVersion
+	namespace, owner, source, version := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, rc.Checkpoint.EtcdVersion
 	login := loginOf(clusterspec.WithChanges(rc.Checkpoint))
 	cluster, unwritten, reviewer := rc.Cluster, rc.Checkpoint.RequireUnmodified, rc.newReviewer()
 	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		if err := rc.checkCanStage(ctx, namespace, owner, source); err != nil {
+			return nil, err
+		}
 		live := rc.openListing(ctx, cluster)
 		defer live.close()
 		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx))

@@ -134,6 +134,8 @@ type Checkpoint struct {
 	Keys      int64    // in the snapshot
 	StagedKey string   // of the planned or stored staged snapshot, until it is deleted
 	Warnings  []string // of the report
+	// FromMirror says from which mirror the snapshot was read, and why. It is empty if the primary object was used.
+	FromMirror string
 
 	SuspendIntended, DeleteIntended, ScaleDownIntended, WriteIntended bool
 	// DeleteAt, ScaleDownAt, WriteAt and RollbackAt are the times of the intents.
