@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -51,7 +52,7 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := append(c.apiServerArgs(), c.etcd.args()...)
+	args := slices.Concat(c.apiServerArgs(), c.etcd.args(), c.opts.APIServerArgs)
 	if c.opts.Audit {
 		c.AuditLog = filepath.Join(c.opts.Dir, "audit.log")
 		args = append(args, "--audit-log-path="+c.AuditLog, "--audit-policy-file="+filepath.Join(c.pki, "audit.yaml"), "--audit-log-maxsize=0")

@@ -28,6 +28,8 @@ type Options struct {
 	Audit bool   // write an audit log at metadata level
 	// APIServerHeap is the heap that the API server may fill before it collects garbage more often; default 1GiB.
 	APIServerHeap string
+	// APIServerArgs are additional flags of the API server.
+	APIServerArgs []string
 	// Etcd is an external etcd to use. If nil, a new one is started.
 	Etcd *Etcd
 	// Controllers are run in addition to the default ones.

@@ -64,7 +64,7 @@ func FindPolicy(ctx context.Context, reader client.Reader) (*metav1.PartialObjec
 // the policy's existence does not show that it is bound and enforced, or that no webhook undoes it.
 func CheckMounted(ctx context.Context, c client.Writer, namespace string, agent etcdoperator.Agent, endpoint string) error {
 	pod := agent.Pod(namespace, endpoint)
-	pod.GenerateName = "cozy-etcd-ca-check-"
+	pod.GenerateName = "cozy-etcd-ca-check-" // the policy that confines the controller's Pods exempts dry runs with this name
 	if err := c.Create(ctx, pod, client.DryRunAll); err != nil {
 		return fmt.Errorf("test %s %s with a dry run of a Pod in namespace %s: %w", policyKind, PolicyName, namespace, err)
 	}

@@ -32,6 +32,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	envkube "github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 )
 
 // startStore returns an HTTPS server that, like S3, denies a request without credentials. Its certificate is its own CA.
@@ -234,4 +236,26 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 	assert.Equal(t, []metav1.OwnerReference{
 		{APIVersion: "admissionregistration.k8s.io/v1beta1", Kind: policyKind, Name: PolicyName, UID: "policy"},
 	}, written.OwnerReferences)
+}
+
+func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs an API server")
+	}
+	bin, err := env.Bin()
+	require.NoError(t, err)
+	const resource = "admissionregistration.k8s.io/v1/mutatingadmission"
+	cluster, err := envkube.Start(t.Context(), envkube.Options{Dir: t.TempDir(), Bin: bin, APIServerArgs: []string{
+		"--feature-gates=MutatingAdmissionPolicy=false", "--runtime-config=" + resource + "policies=false," + resource + "policybindings=false",
+	}})
+	require.NoError(t, err)
+	defer cluster.Stop()
+	kube, err := client.New(cluster.Config, client.Options{Scheme: api.NewScheme()})
+	require.NoError(t, err)
+	server := startStore(t)
+	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
+	require.NoError(t, err)
+	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
+	err = trust.PrepareRestore(t.Context(), "default", location.Source{Endpoint: server.URL, Bucket: "b"}, false)
+	require.ErrorIs(t, err, ErrNoPolicyAPI)
 }
