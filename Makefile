@@ -86,6 +86,8 @@ CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_V
 CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
+CLUSTER_SETTINGS += MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS
+CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_private-ca := TestPrivateCA
 .PHONY: test-cluster
@@ -93,7 +95,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
 	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestOneRestartPerMember|TestGettingStarted|TestPowerCut|TestMatrix)'
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestOneRestartPerMember|TestGettingStarted|TestRecover|TestPowerCut|TestMatrix)'
 
 ##@ Build
 .PHONY: build

@@ -43,6 +43,7 @@ func TestFlagsAreDocumented(t *testing.T) {
 	controller := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/options.go", flag))
 	assert.ElementsMatch(t, append(controller, "--kubeconfig"), firstColumn(t, "Flag", "reference/cli.md"))
 	importer := prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/command.go", flag))
+	importer = append(importer, prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/source.go", flag))...)
 	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/cli.md"))
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -86,6 +87,7 @@ func Root(env *command.Env) *cobra.Command {
 	env.AddFlags(root)
 	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), check.Command(env))
 	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
+	addGroup(root, "Recover from a disaster:", recovery.Command(env))
 	addGroup(root, "Read objects in a Backup:", objects.Commands(env)...)
 	root.AddCommand(completionCommand(env), check.VersionCommand(env))
 	return root

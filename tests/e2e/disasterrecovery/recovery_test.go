@@ -1,5 +1,5 @@
 // Package disasterrecovery tests recovery after the loss of the entire Kubernetes cluster, when only a bucket and its credentials remain.
-// It follows docs/guides/disaster-recovery.md with the controller binary.
+// It follows docs/guides/disaster-recovery.md with the binaries of the controller and the plugin.
 package disasterrecovery
 
 import (

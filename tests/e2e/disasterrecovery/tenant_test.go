@@ -98,22 +98,25 @@ func (o *tenant) restore(ctx context.Context, p *harness.Platform) error {
 	if _, err := o.on(p).AwaitRestore(ctx, "back", stepTimeout); err != nil {
 		return err
 	}
-	return o.withAPIServer(ctx, p, func(config *rest.Config) error {
-		api, err := client.New(config, client.Options{})
-		if err != nil {
-			return err
-		}
-		now := &corev1.ConfigMap{}
-		if err := api.Get(ctx, client.ObjectKeyFromObject(o.configMap), now); err != nil {
-			return err
-		}
-		if now.UID != o.configMap.UID || now.Data["of"] != o.name {
-			return fmt.Errorf("the API server returned %+v, want %+v", now, o.configMap)
-		}
-		o.user.Host = config.Host
-		o.authErr = o.authenticate(ctx)
-		return nil
-	})
+	return o.withAPIServer(ctx, p, func(config *rest.Config) error { return o.check(ctx, config) })
+}
+
+// check reads the old object, and tries the old credentials.
+func (o *tenant) check(ctx context.Context, config *rest.Config) error {
+	api, err := client.New(config, client.Options{})
+	if err != nil {
+		return err
+	}
+	now := &corev1.ConfigMap{}
+	if err := api.Get(ctx, client.ObjectKeyFromObject(o.configMap), now); err != nil {
+		return err
+	}
+	if now.UID != o.configMap.UID || now.Data["of"] != o.name {
+		return fmt.Errorf("the API server returned %+v, want %+v", now, o.configMap)
+	}
+	o.user.Host = config.Host
+	o.authErr = o.authenticate(ctx)
+	return nil
 }
 
 // authenticate calls the API server with the token and CA from before the disaster.
@@ -128,13 +131,13 @@ func (o *tenant) authenticate(ctx context.Context) error {
 // apiServerMu runs API servers one at a time, because each uses a full core for several seconds.
 var apiServerMu sync.Mutex
 
-// withAPIServer creates the tenant's control plane, and runs its API server for the duration of use.
+// withAPIServer creates the tenant's control plane unless it exists, and runs its API server for the duration of use.
 func (o *tenant) withAPIServer(ctx context.Context, p *harness.Platform, use func(*rest.Config) error) error {
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named(o.name, "kube")}
 	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = o.name, o.schema
 	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
 	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
-	if err := p.Client.Create(ctx, tcp); err != nil {
+	if err := p.Client.Create(ctx, tcp); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
 	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, stepTimeout, true, func(ctx context.Context) (bool, error) {

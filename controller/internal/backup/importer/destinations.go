@@ -46,7 +46,7 @@ func (p Destinations) For(namespace, name string) (backupstrategy.Destination, e
 func (p Destinations) Bucket(namespace string) (backupstrategy.Destination, error) {
 	one, other, err := p.renderTwo(namespace)
 	if err == nil && (one.Bucket != other.Bucket || one.Endpoint != other.Endpoint) {
-		err = fmt.Errorf("strategy %q uses a separate bucket for each namespace: select one with --tenant", p.Strategy.Name)
+		err = fmt.Errorf("strategy %q uses a separate bucket for each namespace: select one with -n or --tenant", p.Strategy.Name)
 	}
 	return one, err
 }

@@ -9,9 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 )
 
@@ -54,11 +56,11 @@ func (k Importer) createBackup(ctx context.Context, item *Item) error {
 	existing := &backupsv1alpha1.Backup{}
 	err := k.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
 	switch {
-	case err == nil && snapshots.IsBackupOf(existing, item.request.Snapshot) && existing.Status.Phase != "":
-		item.Outcome = Present
+	case err == nil && item.ConflictWith(existing) != "":
+		item.refuse("%s", item.ConflictWith(existing))
 		return nil
-	case err == nil && !snapshots.IsBackupOf(existing, item.request.Snapshot):
-		item.refuse("Backup %q of this namespace holds another snapshot", item.Backup)
+	case err == nil && existing.Status.Phase != "":
+		item.Outcome = Present
 		return nil
 	case client.IgnoreNotFound(err) != nil:
 		return fmt.Errorf("read Backup %s/%s: %w", item.Namespace, item.Backup, err)
@@ -70,7 +72,15 @@ func (k Importer) createBackup(ctx context.Context, item *Item) error {
 	if k.DryRun {
 		return nil
 	}
-	err = snapshots.Manager{Client: k.Client, Reader: k.Client}.CreateBackup(ctx, item.request)
+	item.request.Name = item.Backup
+	backup, err := backupstrategy.NewBackup(item.request)
+	if err != nil {
+		return err
+	}
+	if item.mirrored != nil {
+		offsite.SetCopy(backup, item.mirrored.mirror, item.mirrored.stored)
+	}
+	err = snapshots.Manager{Client: k.Client, Reader: k.Client}.Create(ctx, backup, item.request.Snapshot)
 	if fault.ClassOf(err) == fault.Terminal {
 		item.refuse("%v", err)
 		return nil
@@ -79,6 +89,17 @@ func (k Importer) createBackup(ctx context.Context, item *Item) error {
 		item.Outcome = Imported
 	}
 	return err
+}
+
+// ConflictWith returns why a restore of an existing Backup would not read the item's snapshot, or "".
+func (i *Item) ConflictWith(b *backupsv1alpha1.Backup) string {
+	switch {
+	case !snapshots.IsBackupOf(b, i.request.Snapshot):
+		return fmt.Sprintf("Backup %q of this namespace holds another snapshot", b.Name)
+	case i.mirrored != nil && offsite.RecordOf(b, i.mirrored.mirror).Stored.Name != i.mirrored.stored.Name:
+		return fmt.Sprintf("Backup %q of this namespace does not record this copy: delete that object, and import again", b.Name)
+	}
+	return ""
 }
 
 const noNamespace = "the namespace does not exist: create the tenant, and import again"

@@ -26,10 +26,7 @@ const maxManifest = 4 << 20
 // inspect finds the application of a snapshot. It returns an error only if the object store is unavailable.
 func (v *Inventory) inspect(ctx context.Context, item *Item) error {
 	snapshot := strings.TrimSuffix(path.Base(item.Key), snapshotSuffix)
-	item.request = backupstrategy.BackupRequest{
-		Snapshot: snapshot, Strategy: v.Destinations.Strategy.Name, Parameters: v.Destinations.Entry.Parameters,
-		Labels: map[string]string{backupsv1alpha1.LabelImported: "true"},
-	}
+	item.request = newRequest(snapshot)
 	var err error
 	if item.hasManifest() {
 		err = v.readManifest(ctx, item)
@@ -61,29 +58,40 @@ func (v *Inventory) readManifest(ctx context.Context, item *Item) error {
 		item.refuse("%s%s: %v", item.Key, backupstrategy.ManifestSuffix, err)
 		return nil //nolint:nilerr // the item reports it
 	}
-	// Manifests are untrusted: any client with write access to the bucket can create one.
+	item.describe(m)
+	return nil
+}
+
+func newRequest(snapshot string) backupstrategy.BackupRequest {
+	return backupstrategy.BackupRequest{Snapshot: snapshot, Labels: map[string]string{backupsv1alpha1.LabelImported: "true"}}
+}
+
+// describe fills in the item from a manifest. That is untrusted: any client with write access to the bucket can create one.
+func (i *Item) describe(m backupstrategy.Manifest) {
+	manifest := i.Key + backupstrategy.ManifestSuffix
+	if i.mirrored != nil {
+		manifest = "its manifest"
+	}
 	if !validNames(m.Namespace, m.Name, m.Application.Name) || !backupstrategy.IsEtcdApplication(m.Application) ||
 		slices.ContainsFunc(m.ControlPlanes, invalidControlPlane) {
-		item.refuse("%s%s: it contains an invalid object name", item.Key, backupstrategy.ManifestSuffix)
-		return nil
+		i.refuse("%s: it contains an invalid object name", manifest)
+		return
 	}
 	if slices.ContainsFunc([]string{m.Lineage, m.SafetyFor, m.Etcd.ClusterUID, m.Etcd.Version}, hasUnsafeChars) {
-		item.refuse("%s%s: lineage, safetyFor or a field of etcd contains a space or an unprintable character",
-			item.Key, backupstrategy.ManifestSuffix)
-		return nil
+		i.refuse("%s: lineage, safetyFor or a field of etcd contains a space or an unprintable character", manifest)
+		return
 	}
-	if m.Object.SizeBytes != item.SizeBytes {
-		item.refuse("it has %d bytes, but its manifest records %d: it is damaged or was replaced", item.SizeBytes, m.Object.SizeBytes)
+	if m.Object.SizeBytes != i.SizeBytes {
+		i.refuse("it has %d bytes, but its manifest records %d: it is damaged or was replaced", i.SizeBytes, m.Object.SizeBytes)
 	}
-	item.Manifest, item.Namespace, item.Application, item.Backup = true, m.Namespace, m.Application.Name, m.Name
-	item.TakenAt, item.EtcdVersion, item.ControlPlanes = m.TakenAt.UTC(), m.Etcd.Version, m.ControlPlanes
-	item.Lineage, item.SafetyFor = cmp.Or(m.Lineage, m.Etcd.ClusterUID), m.SafetyFor
-	item.request.TakenAt, item.request.StoredAt = m.TakenAt, m.StoredAt
-	item.request.Facts, item.request.Artifact.Checksum = m.Facts(), m.Object.Checksum
+	i.Manifest, i.Namespace, i.Application, i.Backup = true, m.Namespace, m.Application.Name, m.Name
+	i.TakenAt, i.EtcdVersion, i.ControlPlanes = m.TakenAt.UTC(), m.Etcd.Version, m.ControlPlanes
+	i.Lineage, i.SafetyFor = cmp.Or(m.Lineage, m.Etcd.ClusterUID), m.SafetyFor
+	i.request.TakenAt, i.request.StoredAt = m.TakenAt, m.StoredAt
+	i.request.Facts, i.request.Artifact.Checksum = m.Facts(), m.Object.Checksum
 	if m.Plan != "" {
-		item.request.PlanRef = &corev1.LocalObjectReference{Name: m.Plan}
+		i.request.PlanRef = &corev1.LocalObjectReference{Name: m.Plan}
 	}
-	return nil
 }
 
 // readContent takes the namespace and the application from the members' addresses in the snapshot.
@@ -135,20 +143,12 @@ func invalidControlPlane(p backupstrategy.ManifestControlPlane) bool {
 // checkLocation checks that a restore would look for the object at its actual key. This prevents a manifest in one tenant's folder from
 // creating a Backup for another tenant.
 func (v *Inventory) checkLocation(item *Item) {
-	d, err := v.Destinations.For(item.Namespace, item.Application)
-	r := &item.request
-	switch {
-	case err != nil:
+	if err := item.StoreIn(v.Destinations); err != nil {
 		item.refuse("%v", err)
-		return
-	case d.ObjectKey(r.Snapshot) != item.Key:
+	} else if o := item.Object(); o.Key != item.Key {
 		item.refuse("for etcd %q of namespace %q, strategy %q expects the snapshot at %s, so a restore would not find it",
-			item.Application, item.Namespace, r.Strategy, d.URI(r.Snapshot))
-		return
+			item.Application, item.Namespace, v.Destinations.Strategy.Name, o.URI())
 	}
-	r.Namespace, r.Name, r.Destination = item.Namespace, item.Backup, d
-	r.ApplicationRef = application(item.Application)
-	r.Artifact.URI, r.Artifact.SizeBytes = d.URI(r.Snapshot), item.SizeBytes
 }
 
 func application(name string) corev1.TypedLocalObjectReference {

@@ -1,4 +1,4 @@
-// Package importer lists the snapshots in a bucket and creates Backups for them, for disaster recovery in a new Kubernetes cluster.
+// Package importer lists the snapshots in a bucket or a mirror and creates Backups for them, for disaster recovery.
 package importer
 
 import (
@@ -59,15 +59,50 @@ type Item struct {
 	request backupstrategy.BackupRequest
 	// companions holds the sizes of the manifest and the sealed keys, by suffix.
 	companions map[string]int64
+	// mirrored is set if the item is a copy in a mirror.
+	mirrored *mirrored
+}
+
+// Usable reports whether the snapshot can be imported, and is neither a safety snapshot nor half restored.
+func (i *Item) Usable() bool {
+	return i.Outcome != Refused && i.SafetyFor == "" && len(backupstrategy.HalfRestored(i.ControlPlanes)) == 0
+}
+
+// NeverWritten reports whether the snapshot is of an etcd that had not had a single write.
+func (i *Item) NeverWritten() bool { return i.request.Facts.Revision == "1" }
+
+// Object returns where the item's Backup expects the snapshot.
+func (i *Item) Object() backupstrategy.S3Object {
+	r := i.request
+	d := r.Destination
+	return backupstrategy.S3Object{
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.ObjectKey(r.Snapshot), Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		CredentialsSecretName: d.CredentialsSecretName, SizeBytes: i.SizeBytes, Checksum: r.Artifact.Checksum,
+	}
+}
+
+// StoreIn makes the item's Backup one of a class. Restores read the snapshot from that class's destination, and stage it there.
+func (i *Item) StoreIn(class Destinations) error {
+	d, err := class.For(i.Namespace, i.Application)
+	if err != nil {
+		return err
+	}
+	r := &i.request
+	r.Namespace, r.ApplicationRef, r.Destination = i.Namespace, application(i.Application), d
+	r.Strategy, r.Parameters = class.Strategy.Name, class.Entry.Parameters
+	r.Artifact.URI, r.Artifact.SizeBytes = d.URI(r.Snapshot), i.SizeBytes
+	return nil
 }
 
 func (i *Item) refuse(format string, args ...any) {
 	i.Outcome, i.Problem = Refused, fmt.Sprintf(format, args...)
 }
 
-// Inventory lists the part of a bucket that a strategy writes to.
+// Inventory lists the part of a bucket that a strategy writes to, or a mirror.
 type Inventory struct {
+	// Exactly one of Bucket and Mirror is set.
 	Bucket       Bucket
+	Mirror       *Mirror
 	Destinations Destinations
 	// Newest limits the snapshots of each lineage, and skips safety snapshots and half-restored ones; 0 means all.
 	Newest int
@@ -88,17 +123,12 @@ const snapshotSuffix = ".db"
 // Find lists the snapshots, sorted by namespace and time.
 func (v *Inventory) Find(ctx context.Context) ([]*Item, error) {
 	v.Skipped = nil
-	items, err := v.list(ctx)
+	find := v.findSnapshots
+	if v.Mirror != nil {
+		find = v.findCopies
+	}
+	items, err := find(ctx)
 	if err != nil {
-		return nil, err
-	}
-	items = v.limitWithoutManifest(items)
-	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrentReads)
-	for _, item := range items {
-		group.Go(func() error { return v.inspect(groupCtx, item) })
-	}
-	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	items = v.choose(items)
@@ -107,6 +137,20 @@ func (v *Inventory) Find(ctx context.Context) ([]*Item, error) {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), a.TakenAt.Compare(b.TakenAt), cmp.Compare(a.Key, b.Key))
 	})
 	return items, nil
+}
+
+func (v *Inventory) findSnapshots(ctx context.Context) ([]*Item, error) {
+	items, err := v.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	items = v.limitWithoutManifest(items)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentReads)
+	for _, item := range items {
+		group.Go(func() error { return v.inspect(ctx, item) })
+	}
+	return items, group.Wait()
 }
 
 // list returns an item for each snapshot in the bucket.

@@ -116,7 +116,7 @@ func printable(key string) string {
 
 // printSecrets prints the outcomes of the control planes' keys, or a hint if sealed keys were not imported.
 func (r Report) printSecrets(out io.Writer) error {
-	sealed := slices.ContainsFunc(r.Items, func(i *Item) bool { return i.Sealed })
+	sealed := slices.ContainsFunc(r.Items, func(i *Item) bool { return i.Sealed && len(i.ControlPlanes) > 0 })
 	switch {
 	case len(r.ControlPlaneSecrets) == 0 && sealed:
 		_, err := fmt.Fprintln(out, "\nThe CA and service-account keys of these control planes are in the bucket, encrypted. "+

@@ -17,6 +17,8 @@ type Skip struct {
 	Reason string `json:"reason"`
 }
 
+const otherLineage = "belongs to another lineage than --lineage"
+
 func (v *Inventory) skip(key, reason string) {
 	v.Skipped = append(v.Skipped, Skip{Key: key, Reason: reason})
 }
@@ -46,7 +48,7 @@ func (v *Inventory) choose(items []*Item) []*Item {
 		case item.Outcome == Refused:
 			return ""
 		case v.Lineage != "" && !lineage.Matches(v.Lineage, item.Lineage):
-			return "belongs to another lineage than --lineage"
+			return otherLineage
 		case v.Newest > 0 && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
 		case v.Newest > 0 && len(backupstrategy.HalfRestored(item.ControlPlanes)) > 0:

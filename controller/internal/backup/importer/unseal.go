@@ -16,6 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
@@ -105,20 +106,48 @@ func reconcileLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
 
 // unsealOne decrypts the Secrets of one snapshot. It returns an error only if the object store is unavailable.
 func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identity) ([]sealing.Secret, *ControlPlaneSecret, error) {
-	text, err := v.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
-	if err != nil && fault.ClassOf(err) != fault.Terminal {
-		return nil, nil, err
-	}
-	var secrets []sealing.Secret
-	if err == nil {
-		secrets, err = sealing.Open(text, with)
-	}
-	if err == nil {
-		return secrets, nil, nil
+	document, err := v.Document(ctx, item, with)
+	if fault.ClassOf(err) != fault.Terminal {
+		return document.Items, nil, err
 	}
 	refused := &ControlPlaneSecret{Namespace: item.Namespace, Backup: item.Backup}
-	refused.refuse("%s%s: %v", item.Key, backupstrategy.SecretsSuffix, err)
+	refused.refuse("%v", err)
 	return nil, refused, nil
+}
+
+// Document decrypts the recovery document of a sealed item. The error is terminal unless the object store is unavailable.
+func (v *Inventory) Document(ctx context.Context, item *Item, with []age.Identity) (sealing.Secrets, error) {
+	if item.mirrored != nil {
+		return v.openCopy(ctx, item)
+	}
+	text, err := v.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
+	if err != nil && fault.ClassOf(err) != fault.Terminal {
+		return sealing.Secrets{}, err
+	}
+	var document sealing.Secrets
+	if err == nil {
+		document, err = sealing.OpenDocument(text, with)
+	}
+	if err != nil {
+		return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid, "%s%s: %w", item.Key, backupstrategy.SecretsSuffix, err)
+	}
+	return document, nil
+}
+
+// KeysOf returns the CA and the service-account Secret of a control plane in a document, under Kamaji's names, or else neither.
+func KeysOf(document sealing.Secrets, controlPlane client.ObjectKey) []*ControlPlaneSecret {
+	var keys []*ControlPlaneSecret
+	for _, name := range []string{controlPlane.Name + "-ca", controlPlane.Name + "-sa-certificate"} {
+		wanted := func(s sealing.Secret) bool { return s.Namespace == controlPlane.Namespace && s.Name == name }
+		at := slices.IndexFunc(document.Items, wanted)
+		if at < 0 {
+			return nil
+		}
+		keys = append(keys, &ControlPlaneSecret{
+			Namespace: controlPlane.Namespace, Name: name, ControlPlane: controlPlane.Name, Outcome: Found, content: document.Items[at],
+		})
+	}
+	return keys
 }
 
 // maxSealed bounds the size of an encrypted document. A control plane takes about 10 KiB of it.

@@ -149,19 +149,24 @@ func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.Backup
 	if err != nil {
 		return err
 	}
+	return m.Create(ctx, backup, request.Snapshot)
+}
+
+// Create is CreateBackup for a Backup that has already been built.
+func (m Manager) Create(ctx context.Context, backup *backupsv1alpha1.Backup, snapshot string) error {
 	wanted := backup.DeepCopy()
-	err = m.Client.Create(ctx, backup)
+	err := m.Client.Create(ctx, backup)
 	switch {
 	case apierrors.IsAlreadyExists(err):
-		return m.complete(ctx, wanted, request.Snapshot)
+		return m.complete(ctx, wanted, snapshot)
 	case apierrors.IsInvalid(err) || apierrors.IsBadRequest(err):
 		return fault.Terminalf(backupsv1alpha1.ReasonInternalError, "the API server rejected the Backup: %w", err)
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return fault.Terminalf(backupsv1alpha1.ReasonDeleted, "the namespace is being deleted: %w", err)
 	case err != nil:
-		return fmt.Errorf("create Backup %q: %w", request.Name, err)
+		return fmt.Errorf("create Backup %q: %w", wanted.Name, err)
 	case backup.Status.Phase != backupsv1alpha1.BackupReady:
-		return m.complete(ctx, wanted, request.Snapshot)
+		return m.complete(ctx, wanted, snapshot)
 	}
 	return nil
 }

@@ -19,16 +19,20 @@ func importCommand(env *command.Env) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "import --class NAME",
-		Short: "Create Backups for the snapshots in a bucket, for disaster recovery",
-		Long: `Create Backups for the snapshots in the bucket of a BackupClass, for disaster recovery.
+		Short: "Create Backups for the snapshots in a bucket or a mirror",
+		Long: `Create Backups for the snapshots in the bucket of a BackupClass, or for the copies in a BackupMirror.
+To also install and restore the etcds, use recover.
 
-It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It imports the snapshots of all
-tenants, unless -n or --tenant selects one.`,
+It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror with the mirror's Secret.
+It imports the snapshots of all tenants, unless -n or --tenant selects one.`,
 		Example: `  # See what is in the bucket
   kubectl cozy-etcd import --class etcd-s3 --dry-run
 
   # Import the newest snapshot of one tenant, with the keys of its control planes
-  kubectl cozy-etcd import --class etcd-s3 -n tenant-a --newest 1 --identity key.txt`,
+  kubectl cozy-etcd import --class etcd-s3 -n tenant-a --newest 1 --identity key.txt
+
+  # List a tenant's copies in a mirror
+  kubectl cozy-etcd import --class etcd-s3 --mirror offsite --identity key.txt -n tenant-a --dry-run`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

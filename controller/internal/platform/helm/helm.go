@@ -24,8 +24,9 @@ const LabelStatus = "status"
 
 // Values of LabelStatus.
 const (
-	StatusDeployed = "deployed"
-	StatusFailed   = "failed"
+	StatusDeployed       = "deployed"
+	StatusFailed         = "failed"
+	StatusPendingInstall = "pending-install"
 )
 
 // maxReleaseBytes bounds a decompressed release.

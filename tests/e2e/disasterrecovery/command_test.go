@@ -1,0 +1,145 @@
+package disasterrecovery
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// recoverer runs "kubectl cozy-etcd recover" as an administrator.
+type recoverer struct {
+	*harness.Platform
+	plugin string
+}
+
+// run requires the exit code, and returns stdout and stderr.
+func (r recoverer) run(t *testing.T, code int, stdin string, args ...string) (manifests, log string) {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), r.plugin, append([]string{"recover", "--kubeconfig=" + r.Kubeconfig, "--timeout=3m"}, args...)...)
+	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + r.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + r.S3.SecretKey, "TMPDIR=" + t.TempDir()}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
+	err := cmd.Run()
+	t.Logf("recover %s\n%s%s", strings.Join(args, " "), &stderr, &stdout)
+	require.Equal(t, code, cmd.ProcessState.ExitCode(), "%v", err)
+	return stdout.String(), stderr.String()
+}
+
+func TestRecoverCommand(t *testing.T) {
+	stage.Silence()
+	p := startPlatform(t, "recover", startBucket(t))
+	require.NoError(t, p.CredentialsSecret(t.Context(), metav1.NamespaceDefault, "primary"))
+	r := recoverer{p, stage.Plugin(t, p)}
+	t.Run("from a mirror", func(t *testing.T) {
+		t.Parallel()
+		r.recoverFromMirror(t)
+	})
+	t.Run("rehearsal from a bucket", func(t *testing.T) {
+		t.Parallel()
+		r.rehearseFromBucket(t)
+	})
+}
+
+// The namespace and the tenant's objects in the primary bucket are gone. Afterwards, a token from before reads an object from before.
+func (r recoverer) recoverFromMirror(t *testing.T) {
+	ctx, one := t.Context(), &tenant{name: "tenant-a", schema: "1f0c_kube"}
+	offsite := stage.StartOffsite(t, r.Platform, one.name)
+	require.NoError(t, one.populate(ctx, r.Platform))
+	_, err := one.on(r.Platform).Backup(ctx, "last")
+	require.NoError(t, err)
+	stage.AwaitCopy(t, one.on(r.Platform), "last")
+	stage.Destroy(t, one.on(r.Platform))
+	require.NoError(t, os.RemoveAll(filepath.Join(r.Dir, "tenant-"+one.schema)), "the API server's keys")
+
+	args := []string{"-A", "--mirror=" + offsite.Name, "--class=etcd-s3", "--identity=" + offsite.IdentityFile, "--apply"}
+	_, log := r.run(t, 3, "", append(args, "--yes")...)
+	require.Contains(t, log, "--credentials NAMESPACE/NAME")
+	_, log = r.run(t, 2, "", append(args, "--credentials="+harness.SystemNamespace+"/"+offsite.Name)...)
+	require.Contains(t, log, "must not be copied into a tenant's namespace")
+	require.Error(t, r.Client.Get(ctx, client.ObjectKey{Name: one.name}, &corev1.Namespace{}), "nothing was changed so far")
+
+	args = append(args, "--credentials=default/primary")
+	manifests, _ := r.run(t, 0, "recover\n", args...)
+	require.Contains(t, manifests, "dataStoreSchema: 1f0c_kube")
+	require.NoError(t, r.Client.Get(ctx, client.ObjectKey{Namespace: one.name, Name: "kube"}, &kamajiv1alpha1.TenantControlPlane{}))
+	privateKey := client.ObjectKey{Namespace: harness.SystemNamespace, Name: offsite.Name + "-identity"}
+	require.Error(t, r.Client.Get(ctx, privateKey, &corev1.Secret{}))
+	require.NoError(t, one.withAPIServer(ctx, r.Platform, func(config *rest.Config) error { return one.check(ctx, config) }))
+	require.NoError(t, one.authErr, "the old token and CA work")
+
+	// A newer copy does not make the next run restore again.
+	_, err = one.on(r.Platform).Backup(ctx, "after")
+	require.NoError(t, err)
+	stage.AwaitCopy(t, one.on(r.Platform), "after")
+	_, log = r.run(t, 0, "", append(args, "--yes", "--overwrite")...)
+	require.Contains(t, log, "already restored")
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	require.NoError(t, r.Client.List(ctx, jobs, client.InNamespace(one.name)))
+	require.Len(t, jobs.Items, 1)
+}
+
+// The source bucket is reached through a proxy that records each request.
+func (r recoverer) rehearseFromBucket(t *testing.T) {
+	ctx := t.Context()
+	source, err := s3.StartProxy(r.S3.Endpoint)
+	require.NoError(t, err)
+	t.Cleanup(source.Stop)
+	require.NoError(t, r.S3.CreateBucket(ctx, "scratch"))
+	r.copyClass(t, "production", "endpoint", source.Endpoint)
+	r.copyClass(t, "scratch", "bucket", "scratch")
+	tenant, err := r.InstallTenant(ctx, "tenant-b", time.Hour, harness.Quick(1))
+	require.NoError(t, err)
+	_, err = tenant.AwaitWhole(ctx, 1, stepTimeout)
+	require.NoError(t, err)
+	etcd := stage.Login(t, tenant)
+	require.NoError(t, harness.Write(ctx, etcd, "/registry", "good", 10))
+	want, err := harness.ReadKeys(ctx, etcd)
+	require.NoError(t, err)
+	stage.Backup(t, tenant, "last")
+	require.NoError(t, harness.Write(ctx, etcd, "/registry", "bad", 10))
+	before, err := r.S3.List(ctx, "example/tenant-b/")
+	require.NoError(t, err)
+
+	args := []string{"-n", tenant.Namespace, "--class=production", "--rehearse"}
+	_, log := r.run(t, 3, "", append(args, "--staging-class=etcd-s3", "--yes", "--overwrite")...)
+	require.Contains(t, log, "could write to the source")
+	_, log = r.run(t, 3, "", append(args, "--staging-class=scratch", "--yes")...)
+	require.Contains(t, log, "it has 10 keys")
+	r.run(t, 0, "recover\ntenant-b/etcd\n", append(args, "--staging-class=scratch")...)
+
+	got, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
+	require.NoError(t, err)
+	require.Empty(t, want.Diff(got))
+	after, err := r.S3.List(ctx, "example/tenant-b/")
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+	require.NotEmpty(t, source.Requests())
+	for _, request := range source.Requests() {
+		require.Regexp(t, "^("+http.MethodGet+"|"+http.MethodHead+") ", request)
+	}
+}
+
+// copyClass creates a BackupClass that differs from the example in one parameter.
+func (r recoverer) copyClass(t *testing.T, name, parameter, value string) {
+	t.Helper()
+	class := &backupsv1alpha1.BackupClass{}
+	require.NoError(t, r.Client.Get(t.Context(), client.ObjectKey{Name: "etcd-s3"}, class))
+	class.ObjectMeta, class.Spec.Strategies[0].Parameters[parameter] = metav1.ObjectMeta{Name: name}, value
+	require.NoError(t, r.Client.Create(t.Context(), class))
+}
