@@ -21,7 +21,7 @@ import (
 
 var apiDirs = []string{
 	"../controller/api/backups/v1alpha1", "../controller/api/ops/v1alpha1", "../controller/api/gitops/v1alpha1",
-	"../controller/api/mirror/v1alpha1",
+	"../controller/api/mirror/v1alpha1", "../controller/api/autoscaling/v1alpha1",
 }
 
 func TestReasonsAndConditionsAreDocumented(t *testing.T) {

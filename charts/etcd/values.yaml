@@ -153,6 +153,41 @@ gitops:
   # etcd.
   backupClassName: ""
 
+# @section Autoscaling
+# An EtcdAutoscaler, which raises `size`, `quotaBackendBytes` and `resources.memory` as needed, and never lowers them. Changes to those
+# values are then ignored. See docs/guides/autoscaling.md.
+autoscaling:
+  # Create the EtcdAutoscaler. It requires `gitops.enabled`.
+  enabled: false
+  # Defragmentation, volume expansion and the quota.
+  storage:
+    # Let the autoscaler own `size` and `quotaBackendBytes`.
+    enabled: true
+    # Largest size of a member's volume. The quota is raised to at most half of what is left after 384Mi for etcd's log.
+    # @type quantity
+    maxSize: 20Gi
+    # Largest quota.
+    # @type quantity
+    maxQuota: 8Gi
+    # Act when the database has reached this percentage of the quota (10 to 95), or would be full within ten minutes.
+    threshold: 80
+    # Percentage by which the quota is raised (10 to 300). A fast-growing database gets more.
+    step: 50
+  # The members' memory.
+  compute:
+    # Let the autoscaler own `resources.memory`. It cannot be combined with `platform.verticalPodAutoscaler`.
+    enabled: true
+    # Largest memory limit of a member.
+    # @type quantity
+    maxMemory: 4Gi
+    # Raise the memory when a member uses this percentage of its limit (10 to 95), or was OOM-killed.
+    threshold: 80
+    # Percentage by which the memory is raised (10 to 300).
+    step: 50
+    # Time after a change of the memory during which usage and OOM kills cause no other.
+    # @type duration
+    cooldown: 10m
+
 # @section Platform
 # Objects for Cozystack's dashboard and monitoring. Each is created only if the cluster serves its kind.
 platform:

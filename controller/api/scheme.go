@@ -7,6 +7,7 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	cozystackv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/cozystack/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -29,6 +30,7 @@ func NewScheme() *runtime.Scheme {
 		opsv1alpha1.AddToScheme,
 		gitopsv1alpha1.AddToScheme,
 		mirrorv1alpha1.AddToScheme,
+		autoscalingv1alpha1.AddToScheme,
 		etcdv1alpha2.AddToScheme,
 		fluxv2.AddToScheme,
 		kamajiv1alpha1.AddToScheme,

@@ -20,6 +20,9 @@ rules:
   - apiGroups: [etcd-operator.cozystack.io]
     resources: [etcdclusters, etcdmembers]
     verbs: [get, list, watch]
+  - apiGroups: [autoscaling.cozy-etcd.io]
+    resources: [etcdautoscalers]
+    verbs: [get, list, watch]
   # Every type of request but ReconfigureTLS.
   - apiGroups: [ops.cozy-etcd.io]
     resources: [etcdopsrequests]

@@ -119,6 +119,18 @@
   labels: {severity: warning}
   annotations:
     summary: "The rollout of Etcd {{ $labels.namespace }}/{{ $labels.application }} has waited for an hour: {{ $labels.reason }}"
+- alert: EtcdStorageLimited # a fast-growing database is full within ten minutes
+  expr: max by (namespace, application, reason) (cozy_etcd_autoscaler_shortage{resource="storage"})
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} is running out of space, and cannot grow: {{ $labels.reason }}"
+- alert: EtcdMemoryLimited # the range bridges a retry, and the dips of the garbage collector
+  expr: max by (namespace, application, reason) (max_over_time(cozy_etcd_autoscaler_shortage{resource="memory"}[3m]))
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} needs more memory, and cannot get it: {{ $labels.reason }}"
 
 # The controller
 - alert: EtcdControllerErrors # other operators export the same metric: the Lease's name identifies our Pods

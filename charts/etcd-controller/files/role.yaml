@@ -120,6 +120,20 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - autoscaling.cozy-etcd.io
+  resources:
+  - etcdautoscalers
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - autoscaling.cozy-etcd.io
+  resources:
+  - etcdautoscalers/status
+  verbs:
+  - patch
+- apiGroups:
   - autoscaling.k8s.io
   resources:
   - verticalpodautoscalers

@@ -6,6 +6,7 @@
 {{- include "etcd.check.domain" . -}}
 {{- include "etcd.check.certificates" . -}}
 {{- include "etcd.check.defragment" (.Values.defragment | default dict) -}}
+{{- include "etcd.check.autoscaling" . -}}
 {{- include "etcd.check.affinity" (dict "value" .Values.affinity "operators" (list "In" "NotIn" "Exists" "DoesNotExist" "Gt" "Lt")) -}}
 {{- end }}
 

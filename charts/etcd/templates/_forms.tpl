@@ -35,6 +35,9 @@ version: ["^(0|[1-9][0-9]*)[.](0|[1-9][0-9]*)[.](0|[1-9][0-9]*)$", "a version X.
 {{/* etcd.check.range: {path, value}. A schema would not apply its bounds to a quoted number, and cannot name a remedy. */}}
 {{- define "etcd.check.range" -}}
 {{- $bounds := get (dict "replicas" (list 0 7) "defragment.full" (list 1 100) "progressDeadlineSeconds" (list 60 86400)) .path -}}
+{{- if hasPrefix "autoscaling." .path -}}
+  {{- $bounds = get (dict "threshold" (list 10 95) "step" (list 10 300)) (splitList "." .path | last) -}}
+{{- end -}}
 {{- if and $bounds (not (kindIs "invalid" .value)) -}}
   {{- $text := include "etcd.quantity.text" .value -}}
   {{- $number := float64 $text -}}

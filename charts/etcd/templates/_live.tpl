@@ -7,6 +7,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- if $cluster -}}
   {{- include "etcd.live.terminating" (dict "kind" "EtcdCluster" "object" $cluster "hint" "wait until it is gone") -}}
   {{- include "etcd.live.abandoned" $cluster -}}
+  {{- include "etcd.live.overridden" (dict "context" . "cluster" $cluster) -}}
   {{- include "etcd.live.storage" (dict "context" . "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
   {{- include "etcd.live.version" (dict "context" . "version" (dig "version" "" $cluster.spec)) -}}
@@ -32,6 +33,9 @@ the check is skipped.
   {{- end -}}
   {{- if (.Values.gitops | default dict).enabled -}}
     {{- $_ := set $kinds "gitops.cozy-etcd.io/v1alpha1/Etcd" "upgrade charts/etcd-controller, which installs it, or set gitops.enabled to false" -}}
+  {{- end -}}
+  {{- if (.Values.autoscaling | default dict).enabled -}}
+    {{- $_ := set $kinds "autoscaling.cozy-etcd.io/v1alpha1/EtcdAutoscaler" "upgrade charts/etcd-controller, which installs it, or set autoscaling.enabled to false" -}}
   {{- end -}}
   {{- range $kind, $remedy := $kinds -}}
     {{- if not ($.Capabilities.APIVersions.Has $kind) -}}
@@ -68,7 +72,8 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
 {{- with get .storage "medium" -}}
   {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.medium" "live" (quote .) "wanted" "a volume") -}}
 {{- end -}}
-{{- if hasKey .storage "size" -}}
+{{- $autoscaled := or (contains "storage" (include "etcd.autoscaling.sections" .context)) (eq (include "etcd.live.committed" (dict "context" .context "field" "size")) (include "etcd.storageBytes" .context)) -}}
+{{- if and (hasKey .storage "size") (not $autoscaled) -}}
   {{- $live := include "etcd.quantity.whole" (dict "field" "spec.storage.size of the running EtcdCluster" "value" .storage.size "example" "4Gi") -}}
   {{- if include "etcd.digits.less" (dict "a" (include "etcd.storageBytes" .context) "b" $live) -}}
     {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" (.storage.size | toString | quote) "wanted" (printf "%q, which is smaller" (.context.Values.size | toString))) -}}
@@ -84,31 +89,6 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
 {{- end -}}
 {{- with get .spec "auth" -}}
   {{- include "etcd.live.refuse" (dict "value" "auth" "field" "spec.auth" "live" (toJson .) "wanted" "none") -}}
-{{- end -}}
-{{- end }}
-
-{{/*
-If the first member is not ready in time, the operator abandons the cluster permanently, and an upgrade would only appear to succeed.
-Restored clusters are exempt, because their RestoreJob has the remedy. So are clusters whose member became ready later, which may hold
-data.
-*/}}
-{{- define "etcd.live.abandoned" -}}
-{{- range dig "status" "conditions" list . -}}
-  {{- if and (eq .reason "BootstrapFailed") (not (hasKey $.spec "bootstrap")) (not (include "etcd.live.serves" $)) -}}
-    {{- $delete := printf "kubectl -n %s delete etcdcluster %s" $.metadata.namespace $.metadata.name -}}
-    {{- fail (printf "EtcdCluster %q did not start in time, and the operator has abandoned it permanently, so no change takes effect. If no member ever ran, it holds no data: remove the cause (kubectl -n %s get certificate,pvc,pod), then %s, and try again" $.metadata.name $.metadata.namespace $delete) -}}
-  {{- end -}}
-{{- end -}}
-{{- end }}
-
-{{/* etcd.live.serves: empty if no member of the EtcdCluster is ready. */}}
-{{- define "etcd.live.serves" -}}
-{{- range $member := dig "items" list (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdMember" .metadata.namespace "") -}}
-  {{- range dig "status" "conditions" list $member -}}
-    {{- if and (eq $member.spec.clusterName $.metadata.name) (eq .type "Ready") (eq .status "True") -}}
-      {{- $member.metadata.name -}}
-    {{- end -}}
-  {{- end -}}
 {{- end -}}
 {{- end }}
 

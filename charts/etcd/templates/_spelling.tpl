@@ -7,7 +7,7 @@ itself, so that all templates see only that. Anything else is left for the check
 {{- if kindIs "string" $given -}}
   {{- $value := trim $given -}}
   {{- if eq .want "whole number" -}}
-    {{- $digits := ternary (trimSuffix "%" $value | trim) $value (eq .path "defragment.full") -}}
+    {{- $digits := ternary (trimSuffix "%" $value | trim) $value (or (eq .path "defragment.full") (hasPrefix "autoscaling." .path)) -}}
     {{- if regexMatch "^-?[0-9]{1,9}$" $digits -}}{{- $value = atoi $digits -}}{{- end -}}
   {{- else if eq .want "boolean" -}}
     {{- $words := dict "true" true "yes" true "on" true "false" false "no" false "off" false -}}
@@ -28,5 +28,27 @@ itself, so that all templates see only that. Anything else is left for the check
     {{- $value = include "etcd.form.meant" (dict "text" $value "form" (index .form 0)) | default $value -}}
   {{- end -}}
   {{- $_ := set .parent .key $value -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.duration.meant: converts a duration such as "90 days", "1.5d" or "2 hours 30 min" to hours, minutes and seconds; empty for other
+text.
+*/}}
+{{- define "etcd.duration.meant" -}}
+{{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
+{{- $text := regexReplaceAll "([0-9])M($|[0-9 ])" . "${1}mo${2}" | lower | nospace -}}{{/* 3M are months, 3m are minutes */}}
+{{- $seconds := 0 -}}
+{{- if regexMatch (printf "^(%s)+$" $part) $text -}}
+  {{- range regexFindAll $part $text -1 -}}
+    {{- $unit := regexFind "[a-z]+" . -}}
+    {{- $worth := get (dict "y" 31536000 "mo" 2592000 "w" 604800 "d" 86400 "h" 3600 "m" 60 "s" 1) (ternary "mo" (trunc 1 $unit) (hasPrefix "mo" $unit)) -}}
+    {{- $seconds = addf $seconds (mulf (trimSuffix $unit .) $worth) -}}
+  {{- end -}}
+{{- end -}}
+{{- if ge (int64 $seconds) 60 -}}
+  {{- with div $seconds 3600 }}{{ . }}h{{ end }}
+  {{- with mod (div $seconds 60) 60 }}{{ . }}m{{ end }}
+  {{- with mod $seconds 60 }}{{ . }}s{{ end }}
 {{- end -}}
 {{- end }}

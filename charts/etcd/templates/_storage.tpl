@@ -24,13 +24,17 @@ storageClassName: {{ .Values.storageClass | quote }}
 {{/*
 etcd.quotaBackendBytes: the configured value, or else what fits the volume. The default is never below the quota of a running cluster:
 a new member with a smaller quota than the data would stop all writes. The result is never 0, which etcd reads as 2 GiB.
+A quota that an autoscaler has raised stays out of the release.
 */}}
 {{- define "etcd.quotaBackendBytes" -}}
 {{- $given := include "etcd.quota.given" . -}}
 {{- $derived := include "etcd.quota.derived" . -}}
 {{- $live := include "etcd.live.quota" . -}}
+{{- $committed := include "etcd.live.committed" (dict "context" . "field" "quota") -}}
 {{- if $given -}}
   {{- $given -}}
+{{- else if and $committed (not (include "etcd.digits.less" (dict "a" $committed "b" $derived))) -}}
+  {{- $committed -}}
 {{- else if include "etcd.digits.less" (dict "a" $derived "b" $live) -}}
   {{- $live -}}
 {{- else -}}

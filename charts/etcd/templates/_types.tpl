@@ -6,6 +6,20 @@ name a remedy; a test compares the two.
 _cluster: [map, null, "{cluster-domain: cozy.local}"]
 affinity: [map, null, "{}"]
 allowDowntime: [boolean, null, true or false]
+autoscaling: [map, null, "{enabled: true}"]
+autoscaling.compute: [map, null, "{maxMemory: 4Gi}"]
+autoscaling.compute.cooldown: [duration, null, 10m]
+autoscaling.compute.enabled: [boolean, null, true or false]
+autoscaling.compute.maxMemory: [quantity, null, 4Gi]
+autoscaling.compute.step: [whole number, null, "50"]
+autoscaling.compute.threshold: [whole number, null, "80"]
+autoscaling.enabled: [boolean, null, true or false]
+autoscaling.storage: [map, null, "{maxSize: 20Gi}"]
+autoscaling.storage.enabled: [boolean, null, true or false]
+autoscaling.storage.maxQuota: [quantity, null, 8Gi]
+autoscaling.storage.maxSize: [quantity, null, 20Gi]
+autoscaling.storage.step: [whole number, null, "50"]
+autoscaling.storage.threshold: [whole number, null, "80"]
 certificates: [map, needed, "{leaf: {duration: 2160h}}"]
 certificates.ca: [map, needed, "{duration: 87600h}"]
 certificates.ca.duration: [duration, needed, 87600h]
@@ -93,27 +107,5 @@ version: [string, needed, '"3.6.11"']
   {{- /* With --reuse-values, the defaults of a newer chart are missing too. */}}
   {{- $reused := ternary "; or replace --reuse-values with --reset-then-reuse-values" "" (eq $is "null") -}}
   {{- fail (printf "%s: %s is not a %s; write for example %s: %s%s" .path (toJson .value) (.want | replace "duration" "duration in hours, minutes and seconds") (splitList "." .path | last) $example $reused) -}}
-{{- end -}}
-{{- end }}
-
-{{/*
-etcd.duration.meant: converts a duration such as "90 days", "1.5d" or "2 hours 30 min" to hours, minutes and seconds; empty for other
-text.
-*/}}
-{{- define "etcd.duration.meant" -}}
-{{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
-{{- $text := regexReplaceAll "([0-9])M($|[0-9 ])" . "${1}mo${2}" | lower | nospace -}}{{/* 3M are months, 3m are minutes */}}
-{{- $seconds := 0 -}}
-{{- if regexMatch (printf "^(%s)+$" $part) $text -}}
-  {{- range regexFindAll $part $text -1 -}}
-    {{- $unit := regexFind "[a-z]+" . -}}
-    {{- $worth := get (dict "y" 31536000 "mo" 2592000 "w" 604800 "d" 86400 "h" 3600 "m" 60 "s" 1) (ternary "mo" (trunc 1 $unit) (hasPrefix "mo" $unit)) -}}
-    {{- $seconds = addf $seconds (mulf (trimSuffix $unit .) $worth) -}}
-  {{- end -}}
-{{- end -}}
-{{- if ge (int64 $seconds) 60 -}}
-  {{- with div $seconds 3600 }}{{ . }}h{{ end }}
-  {{- with mod (div $seconds 60) 60 }}{{ . }}m{{ end }}
-  {{- with mod $seconds 60 }}{{ . }}s{{ end }}
 {{- end -}}
 {{- end }}

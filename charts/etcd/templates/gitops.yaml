@@ -21,6 +21,9 @@ metadata:
     {{- if .Values.allowDowntime }}
     cozy-etcd.io/allow-downtime: "true"
     {{- end }}
+    {{- with include "etcd.autoscaling.sections" . }}
+    cozy-etcd.io/autoscaling: {{ . | quote }}
+    {{- end }}
     {{- with include "etcd.defragment" . }}
     {{- . | nindent 4 }}
     {{- end }}

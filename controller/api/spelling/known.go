@@ -15,7 +15,7 @@ var classParameters = []string{"proof.level", "proof.sample", "proof.verifyEvery
 var userAnnotations = []string{
 	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes", "defragment",
 	"defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof", "release-lineages", "remove",
-	"secrets-recipients",
+	"secrets-recipients", "autoscaling",
 }
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
@@ -28,4 +28,5 @@ var otherNames = []string{
 	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
 	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",
 	"uninstall-since", "unreadable", "verification-attempts", "volume-reader", "wrapper",
+	"overridden",
 }

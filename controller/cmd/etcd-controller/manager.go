@@ -89,6 +89,7 @@ func setupResourceChecks(mgr ctrl.Manager) error {
 func setupStateMetrics(mgr ctrl.Manager) error {
 	served := func(kinds []schema.GroupVersionKind) bool { return len(missingKinds(mgr.GetRESTMapper(), kinds)) == 0 }
 	c := &state.Collector{Cache: mgr.GetCache(), Registry: ctrlmetrics.Registry, Ops: served(opsKinds), GitOps: served(gitopsKinds)}
+	c.Autoscalers = served(autoscalerKinds)
 	if served(kamajiKinds) {
 		c.Kamaji = metadata.NewForConfigOrDie(mgr.GetConfig()) // the manager has made its own clients from it
 	}
@@ -145,7 +146,7 @@ func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 		return err
 	}
 	v.Credentials = copier(mgr, o)
-	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr), setupEndedPods(mgr, o), setupStateMetrics(mgr)); err != nil {
+	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr, o), setupEndedPods(mgr, o), setupStateMetrics(mgr)); err != nil {
 		return err
 	}
 	if err := setupVerification(mgr, o, v, g.Wrap); err != nil {

@@ -79,8 +79,8 @@ func setupEndedPods(mgr ctrl.Manager, o options) error {
 	return add(mgr, "the deletion of ended Pods", r)
 }
 
-// setupGitOps adds the controller of GitOps Etcds, if they and EtcdOpsRequests are served.
-func setupGitOps(mgr ctrl.Manager) error {
+// setupGitOps adds the controller of GitOps Etcds and their autoscalers, if they and EtcdOpsRequests are served.
+func setupGitOps(mgr ctrl.Manager, o options) error {
 	if len(missingKinds(mgr.GetRESTMapper(), slices.Concat(gitopsKinds, opsKinds))) > 0 {
 		return nil
 	}
@@ -89,7 +89,10 @@ func setupGitOps(mgr ctrl.Manager) error {
 		Client: mgr.GetClient(), Reader: live, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 		Locks: &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
 	}
-	return add(mgr, "Etcds", r)
+	if r.Autoscalers = len(missingKinds(mgr.GetRESTMapper(), autoscalerKinds)) == 0; !r.Autoscalers {
+		return add(mgr, "Etcds", r)
+	}
+	return errors.Join(add(mgr, "Etcds", r), setupAutoscalers(mgr, o))
 }
 
 func operatorCapabilities(mgr ctrl.Manager, o options) etcdoperator.Capabilities {

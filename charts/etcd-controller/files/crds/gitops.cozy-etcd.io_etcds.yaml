@@ -1752,6 +1752,34 @@ spec:
                     x-kubernetes-list-map-keys:
                     - generation
                     x-kubernetes-list-type: map
+                  overrides:
+                    description: Overrides lists the fields of the spec in which the
+                      value of an EtcdAutoscaler applies instead.
+                    items:
+                      description: Override is a field of the spec whose committed
+                        value is not rolled out, because of an EtcdAutoscaler.
+                      properties:
+                        committed:
+                          description: Committed is the value in the spec, in bytes.
+                            For memory it is the limit and the request, separated
+                            by a slash.
+                          type: string
+                        field:
+                          description: Field is size, quota or memory.
+                          type: string
+                        message:
+                          description: Message names the value that applies instead,
+                            and why.
+                          type: string
+                      required:
+                      - committed
+                      - field
+                      - message
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - field
+                    x-kubernetes-list-type: map
                 type: object
               observed:
                 description: Observed is the part of the spec that the operator is

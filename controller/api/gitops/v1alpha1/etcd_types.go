@@ -52,6 +52,16 @@ type Generation struct {
 	Requests []ChangeRequest `json:"requests,omitempty"`
 }
 
+// Override is a field of the spec whose committed value is not rolled out, because of an EtcdAutoscaler.
+type Override struct {
+	// Field is size, quota or memory.
+	Field string `json:"field"`
+	// Committed is the value in the spec, in bytes. For memory it is the limit and the request, separated by a slash.
+	Committed string `json:"committed"`
+	// Message names the value that applies instead, and why.
+	Message string `json:"message"`
+}
+
 // GitOpsStatus reports the rollout of the spec.
 type GitOpsStatus struct {
 	// ChangeRequestStatus summarizes the rollout of the last observed generation.
@@ -65,6 +75,11 @@ type GitOpsStatus struct {
 	// +listType=map
 	// +listMapKey=generation
 	Generations []Generation `json:"generations,omitempty"`
+	// Overrides lists the fields of the spec in which the value of an EtcdAutoscaler applies instead.
+	// +optional
+	// +listType=map
+	// +listMapKey=field
+	Overrides []Override `json:"overrides,omitempty"`
 }
 
 // EtcdStatus is the status of the EtcdCluster plus the rollout of the spec. The conditions are those of the EtcdCluster, plus Ready,

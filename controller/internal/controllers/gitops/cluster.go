@@ -119,6 +119,7 @@ func (p *reconcileContext) setMetadata(u *unstructured.Unstructured) {
 			annotations[name] = value
 		}
 	}
+	p.annotateOverrides(annotations)
 	u.SetLabels(labels)
 	u.SetAnnotations(annotations)
 }

@@ -45,7 +45,7 @@ func migrating(classes map[string]string) *reconcileContext {
 
 func decided(t *testing.T, p *reconcileContext) Decision {
 	t.Helper()
-	p.state, p.fieldRequests, p.noBackupClass = healthy(), nil, ""
+	p.state, p.spec, p.fieldRequests, p.noBackupClass = healthy(), p.etcd.Spec, nil, ""
 	require.NoError(t, p.observeFieldRequests(t.Context()))
 	for _, a := range p.fieldRequests {
 		p.setNextStep(a)

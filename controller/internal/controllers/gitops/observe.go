@@ -23,6 +23,8 @@ import (
 type reconcileContext struct {
 	*Reconciler
 	etcd          *gitopsv1alpha1.Etcd
+	spec          etcdv1alpha2.EtcdClusterSpec // the Etcd's, with the overrides
+	overrides     []gitopsv1alpha1.Override
 	live          *unstructured.Unstructured // the EtcdCluster; nil if there is none
 	cluster       *etcdv1alpha2.EtcdCluster  // the same, typed
 	desired       *unstructured.Unstructured // the EtcdCluster with the Etcd's spec, as the API server would store it
@@ -39,7 +41,7 @@ type reconcileContext struct {
 
 // observe reads everything uncached, except for the requests and BackupClasses.
 func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Observed, *reconcileContext, error) {
-	p := &reconcileContext{Reconciler: r, etcd: e}
+	p := &reconcileContext{Reconciler: r, etcd: e, spec: e.Spec}
 	s := &p.state
 	s.Name, s.Deleting, s.HasFinalizer = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
 	s.Unreadable, s.HadData = readable.Problem(e), e.Status.ClusterID != ""
@@ -98,6 +100,9 @@ func (p *reconcileContext) observeCluster(ctx context.Context) error {
 		return err
 	}
 	p.live = live
+	if err := p.observeOverrides(ctx); err != nil {
+		return err
+	}
 	c := &Cluster{
 		Deleting: live.GetDeletionTimestamp() != nil, MetadataSynced: p.metadataSynced(), Started: p.cluster.Status.ClusterID != "",
 		Desired: specdiff.Replicas(p.cluster.Spec),
@@ -131,7 +136,7 @@ func (p *reconcileContext) observeDesired(ctx context.Context) error {
 
 // dryRunSpec validates the spec and has the API server apply its defaults. It is skipped if the EtcdCluster already has that spec.
 func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
-	if p.live != nil && sameSpec(p.etcd.Spec, p.cluster.Spec) {
+	if p.live != nil && sameSpec(p.spec, p.cluster.Spec) {
 		p.desired = p.live
 		return nil
 	}
@@ -150,7 +155,10 @@ func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
 		return fmt.Errorf("Etcd %q was changed after it was validated", p.etcd.Name)
 	}
 	spec, _, _ := unstructured.NestedMap(raw.Object, "spec")
-	var err error
+	err := p.applyOverrides(spec)
+	if err != nil {
+		return err
+	}
 	if p.live == nil {
 		p.desired = p.newCluster(spec)
 		err = p.Client.Create(ctx, p.desired.DeepCopy(), client.DryRunAll, fieldOwner)
@@ -180,7 +188,7 @@ func (p *reconcileContext) storageClassHint() string {
 }
 
 func (p *reconcileContext) shrinks() string {
-	want, has := p.etcd.Spec.Storage.Size, p.cluster.Spec.Storage.Size
+	want, has := p.spec.Storage.Size, p.cluster.Spec.Storage.Size
 	if want.Cmp(has) >= 0 {
 		return ""
 	}

@@ -47,6 +47,7 @@ func newFakePlatform(t *testing.T, objects ...client.Object) *fakePlatform {
 		}).Build()
 	return &fakePlatform{t, c, &Reconciler{
 		Client: c, Reader: c, Events: &events.FakeRecorder{}, Now: time.Now, Locks: &lock.Store{Client: c, Leases: c, Live: c, Now: time.Now},
+		Autoscalers: true,
 	}}
 }
 

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -39,6 +40,8 @@ type Reconciler struct {
 	Locks  *lock.Store   // must read uncached
 	Events events.EventRecorder
 	Now    func() time.Time
+	// Autoscalers reports whether EtcdAutoscalers are served.
+	Autoscalers bool
 
 	once      sync.Once
 	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]
@@ -106,7 +109,7 @@ func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContex
 // concurrency is the number of workers. A reconcile mostly waits for the API server.
 const concurrency = 4
 
-// SetupWithManager watches Etcds and their clusters, members and requests.
+// SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	of := func(name func(client.Object) string) handler.EventHandler {
 		return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
@@ -119,5 +122,13 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
 		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))
+	if r.Autoscalers {
+		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, of(func(o client.Object) string {
+			if a, ok := o.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
+				return a.Spec.EtcdRef.Name
+			}
+			return ""
+		}))
+	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }

@@ -19,7 +19,7 @@ import (
 
 // migration returns the StorageMigration request, or nil if the spec only names the default class that the volumes already have.
 func (p *reconcileContext) migration(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
-	want := p.etcd.Spec.Storage
+	want := p.spec.Storage
 	has := func(m specdiff.Member) bool { return m.HasClass(*want.StorageClassName) }
 	if slices.ContainsFunc(p.members, has) &&
 		!slices.ContainsFunc(p.members, func(m specdiff.Member) bool { return m.Claim != nil && !has(m) }) {

@@ -22,6 +22,8 @@ type Observed struct {
 	Replaced bool
 	// Shrinks and Refused explain why the spec cannot be applied.
 	Shrinks, Refused string
+	// Overrides describes the committed values that are not rolled out, because of an autoscaler.
+	Overrides []string
 }
 
 // Cluster is the state of the EtcdCluster.

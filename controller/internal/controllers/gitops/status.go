@@ -17,7 +17,7 @@ import (
 const maxGenerations = 10
 
 // updateStatus copies the EtcdCluster's status, and adds the progress of the rollout.
-func updateStatus(e *gitopsv1alpha1.Etcd, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
+func updateStatus(e *gitopsv1alpha1.Etcd, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	st := &e.Status
 	ours := slices.DeleteFunc(slices.Clone(st.Conditions), func(c metav1.Condition) bool { return !isOwnCondition(c) })
 	if p.cluster != nil {
@@ -25,6 +25,9 @@ func updateStatus(e *gitopsv1alpha1.Etcd, _ Observed, p *reconcileContext, d Dec
 		st.GitOps.ClusterUID = p.cluster.UID
 	} else { // keep the cluster ID, so that an empty cluster is not created by accident
 		st.EtcdClusterStatus = etcdv1alpha2.EtcdClusterStatus{ClusterID: st.ClusterID}
+	}
+	if p.cluster != nil && s.Unreadable == "" {
+		st.GitOps.Overrides = p.overrides
 	}
 	st.Conditions = append(ours, slices.DeleteFunc(st.Conditions, isOwnCondition)...)
 	st.ObservedGeneration = e.Generation
@@ -45,7 +48,8 @@ func history(
 ) []gitopsv1alpha1.Generation {
 	for i := range all {
 		all[i].Requests = slices.DeleteFunc(all[i].Requests, func(c gitopsv1alpha1.ChangeRequest) bool {
-			return !c.Phase.Terminal() && !slices.ContainsFunc(requests, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == c.Name })
+			deleted := !slices.ContainsFunc(requests, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == c.Name })
+			return deleted && (!c.Phase.Terminal() || c.Type == opsv1alpha1.Defragment) // an autoscaler repeats those without a commit
 		})
 	}
 	all = slices.DeleteFunc(all, func(g gitopsv1alpha1.Generation) bool { return len(g.Requests) == 0 })

@@ -24,7 +24,7 @@ const (
 // invalid applies the checks of charts/etcd, which an Etcd that is committed directly has not passed. A value that the running cluster
 // already has is accepted, so that it does not block other changes.
 func (p *reconcileContext) invalid() string {
-	found := problems(p.etcd.Spec)
+	found := problems(p.spec)
 	if p.cluster != nil {
 		existing := problems(p.cluster.Spec)
 		found = slices.DeleteFunc(found, func(problem string) bool { return slices.Contains(existing, problem) })

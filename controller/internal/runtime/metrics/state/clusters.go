@@ -17,6 +17,8 @@ var (
 	membersReady   = newDesc("cluster_members_ready", "The status.readyMembers of an EtcdCluster.", "namespace", "application")
 	gitOpsStatus   = newDesc("gitops_status", "The rollout status of a GitOps Etcd, and the reason of its Ready condition. Always 1.",
 		"namespace", "application", "status", "reason")
+	autoscalerShortage = newDesc("autoscaler_shortage", "Storage or memory that an etcd needs, and its autoscaler cannot raise. Always 1.",
+		"namespace", "application", "resource", "reason")
 )
 
 func (o *objects) collectClusters(emit emitFunc) {
@@ -41,6 +43,20 @@ func (o *objects) collectGitOps(emit emitFunc) {
 			rollout, reason = gitopsv1alpha1.Pending, ""
 		}
 		emit(gitOpsStatus, 1, e.Namespace, e.Name, string(rollout), reason)
+	}
+}
+
+// collectAutoscalers reports each Etcd once, because a duplicate series would fail the scrape for all tenants.
+func (o *objects) collectAutoscalers(emit emitFunc) {
+	reported := map[[3]string]bool{}
+	for i := range o.autoscalers.Items {
+		a := &o.autoscalers.Items[i]
+		for _, s := range a.Shortages() {
+			if key := [3]string{a.Namespace, a.Spec.EtcdRef.Name, s.Resource}; !reported[key] {
+				reported[key] = true
+				emit(autoscalerShortage, 1, a.Namespace, a.Spec.EtcdRef.Name, s.Resource, s.Reason)
+			}
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -33,8 +34,8 @@ const (
 type Collector struct {
 	Cache    client.Reader
 	Registry prometheus.Registerer
-	// Ops and GitOps report whether EtcdOpsRequests and GitOps Etcds are served.
-	Ops, GitOps bool
+	// Ops, GitOps and Autoscalers report whether EtcdOpsRequests, GitOps Etcds and EtcdAutoscalers are served.
+	Ops, GitOps, Autoscalers bool
 	// Kamaji reads TenantControlPlanes. It is nil if they are not served.
 	Kamaji metadata.Interface
 
@@ -65,6 +66,7 @@ func (c *Collector) Start(ctx context.Context) error {
 func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		clusterCreated, membersDesired, membersReady, requestCount, requestFailed, requestProposed, requestProgress, gitOpsStatus, scaledToZero,
+		autoscalerShortage,
 	} {
 		descriptions <- d
 	}
@@ -89,6 +91,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	o.collectClusters(emit)
 	o.collectRequests(emit)
 	o.collectGitOps(emit)
+	o.collectAutoscalers(emit)
 	o.collectControlPlanes(emit)
 }
 
@@ -105,6 +108,7 @@ type objects struct {
 	restores      backupsv1alpha1.RestoreJobList
 	requests      opsv1alpha1.EtcdOpsRequestList
 	etcds         gitopsv1alpha1.EtcdList
+	autoscalers   autoscalingv1alpha1.EtcdAutoscalerList
 	controlPlanes []any // of *metav1.PartialObjectMetadata
 }
 
@@ -115,7 +119,7 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 		o.controlPlanes = c.controlPlanes.List()
 	}
 	for list, served := range map[client.ObjectList]bool{
-		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps,
+		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.autoscalers: c.Autoscalers,
 	} {
 		if !served {
 			continue

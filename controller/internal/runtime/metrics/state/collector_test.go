@@ -82,7 +82,8 @@ func scrape(t *testing.T, metric string, objects ...client.Object) (series []str
 			require.NoError(t, controlPlanes.Add(&metav1.PartialObjectMetadata{ObjectMeta: p.ObjectMeta}))
 		}
 	}
-	require.NoError(t, registry.Register(&Collector{Cache: fakeCache, Ops: true, GitOps: true, controlPlanes: controlPlanes}))
+	collector := &Collector{Cache: fakeCache, Ops: true, GitOps: true, Autoscalers: true, controlPlanes: controlPlanes}
+	require.NoError(t, registry.Register(collector))
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	for _, family := range families {

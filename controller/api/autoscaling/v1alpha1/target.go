@@ -1,0 +1,41 @@
+package v1alpha1
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// AnnotationAutoscaling lists sections of the spec, such as "storage,compute". If an EtcdAutoscaler has it, only those sections apply that
+// its Etcd lists too. A tool that writes the two objects one after the other can so turn autoscaling off and change a value in one commit.
+const AnnotationAutoscaling = "cozy-etcd.io/autoscaling"
+
+// For returns the autoscaler of an Etcd, or nil. The list must be that of the Etcd's namespace. The oldest autoscaler wins.
+func (l *EtcdAutoscalerList) For(etcd string) *EtcdAutoscaler {
+	var oldest *EtcdAutoscaler
+	for i := range l.Items {
+		a := &l.Items[i]
+		if a.Spec.EtcdRef.Name != etcd || !a.DeletionTimestamp.IsZero() {
+			continue
+		}
+		if oldest == nil || cmp.Or(a.CreationTimestamp.Compare(oldest.CreationTimestamp.Time), cmp.Compare(a.Name, oldest.Name)) < 0 {
+			oldest = a
+		}
+	}
+	return oldest
+}
+
+// Sections returns the sections of the spec that apply to its Etcd. The others are nil.
+func (a *EtcdAutoscaler) Sections(etcd metav1.Object) (storage *StorageSpec, compute *ComputeSpec) {
+	_, coupled := a.Annotations[AnnotationAutoscaling]
+	listed := strings.Split(strings.ReplaceAll(etcd.GetAnnotations()[AnnotationAutoscaling], " ", ""), ",")
+	if !coupled || slices.Contains(listed, "storage") {
+		storage = a.Spec.Storage
+	}
+	if !coupled || slices.Contains(listed, "compute") {
+		compute = a.Spec.Compute
+	}
+	return storage, compute
+}

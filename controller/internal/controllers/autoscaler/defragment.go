@@ -1,0 +1,77 @@
+package autoscaler
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+const (
+	// defragInterval is the time after a defragmentation in which the quota is raised instead of defragmenting again.
+	defragInterval = time.Hour
+	// defragRetry replaces it after a success if the quota cannot be raised.
+	defragRetry = 5 * time.Minute
+)
+
+// observeDefragments reads the autoscaler's requests. It must precede the measurement, which then includes the effect of those that ended.
+func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
+	list := &opsv1alpha1.EtcdOpsRequestList{}
+	err := rc.Client.List(ctx, list, client.InNamespace(rc.cluster.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: rc.cluster.Name})
+	if err != nil {
+		return fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
+	rc.defragments = map[string]*opsv1alpha1.EtcdOpsRequest{}
+	for i := range list.Items {
+		r := &list.Items[i]
+		if r.Spec.Type != opsv1alpha1.Defragment || !metav1.IsControlledBy(r, rc.cluster) || !r.DeletionTimestamp.IsZero() {
+			continue
+		}
+		if rc.defragments[r.Name] = r; rc.latest == nil ||
+			cmp.Or(r.CreationTimestamp.Compare(rc.latest.CreationTimestamp.Time), cmp.Compare(r.Name, rc.latest.Name)) > 0 {
+			rc.latest = r
+		}
+	}
+	d := &rc.state.Defrag
+	for _, r := range rc.defragments {
+		switch {
+		case !r.Status.Phase.Terminal():
+			d.Open, d.AwaitsApproval = r.Name, r.AwaitsWord() && r.Annotations[opsv1alpha1.AnnotationAutoApprove] != "true"
+		case r != rc.latest:
+			d.Old = r.Name
+		default:
+			age := rc.Now().Sub(cmp.Or(r.Status.CompletedAt, &r.CreationTimestamp).Time)
+			d.Recent, d.Retry = age < defragInterval, r.Status.Phase == opsv1alpha1.Successful && age >= defragRetry
+		}
+	}
+	return nil
+}
+
+// createDefragment names the request after the previous one, so that a repeat creates no second one. Like a commit's request, it waits for
+// a slot, or for a user if the policy says so.
+func (rc *reconcileContext) createDefragment(ctx context.Context) error {
+	previous := ""
+	if rc.latest != nil {
+		previous = rc.latest.Name
+	}
+	request, err := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}.Request(rc.cluster)
+	if err != nil {
+		return err
+	}
+	if rc.automatic() {
+		metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")
+	}
+	return client.IgnoreAlreadyExists(rc.Client.Create(ctx, request, fieldOwner))
+}
+
+// automatic reports whether changes need no approval.
+func (rc *reconcileContext) automatic() bool {
+	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Annotations[opsv1alpha1.AnnotationChanges])
+	return policy == "" || policy == opsv1alpha1.ChangesAutomatic
+}

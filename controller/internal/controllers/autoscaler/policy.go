@@ -1,0 +1,276 @@
+package autoscaler
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+)
+
+const (
+	mebibyte = 1 << 20
+	gibibyte = 1 << 30
+
+	// leadSeconds is how far ahead growth is projected. It covers a wait for a slot, a volume expansion and a rolling restart: etcd raises
+	// NOSPACE for all members as soon as one of them reaches its old quota.
+	leadSeconds = 600
+	// maxFactor limits one step of the quota, because a burst may be over before the step is rolled out.
+	maxFactor = 4
+	// walReserve is the part of a volume for six segments of etcd's log, and for what bbolt preallocates.
+	walReserve = 384 * mebibyte
+	// maxRequest exceeds etcd's largest request. A quota must leave room for one.
+	maxRequest = 2 * mebibyte
+
+	// As charts/etcd advises, members need an eighth of the quota as memory, and at least minMemory.
+	quotaPerMemory = 8
+	minMemory      = 256 * mebibyte
+)
+
+func quantity(bytes int64) *resource.Quantity { return resource.NewQuantity(bytes, resource.BinarySI) }
+
+func roundUp(bytes, unit int64) int64 { return (bytes + unit - 1) / unit * unit }
+
+func problem(reason, format string, args ...any) *observed.Problem {
+	return &observed.Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// volumeFor returns the volume on which a database of the size of a quota can be defragmented, and quotaFor is its inverse.
+func volumeFor(quota int64) int64 { return 2*quota + walReserve }
+func quotaFor(volume int64) int64 { return (volume - walReserve) / 2 / mebibyte * mebibyte }
+
+// ahead returns by how much the database is expected to grow before a change is rolled out.
+func (st *Storage) ahead() int64 { return st.Rate * leadSeconds }
+
+func (st *Storage) aboveThreshold() bool { return st.DB*100 >= st.RunningQuota*st.Threshold }
+
+// pressure explains why the database needs more space, or returns nil. Messages hold no measurements, which would change at each check.
+func (st *Storage) pressure() *observed.Problem {
+	switch quota := quantity(st.RunningQuota); {
+	case st.NoSpace:
+		return problem(autoscalingv1alpha1.ReasonNoSpaceAlarm, "etcd has raised the NOSPACE alarm and rejects writes")
+	case st.aboveThreshold():
+		return problem(autoscalingv1alpha1.ReasonAboveThreshold, "the database has passed %d%% of its quota of %s", st.Threshold, quota)
+	case st.DB+st.ahead() >= st.RunningQuota:
+		return problem(autoscalingv1alpha1.ReasonGrowingFast, "the database would reach its quota of %s within ten minutes", quota)
+	}
+	return nil
+}
+
+// cramped reports whether the volume is about to lose the room for a defragmentation.
+func (st *Storage) cramped() bool {
+	return st.Volume < volumeFor(st.Quota) && (st.DB+st.InUse)/10*11+2*st.ahead()+walReserve > st.Volume
+}
+
+// defragFits reports whether a member's volume can hold the copy.
+func (st *Storage) defragFits() bool { return st.DB+st.InUse+st.WAL <= st.Volume }
+
+// defragSuffices reports whether a defragmentation would end the pressure, with a quarter of the threshold to spare.
+func (st *Storage) defragSuffices() bool {
+	return st.InUse*400 <= st.RunningQuota*st.Threshold*3 && st.InUse+st.ahead() < st.RunningQuota
+}
+
+// defragHelps reports whether a defragmentation would free a twentieth of a quota that is nearly used up, or clear the alarm.
+func (st *Storage) defragHelps() bool {
+	return st.aboveThreshold() && st.DB-st.InUse >= st.RunningQuota/20 || st.NoSpace && st.InUse+maxRequest < st.RunningQuota
+}
+
+// largestVolume returns the size that the volumes have or can get. A driver may have provisioned more than was requested.
+func (st *Storage) largestVolume() int64 {
+	if st.Fixed != nil {
+		return st.Volume
+	}
+	return max(st.Volume, st.Size, st.MaxSize)
+}
+
+func (st *Storage) largestQuota() int64 { return min(st.MaxQuota, quotaFor(st.largestVolume())) }
+
+// nextQuota returns the quota after one step. Fast growth gets room for twice the lead time, which saves rolling restarts.
+func (st *Storage) nextQuota() int64 {
+	base := max(st.Quota, st.DB*100/st.Threshold)
+	next := min(max(base*(100+st.Step)/100, st.DB+2*st.ahead()), base*maxFactor)
+	return min(roundUp(next, 16*mebibyte), st.largestQuota())
+}
+
+// sizeFor returns the volume size for a quota.
+func (st *Storage) sizeFor(quota int64) int64 {
+	if st.Fixed != nil || volumeFor(quota) <= st.Volume {
+		return st.Size
+	}
+	size := min(roundUp(volumeFor(quota), gibibyte), st.MaxSize)
+	if size <= st.Volume {
+		return st.Size
+	}
+	return max(st.Size, size)
+}
+
+// exhausted explains why the quota cannot be raised beyond its recorded value, or returns nil.
+func (st *Storage) exhausted() *observed.Problem {
+	const orDelete = ", or delete keys"
+	needed := max(st.Quota, st.DB+maxRequest)
+	switch {
+	case st.largestQuota() > needed:
+		return nil
+	case st.MaxQuota <= needed:
+		return problem(autoscalingv1alpha1.ReasonAtMaximum, "spec.storage.maxQuota is %s. Raise it (chart value autoscaling.storage.maxQuota)%s",
+			quantity(st.MaxQuota), orDelete)
+	case st.Fixed != nil:
+		return st.Fixed
+	}
+	return problem(autoscalingv1alpha1.ReasonAtMaximum, "spec.storage.maxSize is %s, which leaves no room to defragment a larger database. "+
+		"Raise it (chart value autoscaling.storage.maxSize)%s", quantity(st.MaxSize), orDelete)
+}
+
+// pressure explains why the members need more memory, or returns nil.
+func (m *Memory) pressure() *observed.Problem {
+	switch {
+	case m.Killed > 0:
+		return problem(autoscalingv1alpha1.ReasonOOMKilled, "a member was OOM-killed with a limit of %s", quantity(m.Killed))
+	case m.Strained > 0:
+		return problem(autoscalingv1alpha1.ReasonAboveThreshold, "a member uses more than %d%% of its limit of %s", m.Threshold,
+			quantity(m.Strained))
+	}
+	return nil
+}
+
+// insufficient reports whether the recorded limit has proved too small. What happened with an earlier limit does not count.
+func (m *Memory) insufficient() bool { return max(m.Killed, m.Strained) >= m.Limit }
+
+// coolingDown is false if the recorded limit kills a member while it is rolled out: it would be rolled back before the cool-down ends.
+func (m *Memory) coolingDown() bool { return m.Cooldown > 0 && (!m.pending() || m.Killed < m.Limit) }
+
+// exhausted explains why the memory cannot be raised beyond its recorded value, or returns nil.
+func (m *Memory) exhausted() *observed.Problem {
+	if m.Limit >= m.Max {
+		return problem(autoscalingv1alpha1.ReasonAtMaximum, "spec.compute.maxMemory is %s. Raise it (chart value autoscaling.compute.maxMemory)",
+			quantity(m.Max))
+	}
+	return m.Fixed
+}
+
+// wantsDefrag reports whether a defragmentation is the answer to the pressure. One that is needed again within defragInterval was not,
+// unless the quota cannot be raised.
+func (s Observed) wantsDefrag() bool {
+	st := s.Storage
+	if st == nil || st.pressure() == nil || st.RunningQuota < st.Quota || !st.defragFits() || s.CannotRestart != "" {
+		return false
+	}
+	if st.exhausted() != nil {
+		return st.defragHelps() && (!s.Defrag.Recent || s.Defrag.Retry)
+	}
+	return st.defragSuffices() && !s.Defrag.Recent
+}
+
+// next returns the values to record. Storage waits for its previous step, because a new value would restart the first members again
+// while the last one still has the old quota.
+func (s Observed) next() values {
+	v := s.recorded()
+	if st := s.Storage; st != nil && !s.Unavailable && !st.pending() && !s.wantsDefrag() {
+		if st.pressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
+			v.quota = st.nextQuota()
+		}
+		if v.quota > st.Quota || st.cramped() {
+			v.size = st.sizeFor(v.quota)
+		}
+	}
+	m := s.Memory
+	if !s.ownsMemory() || m.exhausted() != nil || s.CannotRestart != "" {
+		return v
+	}
+	if m.insufficient() && !m.coolingDown() {
+		v.memory = roundUp(m.Limit*(100+m.Step)/100, 16*mebibyte)
+	}
+	if v.quota > s.recorded().quota {
+		v.memory = max(v.memory, minMemory, roundUp(v.quota/quotaPerMemory, 16*mebibyte))
+	}
+	v.memory = min(v.memory, m.Max)
+	return v
+}
+
+// storageLimit explains why the database cannot get more space, or returns nil.
+func (s Observed) storageLimit() *observed.Problem {
+	switch st := s.Storage; {
+	case s.CannotRestart != "":
+		return problem(autoscalingv1alpha1.ReasonCannotRestart, "%s", s.CannotRestart)
+	case s.Defrag.AwaitsApproval:
+		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "EtcdOpsRequest %q waits for approval", s.Defrag.Open)
+	case st.pending() && s.Blocked != "":
+		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "%s", s.Blocked)
+	case st.RunningQuota < st.Quota: // the last step is still to come
+		return nil
+	}
+	return s.Storage.exhausted()
+}
+
+// memoryLimit explains why the members cannot get more memory, or returns nil.
+func (s Observed) memoryLimit() *observed.Problem {
+	switch m := s.Memory; {
+	case m.Disowned != nil:
+		return m.Disowned
+	case s.CannotRestart != "":
+		return problem(autoscalingv1alpha1.ReasonCannotRestart, "%s", s.CannotRestart)
+	case m.Failed || m.Withdrawn:
+		return problem(autoscalingv1alpha1.ReasonRolloutFailed, "more memory could not be rolled out, and is tried again after the cool-down. "+
+			"status.gitops of Etcd %q has the cause. Fix it, and delete the failed EtcdOpsRequest if it still exists", s.Etcd)
+	case m.pending() && s.Blocked != "":
+		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "%s", s.Blocked)
+	case m.pending():
+		return nil
+	}
+	return s.Memory.exhausted()
+}
+
+// shortage explains why something that is needed cannot grow, or returns nil.
+func (s Observed) shortage() *observed.Problem {
+	if s.Storage != nil && s.Storage.pressure() != nil && s.storageLimit() != nil {
+		return s.storageLimit()
+	}
+	if s.Memory != nil && s.Memory.pressure() != nil {
+		return s.memoryLimit()
+	}
+	return nil
+}
+
+const (
+	// Members are checked before a client that writes burstRate could have used up the free quota, within these bounds. One that writes
+	// 1 MiB/s is therefore noticed with seven eighths of it left.
+	burstRate   = 16 * mebibyte
+	minInterval = 2 * time.Second
+	maxInterval = 5 * time.Minute
+	// stuckInterval applies while only a user can help.
+	stuckInterval = 30 * time.Second
+	// memoryInterval applies while a member uses more than half of the threshold.
+	memoryInterval = time.Minute
+)
+
+// interval returns the time until the next check.
+func (s Observed) interval() time.Duration {
+	switch {
+	case s.Unavailable && s.WasUnavailable:
+		return stuckInterval
+	case s.Unavailable:
+		return minInterval
+	}
+	next := maxInterval
+	if st := s.Storage; st != nil {
+		seconds := (st.RunningQuota - st.DB) / max(burstRate, 8*st.Rate)
+		next = time.Duration(min(seconds, int64(maxInterval.Seconds()))) * time.Second
+		if st.pressure() != nil && s.storageLimit() != nil {
+			next = stuckInterval
+		}
+	}
+	if m := s.Memory; s.ownsMemory() {
+		if 2*m.Usage >= m.Threshold || m.pressure() != nil {
+			next = min(next, memoryInterval)
+		}
+		if m.Cooldown > 0 && m.insufficient() {
+			next = min(next, m.Cooldown)
+		}
+		if m.Written < m.Limit {
+			next = min(next, writeGrace)
+		}
+	}
+	return max(next, minInterval)
+}

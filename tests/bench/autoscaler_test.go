@@ -1,0 +1,176 @@
+package bench
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// BenchmarkAutoscalers runs the controller on many GitOps etcds, first without and then with an autoscaler each. It compares the peak
+// memory, and counts the API writes until each etcd has been checked twice.
+func BenchmarkAutoscalers(b *testing.B) {
+	n := envInt(b, "BENCH_APPLICATIONS", 2_000)
+	g := newLargePlatform(b, n)
+	g.Variables = []string{chartLimit}
+	g.each(b, n, g.commit)
+	c := g.start(b)
+	awaitAll(b, g, &gitopsv1alpha1.EtcdList{}, n, gitopsv1alpha1.ReasonCurrent)
+	awaitReconciles(b, c, "drift", n)
+	c.Stop(time.Minute)
+
+	c = g.start(b)
+	awaitReconciles(b, c, "gitops", n)
+	awaitReconciles(b, c, "drift", n)
+	writes := func(c *harness.Controller) int { // PUT is used only for Leases
+		return sum(b, c.Metrics, `rest_client_requests_total\{.*method="(?:POST|PATCH|DELETE)"\}`)
+	}
+	without, startup := peak(b, c), writes(c)
+	g.each(b, n, g.autoscale)
+	awaitAll(b, g, &autoscalingv1alpha1.EtcdAutoscalerList{}, n, autoscalingv1alpha1.ReasonWatching)
+	c.Stop(time.Minute)
+
+	// One etcd answers for all. Each check is one request for its metrics, and so is each poll.
+	address := "http://" + strings.TrimPrefix(g.resolve, "--etcd-resolve=*=")
+	checks := func() int { return sum(b, address, `promhttp_metric_handler_requests_total\{code="200"\}`) }
+	before := checks()
+	c = g.start(b)
+	awaitReconciles(b, c, "gitops", n)
+	awaitReconciles(b, c, "drift", n)
+	for polls := 1; checks()-before-polls < 2*n; polls++ {
+		require.Less(b, polls, 900, "the etcds are not checked")
+		time.Sleep(time.Second)
+	}
+	with := peak(b, c)
+	report(b, without, "without-MiB", "none")
+	report(b, with-without, "added-MiB", "at most 30 for 2,000")
+	report(b, float64(writes(c)-startup), "added-writes", "0")
+	c.Stop(time.Minute)
+}
+
+// commit makes an application's fake cluster a running one, with an Etcd.
+func (g *largePlatform) commit(ctx context.Context, i int) error {
+	key := client.ObjectKey{Namespace: tenantOf(i), Name: nameOf(i)}
+	cluster, member := &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdMember{}
+	labels := map[string]string{etcdv1alpha2.LabelCluster: key.Name, etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator}
+	resources := corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}}
+	for _, step := range []func() error{
+		func() error { return g.Client.Get(ctx, key, cluster) },
+		func() error {
+			cluster.Spec.Replicas, cluster.Spec.Resources, cluster.Spec.Storage.Size = new(int32(1)), resources, resource.MustParse("4Gi")
+			return g.Client.Update(ctx, cluster)
+		},
+		func() error { cluster.Status.ClusterID = "1"; return g.Client.Status().Update(ctx, cluster) },
+		func() error {
+			return g.Client.Get(ctx, client.ObjectKey{Namespace: key.Namespace, Name: key.Name + "-0"}, member)
+		},
+		func() error {
+			member.Labels, member.Spec.Resources = labels, resources
+			return g.Client.Update(ctx, member)
+		},
+		func() error {
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: member.Name, Labels: labels}}
+			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
+			pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd:v3.6.11", Resources: resources}}
+			return g.Client.Create(ctx, pod)
+		},
+		func() error {
+			return g.Client.Create(ctx, &gitopsv1alpha1.Etcd{Spec: cluster.Spec, ObjectMeta: metav1.ObjectMeta{
+				Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{opsv1alpha1.AnnotationAllowDowntime: "true"},
+			}})
+		},
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// autoscale creates an application's autoscaler, with the metadata that Helm and Flux add.
+func (g *largePlatform) autoscale(ctx context.Context, i int) error {
+	a := &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: metav1.ObjectMeta{
+		Namespace: tenantOf(i), Name: nameOf(i),
+		Labels: map[string]string{
+			"app.kubernetes.io/name": "etcd", "app.kubernetes.io/instance": "etcd", "app.kubernetes.io/managed-by": "Helm",
+			"helm.toolkit.fluxcd.io/name": "etcd", "helm.toolkit.fluxcd.io/namespace": tenantOf(i),
+		},
+		Annotations: map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": tenantOf(i)},
+	}}
+	a.Spec.EtcdRef.Name = nameOf(i)
+	a.Spec.Storage = &autoscalingv1alpha1.StorageSpec{MaxSize: resource.MustParse("20Gi")}
+	a.Spec.Compute = &autoscalingv1alpha1.ComputeSpec{MaxMemory: resource.MustParse("4Gi")}
+	return g.Client.Create(ctx, a)
+}
+
+// awaitAll waits until n objects of a kind are Ready with a reason.
+func awaitAll(b *testing.B, g *largePlatform, list client.ObjectList, n int, reason string) {
+	b.Helper()
+	for end := time.Now().Add(15 * time.Minute); ; time.Sleep(time.Second + time.Duration(n)*2*time.Millisecond) {
+		require.NoError(b, g.Client.List(b.Context(), list))
+		items, err := meta.ExtractList(list)
+		require.NoError(b, err)
+		var done int
+		var other *metav1.Condition
+		for _, item := range items {
+			var c *metav1.Condition
+			switch o := item.(type) {
+			case *gitopsv1alpha1.Etcd:
+				c = meta.FindStatusCondition(o.Status.Conditions, "Ready")
+			case *autoscalingv1alpha1.EtcdAutoscaler:
+				c = meta.FindStatusCondition(o.Status.Conditions, "Ready")
+			}
+			if c != nil && c.Reason == reason {
+				done++
+			} else {
+				other = c
+			}
+		}
+		if done == n {
+			return
+		}
+		require.True(b, time.Now().Before(end), "%d of %d are %s. Another has %v", done, n, reason, other)
+	}
+}
+
+// awaitReconciles waits until one of the controller's reconcilers has run n times, and has nothing queued.
+func awaitReconciles(b *testing.B, c *harness.Controller, name string, n int) {
+	b.Helper()
+	require.Eventually(b, func() bool {
+		return sum(b, c.Metrics, `controller_runtime_reconcile_total\{controller="`+name+`".*\}`) >= n &&
+			sum(b, c.Metrics, `workqueue_depth\{controller="`+name+`".*\}`) == 0
+	}, 15*time.Minute, 2*time.Second)
+}
+
+// sum adds up the series of a process that match a pattern.
+func sum(b *testing.B, url, series string) (total int) {
+	b.Helper()
+	response, err := http.Get(url + "/metrics")
+	require.NoError(b, err)
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
+	require.NoError(b, err)
+	for _, match := range regexp.MustCompile(`(?m)^`+series+` (\S+)$`).FindAllSubmatch(text, -1) {
+		value, err := strconv.ParseFloat(string(match[1]), 64)
+		require.NoError(b, err)
+		total += int(value)
+	}
+	return total
+}

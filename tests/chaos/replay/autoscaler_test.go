@@ -1,0 +1,94 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// autoscaled returns a scenario in which an etcd under a NOSPACE alarm gets an autoscaler. want is its size, quota and memory at the end.
+func autoscaled(name, size string, compact bool, want string) scenario {
+	values := harness.Quick(1)
+	values["changes"], values["allowDowntime"] = "Automatic", true
+	values["gitops"] = map[string]any{"enabled": true, "deletionPolicy": "Delete"}
+	values["storageClass"], values["size"], values["quotaBackendBytes"] = node.LimitedClass, size, "4Mi"
+	values["resources"] = map[string]any{"memory": "200Mi"}
+	return scenario{
+		name: name, values: values,
+		prepare: func(ctx context.Context, s *session) { raiseNoSpace(ctx, s, compact) },
+		create: func(ctx context.Context, s *session) error {
+			objects, err := harness.Example(platform.Root, "gitops", "autoscaler.yaml")
+			if err != nil {
+				return err
+			}
+			objects[0].SetNamespace(s.tenant.Namespace)
+			return s.tenant.Client.Create(ctx, objects[0])
+		},
+		await: func(ctx context.Context, s *session) error { return awaitAutoscaled(ctx, s, want) },
+	}
+}
+
+// raiseNoSpace fills the quota with revisions of one key. With compact, a defragmentation would free them.
+func raiseNoSpace(ctx context.Context, s *session, compact bool) {
+	etcd, err := s.tenant.DataStoreClient(ctx)
+	require.NoError(s.t, err)
+	defer func() { _ = etcd.Close() }()
+	for err == nil {
+		_, err = etcd.Put(ctx, "garbage", strings.Repeat("x", 64<<10))
+	}
+	require.ErrorIs(s.t, err, rpctypes.ErrNoSpace)
+	deleted, err := etcd.Delete(ctx, "garbage")
+	require.NoError(s.t, err)
+	if compact {
+		_, err = etcd.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical())
+		require.NoError(s.t, err)
+	}
+}
+
+func awaitAutoscaled(ctx context.Context, s *session, want string) error {
+	key := client.ObjectKey{Namespace: s.tenant.Namespace, Name: harness.ReleaseName}
+	a, e := &autoscalingv1alpha1.EtcdAutoscaler{}, &gitopsv1alpha1.Etcd{}
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+		err := errors.Join(s.tenant.Client.Get(ctx, key, a), s.tenant.Client.Get(ctx, key, e))
+		ready := meta.FindStatusCondition(a.Status.Conditions, "Ready")
+		return ready != nil && ready.Reason == autoscalingv1alpha1.ReasonWatching &&
+			e.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Current, err
+	})
+	if got := fmt.Sprint(a.Status.Size, a.Status.Quota, a.Status.Memory); err != nil || got != want {
+		return errors.Join(err, fmt.Errorf("the autoscaler has %s, not %s: %v\nthe Etcd: %v", got, want,
+			a.Status.Conditions, e.Status.Conditions))
+	}
+	etcd, err := s.tenant.DataStoreClient(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = etcd.Put(ctx, "after", "the alarm")
+	return errors.Join(err, etcd.Close())
+}
+
+// The volume, the quota and the memory each grow by exactly one step.
+func TestAutoscalerGrowthDisturbedAtEachWrite(t *testing.T) {
+	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
+	replay(t, autoscaled("grow", "256Mi", false, "1Gi 16Mi 256Mi"), 0)
+}
+
+// There is exactly one Defragment request, and nothing grows.
+func TestAutoscalerDefragmentDisturbedAtEachWrite(t *testing.T) {
+	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
+	replay(t, autoscaled("reclaim", "1Gi", true, "1Gi 4Mi 200Mi"), 0)
+}
