@@ -44,7 +44,7 @@ func (r *Readers) pod(request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) *c
 	}
 	key := r.container("create-key", "--public-key-file="+corev1.TerminationMessagePathDefault)
 	reader := r.container("reader", "--listen=:"+port, "--data-dir="+dir, r.clientKeyFlag())
-	// The mount is read-only, and the volume source is not: a file system that the member has mounted cannot be mounted again with other flags.
+	// Only the mount is read-only. A driver may fail to mount the source read-only while the member has it mounted for writing.
 	reader.VolumeMounts = append(reader.VolumeMounts, corev1.VolumeMount{Name: "data", MountPath: dataMount, ReadOnly: true})
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
