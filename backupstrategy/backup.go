@@ -35,12 +35,14 @@ type BackupRequest struct {
 	TakenAt        metav1.Time
 	StoredAt       metav1.Time // when the operator reported the object; defaults to TakenAt
 	Facts          Facts
+	Class          string // the BackupClass, if a BackupJob named one
 }
 
 // BackupOf builds the request for a BackupJob's Backup from its completed snapshot.
 func BackupOf(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupRequest, error) {
 	return FromSnapshot(BackupRequest{
 		Name: job.Name, Namespace: job.Namespace, Labels: OwnerLabels(job), ApplicationRef: job.Spec.ApplicationRef, PlanRef: job.Spec.PlanRef,
+		Class: job.Spec.BackupClassName,
 	}, snapshot)
 }
 
@@ -107,6 +109,9 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 				LastTransitionTime: stored,
 			}},
 		},
+	}
+	if r.Class != "" {
+		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationBackupClass: r.Class}
 	}
 	controlPlanes, _ := ControlPlanesOf(backup)
 	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
@@ -53,7 +54,7 @@ func acceptsGoodEdits(t *testing.T, s *server) {
 // uncheckedGroups are the API groups whose CRDs are missing on one or both sides of the comparison.
 var uncheckedGroups = []string{
 	"cert-manager.io", "monitoring.coreos.com", "operator.victoriametrics.com", "autoscaling.k8s.io", "argoproj.io", opsv1alpha1.Group,
-	gitopsv1alpha1.Group, autoscalingv1alpha1.Group,
+	gitopsv1alpha1.Group, autoscalingv1alpha1.Group, mirrorv1alpha1.Group,
 }
 
 func acceptsWhatWeWrite(t *testing.T, s *server) {

@@ -40,6 +40,9 @@ var noise = []struct {
 	{regexp.MustCompile(`("sizeBytes":)[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`\b[0-9]+ bytes\b`), "<bytes>"},
 	{regexp.MustCompile(`\b[0-9]+\.[0-9] KiB\b`), "<bytes>"},
+	// In the record of a copy, which is JSON within a string.
+	{regexp.MustCompile(`(\\"sizeBytes\\":)[0-9]+`), `$1<bytes>`},
+	{regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z`), "<time>"},
 	// In the report, which is JSON within a string.
 	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds)\\": )[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8} UTC`), "<time>"},

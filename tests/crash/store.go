@@ -50,16 +50,22 @@ func NewStore(endpoint string, j *Journal) (*Store, error) {
 // Close stops the proxy.
 func (s *Store) Close() { _ = s.server.Close() }
 
-// isControllerWrite matches writes of staged snapshots, and the deletion of any object, which only the controller does.
+// isControllerWrite matches writes of staged snapshots and of copies, and the deletion of any object, which only the controller does.
 func isControllerWrite(r *http.Request) bool {
-	return r.Method != http.MethodGet && r.Method != http.MethodHead && isStagedSnapshot(r) || r.Method == http.MethodDelete
+	own := isStagedSnapshot(r) || strings.HasSuffix(r.URL.Path, ".age")
+	return r.Method != http.MethodGet && r.Method != http.MethodHead && own || r.Method == http.MethodDelete
 }
 
 func isStagedSnapshot(r *http.Request) bool { return strings.Contains(r.URL.Path, ".prepared-") }
 
 func storeWriteName(r *http.Request) string {
-	if isStagedSnapshot(r) {
+	switch {
+	case isStagedSnapshot(r):
 		return r.Method + " s3 staged snapshot"
+	case strings.HasSuffix(r.URL.Path, ".db.zst.age"):
+		return r.Method + " s3 copy"
+	case strings.HasSuffix(r.URL.Path, ".json.age"):
+		return r.Method + " s3 manifest of a copy"
 	}
 	return r.Method + " s3 object"
 }

@@ -114,7 +114,7 @@ func checkAlerts(ctx context.Context, c *assert.CollectT, prometheus promv1.API)
 	}
 	assert.Subset(c, pendingOrFiring, []string{
 		"EtcdBackupDamaged tenant-a", "EtcdBackupMuchSmaller tenant-a", "EtcdControlPlaneScaledToZero tenant-a",
-		"EtcdGitOpsFailed tenant-b", "EtcdOpsRequestFailed tenant-a", "EtcdRestoreFailed tenant-a",
+		"EtcdGitOpsFailed tenant-b", "EtcdOpsRequestFailed tenant-a", "EtcdRestoreFailed tenant-a", "EtcdMirrorUnhealthy ",
 	})
 }
 

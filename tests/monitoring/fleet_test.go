@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
@@ -57,6 +58,7 @@ func startFleet(t *testing.T, prometheusBinary string) promv1.API {
 	require.NoError(t, err)
 	abandonControlPlane(t, automatic)
 	failAutomaticChange(t, automatic)
+	createInvalidMirror(t, p)
 
 	// Without the operator no member is added, so this request keeps running.
 	p.Operator.Crash()
@@ -66,6 +68,17 @@ func startFleet(t *testing.T, prometheusBinary string) promv1.API {
 	})
 	awaitRequest(t, manual, scaling, opsv1alpha1.Progressing)
 	return prometheus
+}
+
+// createInvalidMirror makes all Backups wait for a copy.
+func createInvalidMirror(t *testing.T, p *harness.Platform) {
+	t.Helper()
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	m.Spec.Destination.S3 = mirrorv1alpha1.S3{
+		Endpoint: p.S3.Endpoint, Bucket: "none", CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "none"},
+	}
+	m.Spec.Encryption.Recipients = []mirrorv1alpha1.Recipient{"age1invalid"}
+	require.NoError(t, p.Client.Create(t.Context(), m))
 }
 
 var moreMemory = map[string]any{"memory": "700Mi"}

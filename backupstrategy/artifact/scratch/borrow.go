@@ -8,16 +8,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-var errPreempted = errors.New("a restore needs the scratch folder")
+var (
+	errPreempted   = errors.New("a restore needs the scratch folder")
+	errSpaceNeeded = errors.New("other work needs the scratch space")
+)
 
-// loan tracks the single workspace for background work.
+// loan tracks a workspace for background work.
 type loan struct {
 	cancel   context.CancelCauseFunc
 	released chan struct{}
+	detached bool
 }
 
-// Borrow opens a workspace for background work. It fails if the folder is in use. As soon as another caller needs a workspace, the returned
-// context is cancelled, and the borrower must close its workspace immediately.
+// Borrow opens a workspace for background work. It fails if the folder is in use, except by detached workspaces. As soon as another caller
+// needs a workspace, the returned context is cancelled, and the borrower must close its workspace immediately.
 func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	l := &loan{cancel: end, released: make(chan struct{})}
@@ -25,48 +29,88 @@ func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Work
 		end(nil)
 		return nil, nil, fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch folder is in use")
 	}
-	w, err := s.newWorkspace(ctx, need)
+	w, err := s.newWorkspace(ctx, need, l)
 	if err != nil {
 		s.endLoan(l)
 		return nil, nil, err
 	}
-	w.loan = l
 	return ctx, w, nil
+}
+
+// Detach lets others borrow the folder while this borrowed workspace stays open, for work that waits for a slow peer. In return, its
+// context is also cancelled if they need its space.
+func (w *Workspace) Detach() {
+	s := w.scratch
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w.loan == nil {
+		return
+	}
+	if w.loan.detached = true; w.phase == working {
+		w.phase = detached
+		s.slots.release()
+	}
 }
 
 func (s *Folder) startLoan(l *loan) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lent != nil || s.opening > 0 || len(s.open) > 0 {
+	for w := range s.open {
+		if w.loan == nil {
+			return false
+		}
+	}
+	for other := range s.loans {
+		if !other.detached {
+			return false
+		}
+	}
+	if s.opening > 0 {
 		return false
 	}
-	s.lent = l
+	s.loans[l] = struct{}{}
 	return true
 }
 
-// endLoan releases a loan and wakes up the callers that wait for it.
+// endLoan releases a loan, unless that has happened, and wakes up the callers that wait for it.
 func (s *Folder) endLoan(l *loan) {
 	s.mu.Lock()
-	s.lent = nil
-	s.mu.Unlock()
-	l.cancel(nil)
-	close(l.released)
+	defer s.mu.Unlock()
+	if _, active := s.loans[l]; active {
+		delete(s.loans, l)
+		l.cancel(nil)
+		close(l.released)
+	}
 }
 
-// reclaim preempts the borrower, and blocks new loans until done is called.
+// preemptDetached makes the detached borrowers free their space for another workspace. The caller holds the lock.
+func (s *Folder) preemptDetached(w *Workspace) {
+	for l := range s.loans {
+		if l.detached && l != w.loan {
+			l.cancel(errSpaceNeeded)
+		}
+	}
+}
+
+// reclaim preempts the borrowers, and blocks new loans until done is called.
 func (s *Folder) reclaim(ctx context.Context) (done func(), err error) {
 	s.mu.Lock()
 	s.opening++
-	l := s.lent
+	var preempted []*loan
+	for l := range s.loans {
+		l.cancel(errPreempted)
+		preempted = append(preempted, l)
+	}
 	s.mu.Unlock()
 	done = func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.opening--
 	}
-	if l == nil {
-		return done, nil
+	for _, l := range preempted {
+		if err := await(ctx, l.released); err != nil {
+			return done, err
+		}
 	}
-	l.cancel(errPreempted)
-	return done, await(ctx, l.released)
+	return done, nil
 }

@@ -50,3 +50,32 @@ func TestOpenPreemptsBorrower(t *testing.T) {
 	require.NoError(t, err, "a failed Borrow leaves no loan behind")
 	require.NoError(t, lent.Close())
 }
+
+// A slow upload blocks no verification. It ends when a restore starts, or when its space is needed.
+func TestDetachedWorkspaceGivesWay(t *testing.T) {
+	s, err := New(t.TempDir(), 100, 1)
+	require.NoError(t, err)
+	detach := func() context.Context {
+		ctx, w, err := s.Borrow(t.Context(), 60)
+		require.NoError(t, err)
+		w.Detach()
+		context.AfterFunc(ctx, func() { _ = w.Close() })
+		return ctx
+	}
+	upload := detach()
+	_, small, err := s.Borrow(t.Context(), 40)
+	require.NoError(t, err)
+	require.NoError(t, small.Close())
+	require.NoError(t, upload.Err())
+
+	_, large, err := s.Borrow(t.Context(), 41)
+	require.NoError(t, err)
+	require.ErrorIs(t, context.Cause(upload), errSpaceNeeded)
+	require.NoError(t, large.Close())
+
+	upload = detach()
+	restore, err := s.Open(t.Context(), 1)
+	require.NoError(t, err)
+	require.ErrorIs(t, context.Cause(upload), errPreempted)
+	require.NoError(t, restore.Close())
+}

@@ -30,7 +30,7 @@ type Folder struct {
 
 	mu      sync.Mutex
 	open    map[*Workspace]struct{}
-	lent    *loan         // nil unless borrowed
+	loans   map[*loan]struct{}
 	opening int           // calls of Open in progress
 	changed chan struct{} // closed when a workspace releases space or a slot
 }
@@ -50,6 +50,7 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 	}
 	return &Folder{
 		dir: dir, limit: limit, slots: newSlotQueue(max(parallel, 1)), open: map[*Workspace]struct{}{}, changed: make(chan struct{}),
+		loans: map[*loan]struct{}{},
 	}, nil
 }
 
@@ -60,10 +61,10 @@ func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.newWorkspace(ctx, need)
+	return s.newWorkspace(ctx, need, nil)
 }
 
-func (s *Folder) newWorkspace(ctx context.Context, need int64) (*Workspace, error) {
+func (s *Folder) newWorkspace(ctx context.Context, need int64, l *loan) (*Workspace, error) {
 	if err := s.checkLimit(0, need); err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func (s *Folder) newWorkspace(ctx context.Context, need int64) (*Workspace, erro
 		_ = os.RemoveAll(dir)
 		return nil, Failed(err)
 	}
-	w := &Workspace{Dir: dir, scratch: s, lock: lock, need: need, phase: paused}
+	w := &Workspace{Dir: dir, scratch: s, lock: lock, need: need, phase: paused, loan: l}
 	s.mu.Lock()
 	s.open[w] = struct{}{}
 	s.mu.Unlock()

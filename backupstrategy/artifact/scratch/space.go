@@ -21,6 +21,7 @@ type phase int
 const (
 	working  phase = iota
 	paused         // a download that waits for a slot; working ones may take its space
+	detached       // like working, but without a slot
 	readOnly       // files are still read, but no longer written
 	closed
 )
@@ -92,6 +93,7 @@ func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
 			}
 			others.largest.truncated = true
 		case others.bytes+others.growth > 0:
+			s.preemptDetached(w)
 			return fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall, "%d bytes of scratch space are needed, and other restores use %d: %w",
 				need, others.bytes+others.growth, errSpaceInUse)
 		default:
@@ -121,7 +123,7 @@ func (s *Folder) usageOfOthers(self *Workspace) (n usage, err error) {
 		}
 		n.bytes += used
 		switch {
-		case w.phase == working:
+		case w.phase == working, w.phase == detached:
 			n.growth += max(w.need-used, 0)
 		case w.phase == paused && used > largestSize:
 			largestSize, n.largest = used, w

@@ -47,6 +47,20 @@
   labels: {severity: warning}
   annotations:
     summary: Verification of Backups is blocked, and none was verified in the last day
+- alert: EtcdMirrorLagging
+  expr: max by (mirror, namespace, application) (cozy_etcd_mirror_lag_seconds) > 6 * 3600
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      A Backup of etcd {{ $labels.namespace }}/{{ $labels.application }} has waited more than 6 hours for its copy in BackupMirror
+      {{ $labels.mirror }}
+- alert: EtcdMirrorUnhealthy # Pruned is False by design with credentials that cannot delete
+  expr: min by (mirror, condition) (cozy_etcd_mirror_condition{condition!="Pruned"}) == 0
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: "Condition {{ $labels.condition }} of BackupMirror {{ $labels.mirror }} has not been True for 30 minutes"
 - alert: EtcdPlanRunsLost
   expr: |
     increase(cozy_etcd_plan_runs_skipped_total[1d]) > 0

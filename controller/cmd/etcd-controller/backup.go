@@ -85,5 +85,8 @@ func setupVerification(mgr ctrl.Manager, o options, v *verifier.Verifier, wrap f
 		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},
 		Events:      mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Concurrency: o.concurrency, Wrap: wrap,
 	}
+	if err := setupMirrors(mgr, o, v, r); err != nil {
+		return err
+	}
 	return add(mgr, "the verification of Backups", r)
 }

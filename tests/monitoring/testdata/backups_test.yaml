@@ -135,3 +135,35 @@ tests:
             exp_annotations:
               summary: "A run of Plan a/daily created no BackupJob in the last day: RunMissed"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdplanrunslost
+
+  - name: a mirror that lags by six hours alerts until it has caught up
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_mirror_lag_seconds{mirror="m", namespace="a", application="etcd", pod="p"}', values: '21000+60x30 0x10'}
+      - {series: 'cozy_etcd_mirror_lag_seconds{mirror="m", namespace="b", application="etcd", pod="p"}', values: '0x41'}
+    alert_rule_test:
+      - {alertname: EtcdMirrorLagging, eval_time: 10m}
+      - alertname: EtcdMirrorLagging
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, mirror: m, namespace: a, application: etcd}
+            exp_annotations:
+              summary: A Backup of etcd a/etcd has waited more than 6 hours for its copy in BackupMirror m
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmirrorlagging
+      - {alertname: EtcdMirrorLagging, eval_time: 40m}
+
+  - name: a damaged copy alerts, but credentials that cannot delete do not
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Ready", pod="p"}', values: '1x40'}
+      - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Checked", pod="p"}', values: '0x40'}
+      - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Pruned", pod="p"}', values: '0x40'}
+    alert_rule_test:
+      - {alertname: EtcdMirrorUnhealthy, eval_time: 20m}
+      - alertname: EtcdMirrorUnhealthy
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, mirror: m, condition: Checked}
+            exp_annotations:
+              summary: Condition Checked of BackupMirror m has not been True for 30 minutes
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmirrorunhealthy

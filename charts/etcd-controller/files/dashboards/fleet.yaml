@@ -77,13 +77,15 @@ panels:
       - expr: >-
           group by (namespace, application) (cozy_etcd_cluster_members_desired)
           * on (namespace) group_left () max by (namespace) (etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes)
+      - expr: max by (namespace, application) (cozy_etcd_mirror_lag_seconds)
     transformations:
       - {id: merge, options: {}}
       - id: organize
         options:
           excludeByName: {Time: true}
-          indexByName: {namespace: 0, application: 1, "Value #A": 2, "Value #B": 3, "Value #C": 4, "Value #D": 5, "Value #E": 6}
-          renameByName: {"Value #A": members, "Value #B": ready, "Value #C": last backup, "Value #D": backup size, "Value #E": quota used}
+          indexByName: {namespace: 0, application: 1, "Value #A": 2, "Value #B": 3, "Value #C": 4, "Value #D": 5, "Value #E": 6, "Value #F": 7}
+          renameByName: {"Value #A": members, "Value #B": ready, "Value #C": last backup, "Value #D": backup size, "Value #E": quota used,
+            "Value #F": mirror lag}
     fieldConfig:
       defaults: {custom: {filterable: true}}
       overrides:
@@ -93,6 +95,7 @@ panels:
             - {id: unit, value: s}
             - {id: thresholds, value: *backupAge}
             - {id: custom.cellOptions, value: {type: color-text}}
+        - {matcher: {id: byName, options: mirror lag}, properties: [{id: unit, value: s}]}
         - {matcher: {id: byName, options: backup size}, properties: [{id: unit, value: bytes}]}
         - matcher: {id: byName, options: quota used}
           properties:

@@ -92,6 +92,9 @@ const AnnotationNextProof = "cozy-etcd.io/next-proof"
 // AnnotationDataBytes on a verified Backup is the size of its snapshot's live keys and values, in total and by key prefix, as JSON.
 const AnnotationDataBytes = "cozy-etcd.io/data-bytes"
 
+// AnnotationBackupClass on a Backup names the BackupClass of its BackupJob. Other Backups, and those of earlier releases, do not have it.
+const AnnotationBackupClass = "cozy-etcd.io/backup-class"
+
 // LabelDriver is set on the EtcdSnapshots and Backups that this controller creates, and on the RestoreJobs that it has started. The
 // admission policies that block Cozystack's built-in driver exempt objects with this label.
 const LabelDriver = "cozy-etcd.io/driver"

@@ -10,6 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // CandidateOf also reports whether the Backup is to be evaluated. Retention's own marks are ignored, so that the result does not depend
@@ -25,7 +26,7 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 		b = &unmarked
 	}
 	c.Name, c.TakenAt, c.Protected = b.Name, b.Spec.TakenAt.Time, s.protection(b, restores)
-	c.Usable, c.Verified = deletionmark.IsUsable(b), deletionmark.IsVerified(b)
+	c.Usable, c.Verified, c.HeldUntil = deletionmark.IsUsable(b), deletionmark.IsVerified(b), offsite.HoldUntil(b)
 	c.Good = deletionmark.CanReplaceOlder(b) && s.current(b) // a released lineage can be deleted, but never displaces the current one
 	if ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil &&
 		ready.Status == metav1.ConditionFalse {

@@ -26,6 +26,7 @@ type Candidate struct {
 	FailedAt  time.Time // when its verification failed; zero if it has not
 	Verified  bool      // its object passed verification
 	Protected string    // why no rule may delete it, if so: a restore may need it, or it is pinned or exempt
+	HeldUntil time.Time // until when it waits for a copy in a mirror; zero if it waits for none
 	MarkedBy  string    // the Plan that marked it for deletion; Evaluate ignores it
 }
 
@@ -99,6 +100,8 @@ func (w *walk) next(c Candidate) Verdict {
 		v = Verdict{Reason: "no newer good Backup"}
 	case c.Good && c.Verified && !w.newerVerified:
 		v = Verdict{Reason: "newest verified Backup"}
+	case !v.Expires.IsZero() && c.HeldUntil.After(v.Expires):
+		v = Verdict{c.HeldUntil, v.Reason + "; waits for its off-site copy"}
 	}
 	if c.Good {
 		w.successor, w.newerVerified = cmp.Or(w.successor, c.Name), w.newerVerified || c.Verified

@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Record is what a Backup says about its copy in one mirror. It is a stored format. Tenants can edit it, so it never decides what is
@@ -28,6 +29,8 @@ type Record struct {
 	// MaxAge is the mirror's retention under which the copy expired. After a change, the Backup is considered again.
 	MaxAge string        `json:"maxAge,omitempty"`
 	Stored mirror.Stored `json:"stored,omitzero"`
+	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
+	MissingKeys int `json:"missingKeys,omitempty"`
 }
 
 // states are in the order in which they decide the label.
@@ -44,7 +47,7 @@ func Waiting(state string) bool {
 // RecordsOf returns the records of a Backup, at most one for each mirror. It skips invalid ones, and those of another namespace's copy.
 func RecordsOf(backup metav1.Object) []Record {
 	var all, valid []Record
-	if text := backup.GetAnnotations()[mirrorv1alpha1.AnnotationCopies]; text == "" || json.Unmarshal([]byte(text), &all) != nil {
+	if raw := backup.GetAnnotations()[mirrorv1alpha1.AnnotationCopies]; raw == "" || json.Unmarshal([]byte(raw), &all) != nil {
 		return nil
 	}
 	seen := map[string]bool{}
@@ -138,21 +141,25 @@ var reasons = map[string]string{
 
 // describe is read by tenants, so it names no endpoint or bucket.
 func (r Record) describe() string {
-	var text string
+	var message string
 	switch r.State {
 	case mirrorv1alpha1.StateCopied:
-		return fmt.Sprintf("BackupMirror %q holds the encrypted copy %s, %d bytes", r.Mirror, r.Stored.Name, r.Stored.Data.SizeBytes)
+		message = fmt.Sprintf("BackupMirror %q holds the encrypted copy %s, %d bytes", r.Mirror, r.Stored.Name, r.Stored.Data.SizeBytes)
+		if r.MissingKeys > 0 {
+			message += ". It lacks the CA and service-account keys of " + text.Count(r.MissingKeys, "control plane")
+		}
+		return message
 	case mirrorv1alpha1.StateExpired:
 		return fmt.Sprintf("BackupMirror %q keeps no copy, because the Backup is older than %s", r.Mirror, r.MaxAge)
 	case mirrorv1alpha1.StateLimited:
-		text = fmt.Sprintf("the copy to BackupMirror %q waits, because this namespace has used its daily limit", r.Mirror)
+		message = fmt.Sprintf("the copy to BackupMirror %q waits, because this namespace has used its daily limit", r.Mirror)
 	case mirrorv1alpha1.StateDamaged:
-		text = fmt.Sprintf("the copy in BackupMirror %q failed a check, and will be written again", r.Mirror)
+		message = fmt.Sprintf("the copy in BackupMirror %q failed a check, and will be written again", r.Mirror)
 	default:
-		text = fmt.Sprintf("the copy to BackupMirror %q has not been written yet", r.Mirror)
+		message = fmt.Sprintf("the copy to BackupMirror %q has not been written yet", r.Mirror)
 	}
 	if r.HoldUntil.After(r.Since) {
-		text += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
+		message += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
 	}
-	return text
+	return message
 }

@@ -1,7 +1,7 @@
 // Package verifier downloads and checks snapshots for the controllers. It is their only access to the object store, the scratch
 // directory and etcdutl.
 //
-//   - verify.go checks the hashes and pages of a snapshot, before a restore or in the background.
+//   - verify.go checks the hashes and pages of a snapshot before a restore, and background.go at other times.
 //   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
 //   - testrestore.go starts a snapshot in a temporary etcd.
 //   - login.go checks that the operator can log in to the restored cluster.

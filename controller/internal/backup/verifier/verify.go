@@ -8,8 +8,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
@@ -59,45 +57,6 @@ func (v *Verifier) Examine(
 		return Verified{}, artifact.Facts{}, err
 	}
 	return verifiedOf(file, facts), facts, nil
-}
-
-// TestRestoreFunc starts a verified snapshot and reads it back.
-type TestRestoreFunc func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error
-
-// VerifyInBackground checks a snapshot as Verify does, but is cancelled as soon as a restore needs the scratch directory. If testRestore is
-// not nil, it runs it as well.
-func (v *Verifier) VerifyInBackground(
-	ctx context.Context, namespace string, source location.Source, testRestore TestRestoreFunc,
-) (artifact.Facts, error) {
-	from, err := v.store(ctx, namespace, source)
-	if err != nil {
-		return artifact.Facts{}, err
-	}
-	need := source.SizeBytes
-	if testRestore != nil {
-		need += artifact.PrepareNeed(need)
-	}
-	ctx, w, err := v.Scratch.Borrow(ctx, need)
-	if err != nil {
-		return artifact.Facts{}, err
-	}
-	defer func() { _ = w.Close() }()
-	file, err := artifact.Fetch(ctx, from, source.Key, artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
-	if err != nil {
-		return artifact.Facts{}, err
-	}
-	facts, err := artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()})
-	if err != nil {
-		return artifact.Facts{}, fmt.Errorf("%s: %w", source.Key, err)
-	}
-	if member := corruptMember(facts.Alarms); member != "" {
-		return facts, fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm,
-			"the snapshot was taken under a CORRUPT alarm of member %s, so it cannot be restored", member)
-	}
-	if testRestore != nil {
-		err = testRestore(ctx, w, file, facts)
-	}
-	return facts, err
 }
 
 // OpenSnapshot is a verified snapshot that stays in the scratch directory until it is closed.

@@ -311,6 +311,14 @@ rules:
   - backupmirrors
   verbs:
   - get
+  - list
+  - watch
+- apiGroups:
+  - mirror.cozy-etcd.io
+  resources:
+  - backupmirrors/status
+  verbs:
+  - patch
 - apiGroups:
   - ops.cozy-etcd.io
   resources:

@@ -80,5 +80,7 @@ func (p *reconcileContext) storeBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.maker(&p.observation).CreateBackup(ctx, request)
+	maker := p.maker(&p.observation)
+	request.TakenAt = maker.TakenAt(ctx, request)
+	return maker.CreateBackup(ctx, request)
 }

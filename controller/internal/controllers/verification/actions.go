@@ -75,7 +75,7 @@ func (p *reconcileContext) checkStored(ctx context.Context) error {
 		return err
 	}
 	p.level = backupsv1alpha1.ProofStored
-	if p.policy.Wants(backupsv1alpha1.ProofVerified) {
+	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) {
 		p.schedule(p.Now())
 	}
 	return nil

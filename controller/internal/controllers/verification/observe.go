@@ -8,7 +8,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // Observed is the state of one Backup that the rules decide on.
@@ -19,12 +21,15 @@ type Observed struct {
 	Deleting     bool   // it is being deleted or marked for deletion
 	Ready        bool   // its phase is Ready
 	Level        string // the value of LabelProof
+	AwaitsCopy   bool   // a mirror selects it, and has no copy yet
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
 	LocationProblem *Problem
 
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
 	Dequeued  bool
 	Requested bool // a user requested the verification, or the Backup has failed
+	// CopyRequested means that a mirror is ready to copy the snapshot, which also allows a download.
+	CopyRequested bool
 	// VerifyEnabled and TestRestoreEnabled come from the class. Sampled means that the Backup is in the share that is verified.
 	VerifyEnabled, TestRestoreEnabled, Sampled bool
 	// VerifyEvery is the interval between verifications. 0 means only once.
@@ -53,8 +58,12 @@ func (s Observed) needsTestRestore() bool {
 }
 
 func (s Observed) needsVerification() bool {
-	return s.Requested || s.VerifyEnabled && s.Sampled && (s.Level == backupsv1alpha1.ProofStored || s.VerifyEvery > 0)
+	unverified := s.Level == backupsv1alpha1.ProofStored
+	return s.Requested || s.AwaitsCopy && unverified || s.VerifyEnabled && s.Sampled && (unverified || s.VerifyEvery > 0)
 }
+
+// mayDownload reports whether the worker has picked the Backup.
+func (s Observed) mayDownload() bool { return s.Dequeued || s.CopyRequested }
 
 // observeNew observes a Backup for its first check.
 func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
@@ -68,7 +77,7 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	s := Observed{
 		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef),
 		Deleting: !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
-		Level: b.Labels[backupsv1alpha1.LabelProof],
+		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b),
 	}
 	if !s.EtcdStrategy || s.Deleting || !s.usable() || !wanted {
 		return s, p, nil
@@ -102,8 +111,13 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 	at, invalid := time.Parse(time.RFC3339, text)
 	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
 	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
+	s.CopyRequested = r.worker.copyRequested && s.AwaitsCopy
 	s.Newest, s.TestRestoreDue = p.newest, !p.testRestoreDue.After(s.Now)
 	return s, p, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
+}
+
+func awaitsCopy(b *backupsv1alpha1.Backup) bool {
+	return offsite.Waiting(b.Labels[mirrorv1alpha1.LabelMirror])
 }
 
 // findSource locates the object through the strategy. A terminal error is returned as a Problem.

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // entry summarizes the metadata of a Backup. Only metadata is cached, because there may be years of Backups.
@@ -37,7 +38,7 @@ func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
 	next, err := time.Parse(time.RFC3339, text)
 	// Earlier releases planned no further check of a failed Backup.
 	k.scheduled, k.next, k.requested = wanted || k.level == backupsv1alpha1.ProofFailed, next, wanted && err != nil
-	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o)
+	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o) && !offsite.OnlyInMirror(o)
 }
 
 // listMetadata returns the cache's own objects, which must not be modified.

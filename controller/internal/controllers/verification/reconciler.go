@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -43,8 +43,19 @@ type Objects interface {
 
 // Verifier downloads and checks a snapshot, and runs testRestore unless that is nil. Restores take priority over it.
 type Verifier interface {
-	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore verifier.TestRestoreFunc) (artifact.Facts,
-		error)
+	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore verifier.TestRestoreFunc) (
+		*verifier.Download, error)
+}
+
+// Mirrors copies verified snapshots to other stores. None of its methods waits for such a store.
+type Mirrors interface {
+	// Select labels a Backup that is to be copied. It is then verified whatever its parameters.
+	Select(ctx context.Context, backup client.ObjectKey) error
+	// Requested returns a Backup to download for a copy, and Requests signals that there is one.
+	Requested() (client.ObjectKey, bool)
+	Requests() source.Source
+	// Offer takes over a verified download, and closes it. Backup and download are nil if the verification did not pass.
+	Offer(ctx context.Context, key client.ObjectKey, backup *backupsv1alpha1.Backup, download *verifier.Download)
 }
 
 // Reconciler verifies Backups.
@@ -57,6 +68,7 @@ type Reconciler struct {
 	Objects     Objects
 	Verifier    Verifier
 	TestRestore verifier.TestRestore
+	Mirrors     Mirrors // nil if BackupMirrors are not served
 	Events      events.EventRecorder
 	Now         func() time.Time
 	// Concurrency applies to the first check of new Backups. Snapshots are downloaded one at a time.
@@ -80,6 +92,11 @@ type operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reco
 // Reconcile runs the first check of a new Backup, which downloads nothing.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	r.once.Do(r.initOperations)
+	if r.Mirrors != nil {
+		if err := r.Mirrors.Select(ctx, request.NamespacedName); err != nil {
+			return ctrl.Result{}, err
+		}
+	}
 	return r.firstCheck.Reconcile(ctx, request)
 }
 

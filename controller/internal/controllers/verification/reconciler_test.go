@@ -63,12 +63,12 @@ func (w *fixture) Exists(_ context.Context, _ string, _ location.Source, suffix 
 	return w.companions[suffix] != nil, nil
 }
 
-func (w *fixture) VerifyInBackground(context.Context, string, location.Source, verifier.TestRestoreFunc) (artifact.Facts, error) {
+func (w *fixture) VerifyInBackground(context.Context, string, location.Source, verifier.TestRestoreFunc) (*verifier.Download, error) {
 	w.reads++
 	if w.reading != nil {
 		w.reading()
 	}
-	return artifact.Facts{Revision: 7}, w.verifyErr
+	return &verifier.Download{Facts: artifact.Facts{Revision: 7}}, w.verifyErr
 }
 
 var errLost = errors.New("the response was lost")

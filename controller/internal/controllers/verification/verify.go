@@ -24,6 +24,16 @@ func (p *reconcileContext) testRestore(ctx context.Context) error {
 	return p.runVerification(ctx, true)
 }
 
+// verifyForCopy downloads a snapshot that a mirror lacks. One that was verified before keeps its level and its schedule.
+func (p *reconcileContext) verifyForCopy(ctx context.Context) error {
+	err := p.verify(ctx)
+	level := p.backup.Labels[backupsv1alpha1.LabelProof]
+	if level == backupsv1alpha1.ProofVerified || level == backupsv1alpha1.ProofRestorable {
+		p.level, p.scheduled = "", false
+	}
+	return err
+}
+
 // runVerification reads the snapshot and optionally runs a test restore. Damage counts only if a second read confirms it, because a
 // download can be corrupted in transit.
 func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore bool) error {
@@ -34,13 +44,20 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 	if err := p.recordAttempt(ctx); err != nil {
 		return err
 	}
-	facts, result, testErr, err := p.read(ctx, withTestRestore)
+	download, result, testErr, err := p.read(ctx, withTestRestore)
 	if isDamage(err) || isDamage(testErr) {
-		facts, result, testErr, err = p.read(ctx, withTestRestore)
+		download.Close()
+		download, result, testErr, err = p.read(ctx, withTestRestore)
+	}
+	if isDamage(testErr) {
+		download.Close()
+	} else if err == nil {
+		p.worker.verified, p.worker.download = p.backup, download
 	}
 	if err := cmp.Or(p.clearAttempts(ctx), err); err != nil {
 		return err
 	}
+	facts := download.Facts
 	p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	p.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
@@ -84,7 +101,7 @@ func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 //nolint:revive // two errors
 func (p *reconcileContext) read(
 	ctx context.Context, withTestRestore bool,
-) (facts artifact.Facts, result verifier.TestRestoreResult, testErr, err error) {
+) (download *verifier.Download, result verifier.TestRestoreResult, testErr, err error) {
 	var testRestore verifier.TestRestoreFunc
 	if withTestRestore {
 		testRestore = func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error {
@@ -94,8 +111,8 @@ func (p *reconcileContext) read(
 			return ctx.Err() // cancelled by a restore, so the result is meaningless
 		}
 	}
-	facts, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, testRestore)
-	return facts, result, testErr, err
+	download, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, testRestore)
+	return download, result, testErr, err
 }
 
 // nextVerification returns when the Backup is verified again or, for the newest one, gets its next test restore. Zero means never.

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -33,6 +34,11 @@ type worker struct {
 	mu          sync.Mutex
 	notBefore   map[types.UID]time.Time
 	scratchBusy atomic.Bool // a restore needed the scratch directory during the last verification
+
+	// Only the worker's own goroutine uses these. They concern the Backup that it is verifying.
+	copyRequested bool
+	verified      *backupsv1alpha1.Backup
+	download      *verifier.Download
 }
 
 // setupWorker adds the worker. All events map to one empty request, because the worker picks the next Backup itself.
@@ -44,10 +50,14 @@ func (r *Reconciler) setupWorker(mgr ctrl.Manager) error {
 			level == "" && o.GetLabels()[backupsv1alpha1.LabelBackupJobNamespace] != ""
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("verify-turns").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, wanted)
+	if r.Mirrors != nil {
+		b = b.WatchesRawSource(r.Mirrors.Requests())
+	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.verifyNext)))
 }
 
-// verifyNext verifies the next Backup in the queue. One that returns an error is postponed, so that it does not block the others.
+// verifyNext verifies the next Backup in the queue, or else one that a mirror requests. One that returns an error is postponed, so that it
+// does not block the others.
 func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	r.once.Do(r.initOperations)
 	all, err := r.entries(ctx)
@@ -57,11 +67,16 @@ func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (recon
 	r.damaged.update(all)
 	now := r.Now()
 	k, wait := nextInQueue(all, r.worker.postponed(now), now)
+	if k == nil && r.Mirrors != nil {
+		if key, requested := r.Mirrors.Requested(); requested {
+			k = &entry{key: key}
+		}
+	}
 	if k == nil {
 		again, err := r.backfillNext(ctx)
 		return reconcile.Result{RequeueAfter: min(wait, again)}, err
 	}
-	result, err := r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
+	result, err := r.verifyAndOffer(ctx, k)
 	if err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", k.key)
 		result.RequeueAfter = max(result.RequeueAfter, time.Minute)
@@ -71,6 +86,20 @@ func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (recon
 		return reconcile.Result{RequeueAfter: scratchRetry}, nil
 	}
 	return reconcile.Result{RequeueAfter: time.Millisecond}, nil
+}
+
+// verifyAndOffer hands the download to the mirrors only after the result is saved, so that their writes to the Backup cannot discard it.
+func (r *Reconciler) verifyAndOffer(ctx context.Context, k *entry) (reconcile.Result, error) {
+	w := &r.worker
+	w.copyRequested, w.verified, w.download = !k.scheduled, nil, nil
+	defer func() {
+		if r.Mirrors == nil || w.scratchBusy.Load() { // a mirror's request stays open until the scratch directory is free
+			w.download.Close()
+		} else {
+			r.Mirrors.Offer(ctx, k.key, w.verified, w.download)
+		}
+	}()
+	return r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
 }
 
 // postponed returns the Backups that must not be verified yet.

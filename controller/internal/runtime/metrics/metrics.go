@@ -75,6 +75,19 @@ var (
 	UnmanagedBackups = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "backups_unmanaged", Help: "Backups that no retention rule can delete, by reason.",
 	}, []string{"namespace", "application", "reason"})
+	// MirrorLag is how long a Backup has waited that is newer than its application's newest copy.
+	MirrorLag = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "mirror_lag_seconds",
+		Help: "How long a Backup has waited that is newer than the application's newest copy in a BackupMirror, or 0.",
+	}, []string{"mirror", "namespace", "application"})
+	// MirrorPending is the number of Backups that wait for a copy.
+	MirrorPending = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "mirror_pending_backups", Help: "Backups that a BackupMirror selects, and has no intact copy of.",
+	}, []string{"mirror"})
+	// MirrorCondition is 1 for each condition of a BackupMirror that is True, and 0 for the others.
+	MirrorCondition = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "mirror_condition", Help: "1 if the condition of a BackupMirror is True, otherwise 0.",
+	}, []string{"mirror", "condition"})
 	// StagedSnapshots is the number of staged snapshots that restores have left in S3.
 	StagedSnapshots = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_copies_left",
@@ -84,7 +97,8 @@ var (
 
 func init() {
 	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds,
-		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups, LastBackupSize, PreviousBackupSize)
+		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups, LastBackupSize, PreviousBackupSize,
+		MirrorLag, MirrorPending, MirrorCondition)
 }
 
 // ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.

@@ -1,0 +1,133 @@
+package backupmirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+const (
+	day = 24 * time.Hour
+	// admitTimeout bounds the listing of one namespace's copies.
+	admitTimeout = 2 * time.Minute
+)
+
+// unknownChecksum stands in for the checksum of a Backup that records none, until the snapshot has been downloaded.
+var unknownChecksum = "sha256:" + strings.Repeat("0", 64)
+
+// admission is a copy that may be written.
+type admission struct {
+	open    *offsite.Mirror
+	name    mirror.Name
+	replace bool // the copy exists, and a check has found it damaged
+}
+
+// needsDownload settles a waiting Backup without a download if it can.
+func (r *Reconciler) needsDownload(ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, key client.ObjectKey) (bool, error) {
+	b := &backupsv1alpha1.Backup{}
+	if err := r.Reader.Get(ctx, key, b); err != nil || !offsite.Waiting(offsite.RecordOf(b, m.Name).State) {
+		return false, client.IgnoreNotFound(err)
+	}
+	verified := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionVerified)
+	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
+		return false, errors.New("its verification was abandoned, because the controller was killed during it")
+	}
+	if awaitsFirstDownload(b) {
+		return false, nil
+	}
+	var checksum string
+	if a := b.Status.Artifact; a != nil {
+		checksum = a.Checksum
+	}
+	a, err := r.admit(ctx, m, l, b, cmp.Or(checksum, unknownChecksum))
+	return a != nil, err
+}
+
+// admit decides from the mirror's listing whether a copy is to be written now. If not, it returns nil, and records why on the Backup.
+func (r *Reconciler) admit(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, b *backupsv1alpha1.Backup, checksum string,
+) (*admission, error) {
+	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+	defer cancel()
+	if _, selected, err := r.selects(ctx, m, b); err != nil || !selected { // a tenant may have written the record
+		return nil, cmp.Or(err, errors.New("the mirror does not select the Backup"))
+	}
+	name, err := mirror.NewName(mirror.Origin{
+		Namespace: b.Namespace, Application: b.Spec.ApplicationRef.Name, Lineage: lineage.OfBackup(b, nil), UID: string(b.UID),
+		Checksum: checksum, TakenAt: b.Spec.TakenAt.Time, Created: b.CreationTimestamp.Time,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("name the copy of Backup %s/%s: %w", b.Namespace, b.Name, err)
+	}
+	open, err := r.open(ctx, m)
+	if err != nil {
+		return nil, storeError{err}
+	}
+	a := &admission{open: open, name: name, replace: slices.Contains(m.Status.DamagedCopies, name.String())}
+	record, err := a.alternative(ctx, r.Now())
+	switch {
+	case err != nil:
+		return nil, storeError{err}
+	case record.State == "":
+		return a, nil
+	case record.State == mirrorv1alpha1.StateLimited:
+		l.limit(b.Namespace, r.Now())
+	case record.State == mirrorv1alpha1.StateExpired:
+		record.MaxAge = maxAgeOf(m)
+	}
+	record.Mirror = m.Name
+	return nil, r.setRecord(ctx, b, record)
+}
+
+// alternative returns the record of a copy that already exists, or must not be written. Its State is empty otherwise.
+func (a *admission) alternative(ctx context.Context, now time.Time) (offsite.Record, error) {
+	entries, err := a.open.Bucket.List(ctx, a.name.Namespace)
+	if err != nil {
+		return offsite.Record{}, err
+	}
+	if !a.replace && slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Name == a.name && e.Complete }) {
+		stored, err := a.open.Bucket.Stat(ctx, a.name)
+		if !errors.Is(err, store.ErrNotFound) && !errors.Is(err, mirror.ErrDamaged) {
+			return offsite.Record{State: mirrorv1alpha1.StateCopied, Stored: stored}, err
+		}
+	}
+	return offsite.Record{State: refusal(entries, a.name, a.open.Settings, now)}, nil
+}
+
+// refusal returns the state of a copy that must not be written now, or "". The entries are those of its namespace.
+func refusal(entries []mirror.Entry, name mirror.Name, s offsite.Settings, now time.Time) string {
+	isSelf := func(e mirror.Entry) bool { return e.Name == name }
+	others := slices.DeleteFunc(slices.Clone(entries), isSelf) // an interrupted attempt must not count against its own retry
+	limit := s.DailyLimit
+	if now.Sub(name.Time) > day {
+		limit = (limit + 1) / 2 // a backfill leaves the rest to new Backups
+	}
+	switch {
+	case slices.ContainsFunc(mirror.Expired(append(others, mirror.Entry{Name: name, Complete: true}), s.Retention, now), isSelf):
+		return mirrorv1alpha1.StateExpired
+	case mirror.WrittenSince(others, name.Namespace, now.Add(-day)) >= limit:
+		return mirrorv1alpha1.StateLimited
+	}
+	return ""
+}
+
+func maxAgeOf(m *mirrorv1alpha1.BackupMirror) string {
+	if m.Spec.Retention == nil {
+		return ""
+	}
+	return string(m.Spec.Retention.MaxAge)
+}

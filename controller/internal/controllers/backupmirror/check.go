@@ -1,0 +1,254 @@
+package backupmirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+const (
+	// checkSlice is how long a check runs before its progress is saved and the spec is read again.
+	checkSlice = 30 * time.Second
+	// maxDamaged keeps the status small. The condition is False either way.
+	maxDamaged = 100
+	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
+	saveTimeout = 5 * time.Second
+)
+
+// target is a copy to check.
+type target struct {
+	mirror.Entry
+	text   string
+	newest bool // of its application's complete copies
+}
+
+// targetsAfter returns the copies whose names follow the given one, in order. The entries are newest first.
+func targetsAfter(entries []mirror.Entry, last string) []target {
+	var targets []target
+	seen := map[[2]string]bool{}
+	for _, e := range entries {
+		application := [2]string{e.Name.Namespace, e.Name.Application}
+		t := target{e, e.Name.String(), e.Complete && !seen[application]}
+		if seen[application] = seen[application] || e.Complete; t.text > last {
+			targets = append(targets, t)
+		}
+	}
+	slices.SortFunc(targets, func(a, b target) int { return strings.Compare(a.text, b.text) })
+	return targets
+}
+
+// checker runs one slice of a check.
+type checker struct {
+	*Reconciler
+	mirror     *mirrorv1alpha1.BackupMirror
+	open       *offsite.Mirror
+	identities []age.Identity
+	progress   mirrorv1alpha1.CheckStatus
+}
+
+// check starts or continues the check of a mirror's copies, and returns when to call it again.
+func (r *Reconciler) check(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry,
+) (time.Duration, error) {
+	if open.ReadOnly || open.CheckInterval == 0 {
+		return listInterval, r.forgetChecks(ctx, m)
+	}
+	now := r.Now()
+	c := &checker{Reconciler: r, mirror: m, open: open}
+	c.progress = mirrorv1alpha1.CheckStatus{Generation: m.Generation, StartedAt: metav1.NewTime(now)}
+	switch last := m.Status.Check; {
+	case last != nil && last.Generation == m.Generation && last.CompletedAt == nil:
+		c.progress = *last
+	case last != nil && last.Generation == m.Generation && now.Before(last.CompletedAt.Add(open.CheckInterval)):
+		return last.CompletedAt.Add(open.CheckInterval).Sub(now), nil
+	case !slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Complete }):
+		return listInterval, nil
+	}
+	var err error
+	if c.identities, err = open.Identities(ctx); fault.ClassOf(err) == fault.Terminal {
+		c.progress.TestRestoreProblem = err.Error()
+	} else if err != nil {
+		return 0, err
+	}
+	err = c.run(ctx, targetsAfter(entries, c.progress.LastCopy), now.Add(checkSlice))
+	saveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
+	defer cancel()
+	if saveErr := c.save(saveCtx, c.progress, err); saveErr != nil || err == nil {
+		return 0, saveErr
+	}
+	return 0, storeError{err}
+}
+
+func (r *Reconciler) forgetChecks(ctx context.Context, m *mirrorv1alpha1.BackupMirror) error {
+	if m.Status.Check == nil {
+		return nil
+	}
+	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
+		s.Check = nil
+		meta.RemoveStatusCondition(c.List, mirrorv1alpha1.ConditionTestRestored)
+		reportDamage(s, c, nil)
+	})
+}
+
+// run returns an error only if a copy could not be checked. The next slice starts with that copy.
+func (c *checker) run(ctx context.Context, targets []target, until time.Time) error {
+	for _, t := range targets {
+		if c.Now().After(until) {
+			return nil
+		}
+		limited, cancel := context.WithTimeout(ctx, copyTimeout+time.Duration(t.SizeBytes/slowestRate)*time.Second)
+		err := c.checkOne(limited, t)
+		cancel()
+		if err != nil {
+			return err
+		}
+		c.progress.LastCopy = t.text
+	}
+	c.progress.CompletedAt = ptr.To(metav1.NewTime(c.Now()))
+	return nil
+}
+
+func (c *checker) checkOne(ctx context.Context, t target) error {
+	stored, err := c.open.Bucket.Stat(ctx, t.Name)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil // it has no manifest yet, or was deleted since the listing
+	}
+	tested := false
+	if err == nil && t.newest && len(c.identities) > 0 {
+		tested, err = c.testRestore(ctx, stored)
+	}
+	if err == nil && !tested { // a test restore has compared the hash of the ciphertext too
+		err = c.open.Bucket.Check(ctx, stored)
+	}
+	if err != nil && !errors.Is(err, mirror.ErrDamaged) && !errors.Is(err, store.ErrNotFound) {
+		return err
+	}
+	c.progress.Checked++
+	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text) {
+		return nil
+	}
+	if err != nil {
+		log.FromContext(ctx).Error(err, "a copy is damaged", "copy", t.text)
+	}
+	c.listings.Delete(c.mirror.Name) // the next listing marks its Backup
+	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
+		setDamaged(s, conditions, t.Name, err)
+	})
+}
+
+// testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test must be repeated.
+// The copy is saved as failed beforehand, so that one that kills the controller is not tried again.
+func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, error) {
+	killed := c.progress
+	killed.LastCopy = stored.Name.String()
+	killed.TestRestoreProblem = cmp.Or(killed.TestRestoreProblem, fmt.Sprintf("copy %s: the controller was killed during its test restore. "+
+		"If it ran out of memory, raise resources.limits.memory of its chart", stored.Name))
+	if err := c.save(ctx, killed, nil); err != nil {
+		return false, err
+	}
+	err := c.restore(ctx, stored)
+	switch {
+	case err == nil:
+		c.progress.TestRestored++
+		return true, nil
+	case errors.Is(ctx.Err(), context.Canceled), errors.Is(err, store.ErrUnavailable), scratchBusy(err):
+		return false, err
+	case errors.Is(err, mirror.ErrWrongKey):
+		err = fmt.Errorf("%w: add its key to %s in Secret %q", err, mirrorv1alpha1.IdentityKey, c.open.IdentitySecret)
+	}
+	problem := status.Truncate(fmt.Sprintf("copy %s: %s", stored.Name, err))
+	if c.progress.TestRestoreProblem = cmp.Or(c.progress.TestRestoreProblem, problem); errors.Is(err, mirror.ErrDamaged) {
+		return false, err
+	}
+	return false, nil
+}
+
+func (c *checker) restore(ctx context.Context, stored mirror.Stored) error {
+	manifest, err := c.open.Bucket.Open(ctx, stored.Name, stored.Manifest.Version, c.identities)
+	if err != nil {
+		return err
+	}
+	wanted := artifact.Record{SizeBytes: manifest.Snapshot.SizeBytes, Checksum: manifest.Snapshot.Checksum}
+	return c.Verifier.TestRestoreFrom(ctx, stored.Name.String(), wanted, c.TestRestore, func(ctx context.Context) verifier.Stream {
+		return c.open.Bucket.Read(ctx, manifest, c.identities)
+	})
+}
+
+// scratchBusy reports whether other work has, or has taken, the scratch directory.
+func scratchBusy(err error) bool {
+	reason := fault.ReasonOf(err, "")
+	return errors.Is(err, context.Canceled) || reason == backupsv1alpha1.ReasonWaitingForSlot ||
+		reason == backupsv1alpha1.ReasonScratchTooSmall && fault.ClassOf(err) == fault.Transient
+}
+
+// save writes the progress, and the conditions if the check has ended or is blocked.
+func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus, blocked error) error {
+	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
+		s.Check = &progress
+		if blocked != nil && !scratchBusy(blocked) && len(s.DamagedCopies) == 0 {
+			conditions.Set(mirrorv1alpha1.ConditionChecked, metav1.ConditionUnknown, fault.ReasonOf(blocked, backupsv1alpha1.ReasonRetrying),
+				"the check is blocked: %s", blocked)
+		}
+		if progress.CompletedAt == nil {
+			return
+		}
+		reportDamage(s, conditions, nil)
+		const condition = mirrorv1alpha1.ConditionTestRestored
+		switch {
+		case progress.TestRestoreProblem != "":
+			conditions.Set(condition, metav1.ConditionFalse, mirrorv1alpha1.ReasonTestRestoreFailed, "%s", progress.TestRestoreProblem)
+		case progress.TestRestored == 0:
+			conditions.Set(condition, metav1.ConditionUnknown, mirrorv1alpha1.ReasonNoIdentity,
+				"no copy was decrypted. For test restores, %s", c.open.KeyAdvice())
+		default:
+			conditions.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
+				"etcd started from the newest copy of %s", text.Count(int(progress.TestRestored), "application"))
+		}
+	})
+}
+
+// setDamaged lists a copy as damaged, or with a nil cause removes it from the list.
+func setDamaged(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, name mirror.Name, cause error) {
+	s.DamagedCopies = slices.DeleteFunc(s.DamagedCopies, func(listed string) bool { return listed == name.String() })
+	if cause != nil && len(s.DamagedCopies) < maxDamaged {
+		s.DamagedCopies = append(s.DamagedCopies, name.String())
+	}
+	reportDamage(s, c, cause)
+}
+
+// reportDamage sets the Checked condition. The cause is that of the latest damage, or nil.
+func reportDamage(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, cause error) {
+	const condition = mirrorv1alpha1.ConditionChecked
+	switch {
+	case cause != nil:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonCopyDamaged,
+			"status.damagedCopies lists the damaged copies. Those whose Backup exists are written again. The latest: %s", cause)
+	case len(s.DamagedCopies) > 0:
+	case s.Check == nil || s.Check.CompletedAt == nil:
+		meta.RemoveStatusCondition(c.List, condition)
+	default:
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, "no copy is known to be damaged. The last check ended at %s",
+			s.Check.CompletedAt.UTC().Format(time.RFC3339))
+	}
+}

@@ -1,0 +1,65 @@
+package backupmirror
+
+import (
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// gauges remembers which series exist, so that only outdated ones are deleted: a gap in a series would reset its alert.
+type gauges struct {
+	mu           sync.Mutex
+	applications map[string]map[client.ObjectKey]*offsite.Backlog // by mirror
+}
+
+func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
+	for _, name := range []string{
+		status.Ready, mirrorv1alpha1.ConditionChecked, mirrorv1alpha1.ConditionTestRestored, mirrorv1alpha1.ConditionPruned,
+	} {
+		switch c := meta.FindStatusCondition(m.Status.Conditions, name); {
+		case c == nil || c.Reason == mirrorv1alpha1.ReasonNoIdentity:
+			metrics.MirrorCondition.DeleteLabelValues(m.Name, name)
+		case c.Status == metav1.ConditionTrue:
+			metrics.MirrorCondition.WithLabelValues(m.Name, name).Set(1)
+		default:
+			metrics.MirrorCondition.WithLabelValues(m.Name, name).Set(0)
+		}
+	}
+	metrics.MirrorPending.WithLabelValues(m.Name).Set(float64(len(q.waiting)))
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for application := range g.applications[m.Name] {
+		if q.applications[application] == nil {
+			metrics.MirrorLag.DeleteLabelValues(m.Name, application.Namespace, application.Name)
+		}
+	}
+	for application, backlog := range q.applications {
+		var lag time.Duration
+		if since := backlog.LaggingSince(); !since.IsZero() {
+			lag = max(now.Sub(since), 0)
+		}
+		metrics.MirrorLag.WithLabelValues(m.Name, application.Namespace, application.Name).Set(lag.Seconds())
+	}
+	if g.applications == nil {
+		g.applications = map[string]map[client.ObjectKey]*offsite.Backlog{}
+	}
+	g.applications[m.Name] = q.applications
+}
+
+func (g *gauges) forget(name string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.applications, name)
+	for _, gauge := range []*prometheus.GaugeVec{metrics.MirrorCondition, metrics.MirrorPending, metrics.MirrorLag} {
+		gauge.DeletePartialMatch(prometheus.Labels{"mirror": name})
+	}
+}

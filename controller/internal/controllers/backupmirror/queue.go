@@ -1,0 +1,118 @@
+package backupmirror
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+// admissionsPerReconcile bounds how long the status goes without an update during a backfill.
+const admissionsPerReconcile = 20
+
+// queue is what one mirror has left to do, from the metadata of Backups.
+type queue struct {
+	// waiting has the newest Backup of each namespace first, so that a flood delays no other tenant's. Then it has the others, newest first.
+	waiting      []waiter
+	applications map[client.ObjectKey]*offsite.Backlog
+}
+
+type waiter struct {
+	key     client.ObjectKey
+	created time.Time
+	limited bool
+	offered bool // verification is about to download it anyway
+}
+
+func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
+	q := &queue{applications: map[client.ObjectKey]*offsite.Backlog{}}
+	newest, behind := map[string]time.Time{}, map[string]bool{}
+	for i := range backups {
+		b := &backups[i]
+		state := b.Labels[mirrorv1alpha1.LabelMirror]
+		if state != "" && b.CreationTimestamp.After(newest[b.Namespace]) {
+			newest[b.Namespace] = b.CreationTimestamp.Time
+		}
+		if !offsite.Waiting(state) {
+			continue
+		}
+		if state := offsite.RecordOf(b, mirrorName).State; offsite.Waiting(state) {
+			behind[b.Namespace] = true
+			q.waiting = append(q.waiting, waiter{
+				key: client.ObjectKeyFromObject(b), created: b.CreationTimestamp.Time, limited: state == mirrorv1alpha1.StateLimited,
+				offered: awaitsFirstDownload(b),
+			})
+		}
+	}
+	for i := range backups {
+		q.add(&backups[i], mirrorName, behind[backups[i].Namespace])
+	}
+	rank := func(w waiter) int { return newest[w.key.Namespace].Compare(w.created) }
+	slices.SortFunc(q.waiting, func(a, b waiter) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), b.created.Compare(a.created), cmp.Compare(b.key.String(), a.key.String()))
+	})
+	return q
+}
+
+func awaitsFirstDownload(b metav1.Object) bool {
+	level := b.GetLabels()[backupsv1alpha1.LabelProof]
+	return level == backupsv1alpha1.ProofPending ||
+		level == backupsv1alpha1.ProofStored && b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != ""
+}
+
+// add counts a Backup for its application. Where nothing waits, the lag is zero, so the records of one Backup are enough.
+func (q *queue) add(b *metav1.PartialObjectMetadata, mirrorName string, behind bool) {
+	application := client.ObjectKey{Namespace: b.Namespace, Name: b.Labels[backupsv1alpha1.LabelApplication]}
+	backlog := q.applications[application]
+	if b.Labels[mirrorv1alpha1.LabelMirror] == "" || backlog != nil && !behind {
+		return
+	}
+	if backlog == nil {
+		backlog = &offsite.Backlog{}
+	}
+	if backlog.Add(b, mirrorName); backlog.Selected > 0 {
+		q.applications[application] = backlog
+	}
+}
+
+func (q *queue) laggingSince() (oldest time.Time) {
+	for _, backlog := range q.applications {
+		if since := backlog.LaggingSince(); !since.IsZero() && (oldest.IsZero() || since.Before(oldest)) {
+			oldest = since
+		}
+	}
+	return oldest
+}
+
+// catchUp asks verification for the first waiting Backup that needs a download. It reports whether it stopped only for lack of time.
+func (r *Reconciler) catchUp(ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, q *queue) (more bool) {
+	admitted := 0
+	for _, w := range q.waiting {
+		if !l.idle(r.Now()) {
+			return false
+		}
+		if w.offered || l.skips(w, r.Now()) {
+			continue
+		}
+		if admitted++; admitted > admissionsPerReconcile {
+			return true
+		}
+		switch needed, err := r.needsDownload(ctx, m, l, w.key); {
+		case err != nil:
+			log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", w.key)
+			l.failed(w.key, err, r.Now())
+		case needed:
+			l.request(w.key)
+			r.requests.send("")
+		}
+	}
+	return false
+}

@@ -1,0 +1,167 @@
+// Package backupmirror copies Backups to the stores that BackupMirrors name. It has three controllers, so that none waits for another:
+//
+//   - selection.go marks each Backup with the mirrors that select it. It never contacts a store.
+//   - reconciler.go reports a mirror's availability and lag, and asks verification for the next Backup that lacks a copy.
+//     copy.go writes the copies from verification's downloads.
+//   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
+//
+// The store is the source of truth. Tenants can edit their Backups, so nothing in a mirror is deleted or overwritten on a Backup's word.
+package backupmirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get;list;watch
+// +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors/status,verbs=patch
+
+const (
+	// refresh is how often the lag is recomputed, and how often a step that cannot run yet is tried again.
+	refresh = 30 * time.Second
+	// probeTimeout bounds the request that shows whether a store answers.
+	probeTimeout = 20 * time.Second
+	// probeNamespace is not a valid namespace, so its listing is empty.
+	probeNamespace = "cozy-etcd.probe"
+)
+
+// Reconcile reports the state of one BackupMirror, and finds the next Backup to copy.
+func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	m := &mirrorv1alpha1.BackupMirror{}
+	if err := r.Get(ctx, request.NamespacedName, m); apierrors.IsNotFound(err) {
+		r.lanes.forget(request.Name)
+		r.exported.forget(request.Name)
+		return reconcile.Result{}, nil
+	} else if err != nil {
+		return reconcile.Result{}, err
+	}
+	l := r.lanes.of(m)
+	if l.probeDue(r.Now()) {
+		err := r.probe(ctx, m)
+		if ctx.Err() != nil {
+			return reconcile.Result{}, ctx.Err()
+		}
+		l.probed(err, r.Now())
+	}
+	backups, err := r.backupMetadata(ctx)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	q := queueOf(backups, m.Name)
+	r.exported.set(m, q, r.Now())
+	if err := r.report(ctx, m, q, l.problem(len(q.waiting) > 0)); err != nil {
+		return reconcile.Result{}, err
+	}
+	if more := !m.Spec.ReadOnly && r.catchUp(ctx, m, l, q); more {
+		return reconcile.Result{RequeueAfter: time.Millisecond}, nil
+	}
+	return reconcile.Result{RequeueAfter: l.nextAttempt(r.Now())}, nil
+}
+
+// probe checks the spec, the credentials, the certificate and the bucket with one request that writes nothing.
+func (r *Reconciler) probe(ctx context.Context, m *mirrorv1alpha1.BackupMirror) error {
+	open, err := r.open(ctx, m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if _, err = open.Bucket.List(ctx, probeNamespace); err != nil && ctx.Err() != nil {
+		return fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable, "%s did not answer within %s", open.Destination, probeTimeout)
+	}
+	return err
+}
+
+// open refuses a destination that an older BackupMirror writes too. Each would adopt copies for other recipients, and apply its own
+// retention to them.
+func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*offsite.Mirror, error) {
+	open, err := r.Opener.OpenObject(ctx, m)
+	if err != nil || open.ReadOnly {
+		return open, err
+	}
+	all, err := r.mirrors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		other := &all[i]
+		order := cmp.Or(other.CreationTimestamp.Compare(m.CreationTimestamp.Time), cmp.Compare(other.Name, m.Name))
+		if order >= 0 || other.Spec.ReadOnly {
+			continue
+		}
+		if s, err := offsite.SettingsOf(other); err == nil && s.Destination.String() == open.Destination.String() {
+			return nil, fault.Terminalf(mirrorv1alpha1.ReasonMirrorInvalid,
+				"BackupMirror %q already writes to %s: set another spec.destination.s3.key", other.Name, open.Destination)
+		}
+	}
+	return open, nil
+}
+
+func (r *Reconciler) report(ctx context.Context, m *mirrorv1alpha1.BackupMirror, q *queue, problem error) error {
+	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
+		s.ObservedGeneration, s.PendingBackups, s.LaggingSince = m.Generation, ptr.To(int32(len(q.waiting))), nil
+		if since := q.laggingSince(); !since.IsZero() {
+			s.LaggingSince = ptr.To(metav1.NewTime(since.Truncate(time.Second)))
+		}
+		switch {
+		case fault.ClassOf(problem) == fault.Terminal:
+			c.Failed(fault.ReasonOf(problem, mirrorv1alpha1.ReasonMirrorInvalid), "%s", problem)
+		case problem != nil:
+			c.Progressing(fault.ReasonOf(problem, backupsv1alpha1.ReasonRetrying), "%s", problem)
+		case m.Spec.ReadOnly:
+			c.Done(mirrorv1alpha1.ReasonMirrorAvailable, "the store answers. The mirror is read-only, so nothing is copied or deleted")
+		default:
+			c.Done(mirrorv1alpha1.ReasonMirrorAvailable, "the store answers, and selected Backups are copied")
+		}
+	})
+}
+
+// updateStatus edits the current status, which several goroutines write. It does nothing if the BackupMirror was deleted or replaced.
+func (r *Reconciler) updateStatus(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, edit func(*mirrorv1alpha1.BackupMirrorStatus, status.Conditions),
+) error {
+	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		before := &mirrorv1alpha1.BackupMirror{}
+		if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), before); err != nil || before.UID != m.UID {
+			return err
+		}
+		after := before.DeepCopy()
+		edit(&after.Status, status.Conditions{List: &after.Status.Conditions, Generation: m.Generation})
+		_, err := status.Patch(ctx, r.Client, before, after)
+		return err
+	}))
+}
+
+// mirrors returns the cache's own objects, which must not be modified.
+func (r *Reconciler) mirrors(ctx context.Context) ([]mirrorv1alpha1.BackupMirror, error) {
+	list := &mirrorv1alpha1.BackupMirrorList{}
+	if err := r.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("list BackupMirrors: %w", err)
+	}
+	return list.Items, nil
+}
+
+// backupMetadata returns the cache's own objects, which must not be modified.
+func (r *Reconciler) backupMetadata(ctx context.Context, options ...client.ListOption) ([]metav1.PartialObjectMetadata, error) {
+	list := &metav1.PartialObjectMetadataList{}
+	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
+	if err := r.Metadata.List(ctx, list, append(options, client.UnsafeDisableDeepCopy)...); err != nil {
+		return nil, fmt.Errorf("list Backups: %w", err)
+	}
+	return list.Items, nil
+}

@@ -1,0 +1,130 @@
+package backupmirror
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+var now = time.Date(2026, 11, 20, 3, 0, 0, 0, time.UTC)
+
+func nameOf(lineage string, age time.Duration) mirror.Name {
+	return mirror.Name{Namespace: "a", Application: "etcd", Lineage: lineage, Time: now.Add(-age), ID: "0123456789abcdef"}
+}
+
+func entry(lineage string, age time.Duration) mirror.Entry {
+	return mirror.Entry{Name: nameOf(lineage, age), Complete: true, Written: now.Add(-age)}
+}
+
+func TestRefusal(t *testing.T) {
+	today := []mirror.Entry{entry("l", time.Hour), entry("l", 2*time.Hour)}
+	backdated := mirror.Entry{Name: nameOf("x", 400*day), Complete: true, Written: now}
+	interrupted := mirror.Entry{Name: nameOf("l", 0), Written: now}
+	for name, c := range map[string]struct {
+		entries []mirror.Entry
+		name    mirror.Name
+		limit   int
+		want    string
+	}{
+		"below the limit":                   {today, nameOf("l", 0), 3, ""},
+		"at the limit":                      {today, nameOf("l", 0), 2, mirrorv1alpha1.StateLimited},
+		"yesterday's copies do not count":   {[]mirror.Entry{entry("l", 25*time.Hour)}, nameOf("l", 0), 1, ""},
+		"a backdated copy counts":           {[]mirror.Entry{backdated}, nameOf("l", 0), 1, mirrorv1alpha1.StateLimited},
+		"its own interrupted attempt":       {[]mirror.Entry{interrupted}, nameOf("l", 0), 1, ""},
+		"a backfill gets half of the limit": {today, nameOf("l", 2*day), 4, mirrorv1alpha1.StateLimited},
+		"a backfill with a limit of one":    {nil, nameOf("l", 2*day), 1, ""},
+		"older than the retention":          {today, nameOf("l", 31*day), 100, mirrorv1alpha1.StateExpired},
+		"old, but the newest of a lineage":  {today, nameOf("earlier", 31*day), 100, ""},
+	} {
+		s := offsite.Settings{DailyLimit: c.limit, Retention: mirror.Retention{MaxAge: 30 * day}}
+		require.Equal(t, c.want, refusal(c.entries, c.name, s, now), name)
+	}
+}
+
+func TestADamagedCopyReplacesNoOther(t *testing.T) {
+	entries := []mirror.Entry{entry("l", 40*day), entry("l", 41*day), entry("l", 42*day), entry("l", 43*day)}
+	retention := mirror.Retention{MaxAge: 30 * day}
+	require.Equal(t, []mirror.Entry{entries[3], entries[2], entries[1]}, expired(entries, nil, retention, now))
+	require.Equal(t, []mirror.Entry{entries[3], entries[2]}, expired(entries, []string{entries[0].Name.String()}, retention, now))
+	require.Empty(t, expired(entries[:1], []string{entries[0].Name.String()}, retention, now), "it may be all that is left")
+}
+
+func TestCheckContinuesAfterTheLastCopy(t *testing.T) {
+	incomplete, other := entry("l", 0), entry("l", 3*day)
+	incomplete.Complete, other.Name.Namespace = false, "b"
+	entries := []mirror.Entry{incomplete, entry("l", day), entry("l", 2*day), other}
+	var got []string
+	for _, target := range targetsAfter(entries, entries[2].Name.String()) {
+		got = append(got, fmt.Sprint(target.Name.Namespace, " ", now.Sub(target.Name.Time), " ", target.newest))
+	}
+	require.Equal(t, []string{"a 24h0m0s true", "a 0s false", "b 72h0m0s true"}, got)
+}
+
+func recorded(namespace, name string, age time.Duration, state string) metav1.PartialObjectMetadata {
+	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{
+		Namespace: namespace, Name: name, CreationTimestamp: metav1.NewTime(now.Add(-age)),
+		Labels: map[string]string{backupsv1alpha1.LabelApplication: "etcd"},
+	}}
+	record := offsite.Record{Mirror: "m", State: state, Since: now.Add(-age), Stored: mirror.Stored{Name: nameOf("l", age)}}
+	record.Stored.Name.Namespace = namespace
+	offsite.SetRecords(b, []offsite.Record{record}, func(string) bool { return true })
+	return metav1.PartialObjectMetadata{ObjectMeta: b.ObjectMeta}
+}
+
+func TestQueue(t *testing.T) {
+	const pending, copied = mirrorv1alpha1.StatePending, mirrorv1alpha1.StateCopied
+	backups := []metav1.PartialObjectMetadata{
+		recorded("flood", "3", 3*time.Minute, pending), recorded("flood", "1", time.Minute, copied),
+		recorded("flood", "2", 2*time.Minute, pending),
+		recorded("quiet", "copied", 9*time.Hour, copied), recorded("quiet", "old", 7*time.Hour, mirrorv1alpha1.StateLimited),
+		recorded("quiet", "new", time.Hour, pending), recorded("done", "1", time.Hour, copied),
+	}
+	q := queueOf(backups, "m")
+	var order []string
+	for _, w := range q.waiting {
+		order = append(order, w.key.String())
+	}
+	require.Equal(t, []string{"quiet/new", "flood/2", "flood/3", "quiet/old"}, order)
+	require.Equal(t, now.Add(-7*time.Hour), q.laggingSince())
+	require.Len(t, q.applications, 3)
+	require.Zero(t, q.applications[client.ObjectKey{Namespace: "flood", Name: "etcd"}].LaggingSince(), "its newest Backup is copied")
+	require.Empty(t, queueOf(backups, "another").waiting)
+	require.Empty(t, queueOf(backups, "another").applications)
+}
+
+func TestLanePausesOnlyForErrorsOfTheStore(t *testing.T) {
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 1}}
+	var all lanes
+	l, bad, good := all.of(m), waiter{key: client.ObjectKey{Name: "bad"}}, waiter{key: client.ObjectKey{Name: "good"}}
+	l.failed(bad.key, errNotVerified, now)
+	require.True(t, l.skips(bad, now))
+	require.False(t, l.skips(good, now))
+	require.True(t, l.idle(now))
+	require.NoError(t, l.problem(true))
+
+	denied := storeError{errors.New("denied")}
+	for range 20 {
+		l.failed(good.key, denied, now)
+	}
+	require.False(t, l.hold(now.Add(maxCopyRetry-time.Second)))
+	require.True(t, l.idle(now.Add(maxCopyRetry)))
+	l.probed(nil, now)
+	require.Equal(t, denied, l.problem(true), "a store that lists may still refuse writes")
+
+	m.Generation++
+	require.False(t, all.of(m).skips(good, now), "an edit ends all pauses")
+	for range maxHeld {
+		require.True(t, l.hold(now))
+	}
+	require.False(t, l.hold(now), "a slow mirror holds a bounded number of downloads")
+}

@@ -1,0 +1,76 @@
+package backupmirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+func TestSelection(t *testing.T) {
+	type (
+		backup = backupsv1alpha1.Backup
+		spec   = mirrorv1alpha1.BackupMirrorSpec
+	)
+	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
+		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
+	}}
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"tier": "1"}}}
+	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class, namespace).Build()
+	r := &Reconciler{Client: fakeCache, Metadata: fakeCache, Now: func() time.Time { return now }}
+	tier := func(value string) spec {
+		return spec{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": value}}}
+	}
+	pending := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now, HoldUntil: now.Add(7 * day)}
+	waited := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateLimited, Since: now.Add(-day), HoldUntil: now}
+	copied := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: mirror.Stored{Name: nameOf("l", 0)}}
+	tooOld := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateExpired, MaxAge: "30d"}
+	failed := func(b *backup) { b.Status.Phase = backupsv1alpha1.BackupFailed }
+	gold := spec{BackupClassNames: []string{"gold"}}
+	for name, c := range map[string]struct {
+		spec      spec
+		edit      func(*backup)
+		old, want offsite.Record
+	}{
+		"everything by default":        {want: pending},
+		"a selected namespace":         {spec: tier("1"), want: pending},
+		"another namespace":            {spec: tier("2"), old: pending},
+		"the class, by its strategy":   {spec: gold, want: pending},
+		"another strategy":             {spec: gold, edit: func(b *backup) { b.Spec.StrategyRef.Name = "other" }},
+		"another recorded class":       {spec: gold, edit: func(b *backup) { b.Annotations[backupsv1alpha1.AnnotationBackupClass] = "tin" }},
+		"another kind of application":  {edit: func(b *backup) { b.Spec.StrategyRef.Kind = "Velero" }},
+		"read-only":                    {spec: spec{ReadOnly: true}, old: pending},
+		"imported":                     {edit: func(b *backup) { b.Labels[backupsv1alpha1.LabelImported] = "true" }},
+		"damaged before its copy":      {edit: failed, old: pending},
+		"damaged after its copy":       {edit: failed, old: copied, want: copied},
+		"copied, no longer selected":   {spec: tier("2"), old: copied, want: copied},
+		"the wait does not start over": {spec: spec{PrimaryRetentionWait: "1d"}, old: waited, want: waited},
+		"expired":                      {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "30d"}}, old: tooOld, want: tooOld},
+		"expired, then kept longer":    {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "1y"}}, old: tooOld, want: pending},
+	} {
+		b := &backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: map[string]string{}, Annotations: map[string]string{}}}
+		b.Spec.ApplicationRef.Kind, b.Spec.StrategyRef, b.Status.Phase = "Etcd", backupstrategy.StrategyRef("s3"), backupsv1alpha1.BackupReady
+		if c.edit != nil {
+			c.edit(b)
+		}
+		mirrors := []mirrorv1alpha1.BackupMirror{{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: c.spec}}
+		got, err := r.reselect(t.Context(), b, []offsite.Record{c.old}, mirrors)
+		require.NoError(t, err, name)
+		if c.want.State == "" {
+			require.Empty(t, got, name)
+		} else {
+			require.Equal(t, []offsite.Record{c.want}, got, name)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package backupmirror
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/workqueue"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+const (
+	// concurrency is the number of mirrors that can be unreachable before one of them delays another.
+	concurrency = 4
+	// debounce merges the changes of many Backups into one reconcile of their mirror.
+	debounce = time.Second
+)
+
+// Reconciler copies Backups to BackupMirrors, and maintains the copies.
+type Reconciler struct {
+	client.Client // reads BackupMirrors and BackupClasses from the cache
+	// Reader reads from the API server.
+	Reader client.Reader
+	// Metadata is a cache of the metadata of Backups and namespaces.
+	Metadata    client.Reader
+	Opener      offsite.Opener
+	Verifier    *verifier.Verifier
+	TestRestore verifier.TestRestore
+	Now         func() time.Time
+	// Wrap is middleware around each reconciler.
+	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+
+	lanes    lanes
+	listings sync.Map // *listing by the mirror's name; only maintain uses it
+	exported gauges
+	// These wake verification's worker, Reconcile and maintain.
+	requests, reconciles, maintenances trigger
+}
+
+type workQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// trigger is a source of requests that never blocks. It drops those sent before its controller has started.
+type trigger struct {
+	mu    sync.Mutex
+	queue workQueue
+}
+
+// Start implements source.Source.
+func (t *trigger) Start(_ context.Context, q workQueue) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queue = q
+	return nil
+}
+
+func (t *trigger) send(name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.queue != nil {
+		t.queue.Add(reconcile.Request{NamespacedName: client.ObjectKey{Name: name}})
+	}
+}
+
+// Requests yields an empty request whenever Requested has a new result.
+func (r *Reconciler) Requests() source.Source { return &r.requests }
+
+// SetupWithManager adds the three controllers.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
+	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
+		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata).
+		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(func(client.Object) string { return "" }), edited).
+		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(func(client.Object) string { return "" }), edited).
+		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), builder.WithPredicates(predicate.LabelChangedPredicate{}))
+	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).WatchesRawSource(&r.reconciles)
+	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").For(&mirrorv1alpha1.BackupMirror{}, edited).
+		WatchesRawSource(&r.maintenances)
+	options := controller.Options{MaxConcurrentReconciles: concurrency}
+	return errors.Join(
+		ratelimit.Complete(selection, options, r.Wrap(reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
+			return ctrl.Result{}, r.Select(ctx, request.NamespacedName)
+		}))),
+		ratelimit.Complete(copying, options, r.Wrap(r)),
+		ratelimit.Complete(maintenance, options, r.Wrap(reconcile.Func(r.maintain))),
+	)
+}
+
+// backupsIn enqueues the Backups of a namespace, or of all if it is empty.
+func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
+		backups, err := r.backupMetadata(ctx, client.InNamespace(namespace(o)))
+		if err != nil && ctx.Err() == nil {
+			log.FromContext(ctx).Error(err, "cannot apply a change to the mirrors' selection of Backups")
+		}
+		requests := make([]reconcile.Request, 0, len(backups))
+		for i := range backups {
+			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&backups[i])})
+		}
+		return requests
+	})
+}
+
+// mirrorsOfBackup enqueues the mirrors that a Backup had or has a record of.
+func mirrorsOfBackup() handler.EventHandler {
+	later := func(q workQueue, backups ...client.Object) {
+		for _, b := range backups {
+			for _, record := range offsite.RecordsOf(b) {
+				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Name: record.Mirror}}, debounce)
+			}
+		}
+	}
+	return handler.Funcs{
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q workQueue) { later(q, e.ObjectOld, e.ObjectNew) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q workQueue) { later(q, e.Object) },
+	}
+}
+
+func backupMeta() *metav1.PartialObjectMetadata {
+	o := &metav1.PartialObjectMetadata{}
+	o.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	return o
+}
+
+func namespaceMeta() *metav1.PartialObjectMetadata {
+	o := &metav1.PartialObjectMetadata{}
+	o.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Namespace"))
+	return o
+}
