@@ -17,6 +17,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -115,6 +116,9 @@ func newItem(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verd
 		Verification: cmp.Or(b.Labels[backupsv1alpha1.LabelProof], backupsv1alpha1.ProofPending), Lineage: lineage.OfBackup(b, cluster),
 		HalfRestored: meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored),
 		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
+	}
+	if b.Labels[backupsv1alpha1.LabelProof] == "" && offsite.OnlyInMirror(b) {
+		found.Verification = "None" // only objects in the primary store are verified
 	}
 	if b.Status.Phase == backupsv1alpha1.BackupFailed {
 		found.Verification = backupsv1alpha1.ProofFailed

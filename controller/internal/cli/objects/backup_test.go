@@ -25,9 +25,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
@@ -128,6 +130,11 @@ func TestBackupIsReadWithTheUsersCredentials(t *testing.T) {
 
 	f.backup.Status.Artifact.Checksum = fmt.Sprintf("sha256:%064d", 0)
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, "changed or damaged after the backup")
+
+	var stored mirror.Stored
+	stored.Name.Namespace = f.backup.Namespace
+	offsite.SetCopy(f.backup, "offsite", stored)
+	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, `BackupMirror "offsite" has the copy`)
 }
 
 func TestAPrivateCAIsTrustedOnlyIfItIsGiven(t *testing.T) {

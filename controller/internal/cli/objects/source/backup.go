@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -58,6 +59,10 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 		s.remedy = ". Delete the file to download the Backup again"
 		// The UID distinguishes Backups of the same name, also in different clusters.
 		s.File, err = intoKeptFile(filepath.Join(o.downloadDir, fmt.Sprintf("%s_%.150s_%.8s.db", b.Namespace, b.Name, b.UID)), download)
+	}
+	if copies := offsite.CopiesOf(b); err != nil && len(copies) > 0 {
+		return nil, fmt.Errorf("%w\nThis command reads only the primary store. BackupMirror %q has the copy %s: "+
+			"download and decrypt it as in docs/guides/mirror.md, and pass the file", err, copies[0].Mirror, copies[0].Stored.Name)
 	}
 	if err != nil {
 		return nil, err
