@@ -74,7 +74,7 @@ type Etcd struct {
 
 	cluster *unstructured.Unstructured // only what determines the lineage; nil if there is none
 
-	changed      time.Time // when the operator last saw the health change
+	recovered    time.Time // since when the operator has seen all members ready
 	hints        hint.Scope
 	hasNeighbors bool
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 )
@@ -153,8 +154,8 @@ func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
 	e := l.etcd(c.Namespace, c.Name)
 	e.Replicas, e.ReadyMembers, e.Version = specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers), c.Spec.Version
 	e.cluster = lineageFields(c)
-	if degraded := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); degraded != nil {
-		e.changed = degraded.LastTransitionTime.Time
+	if d := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d != nil && d.Status == metav1.ConditionFalse {
+		e.recovered = d.LastTransitionTime.Time
 	}
 	switch available := meta.IsStatusConditionTrue(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); {
 	case e.Replicas == 0:
@@ -272,7 +273,7 @@ func (l *loader) addRequest(r *opsv1alpha1.EtcdOpsRequest) {
 		return
 	}
 	e := l.etcd(r.Namespace, r.Spec.ClusterRef.Name)
-	o := operation("EtcdOpsRequest", r, string(r.Spec.Type), string(r.Status.Phase), r.Status.Message)
+	o := operation("EtcdOpsRequest", r, string(r.Spec.Type), string(r.Status.Phase), kinds.Proposal(r))
 	// A request that only waits for a slot needs nothing from a user.
 	if withheld := r.ApprovalWithheld(); r.AwaitsWord() && (withheld == nil || withheld.Reason != opsv1alpha1.ReasonWaitingForSlot) {
 		e.PendingApprovals = append(e.PendingApprovals, o)

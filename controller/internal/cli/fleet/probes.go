@@ -48,8 +48,8 @@ func (s Source) ReadProbes(ctx context.Context) *Probes {
 	return p
 }
 
-// Apply marks an etcd as unavailable if most of its members have failed a probe since the operator last saw a change. It keeps the etcds
-// that need attention first. ctx bounds the wait for the Events.
+// Apply marks an etcd as unavailable if most of its members have failed a probe since the operator last saw it recover. It keeps
+// the etcds that need attention first. ctx bounds the wait for the Events.
 func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
 	select {
 	case err := <-p.done:
@@ -62,7 +62,7 @@ func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
 	for _, e := range etcds {
 		failing := 0
 		for _, at := range p.failed[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] {
-			if at.After(e.changed) {
+			if at.After(e.recovered) {
 				failing++
 			}
 		}

@@ -27,16 +27,20 @@ func TestFailedProbesRevealAnAlarmBeforeTheOperatorDoes(t *testing.T) {
 		age, recovered time.Duration
 		first          string
 	}{
-		"most members":          {[]string{"etcd-a", "etcd-b"}, refused, 3, 600, "b Unavailable 1"},
-		"one member twice":      {[]string{"etcd-a", "etcd-a"}, refused, 3, 600, "a Healthy 3"},
-		"another etcd":          {[]string{"etcd-two-a", "etcd-two-b", "etcd"}, refused, 3, 600, "a Healthy 3"},
-		"a minute ago":          {[]string{"etcd-a", "etcd-b"}, refused, 60, 600, "a Healthy 3"},
-		"before a recovery":     {[]string{"etcd-a", "etcd-b"}, refused, 3, 2, "a Healthy 3"},
-		"members were starting": {[]string{"etcd-a", "etcd-b"}, "Readiness probe failed: connection refused", 3, 600, "a Healthy 3"},
+		"most members":           {[]string{"etcd-a", "etcd-b"}, refused, 3, 600, "b Unavailable 1"},
+		"one member twice":       {[]string{"etcd-a", "etcd-a"}, refused, 3, 600, "a Healthy 3"},
+		"another etcd":           {[]string{"etcd-two-a", "etcd-two-b", "etcd"}, refused, 3, 600, "a Healthy 3"},
+		"a minute ago":           {[]string{"etcd-a", "etcd-b"}, refused, 60, 600, "a Healthy 3"},
+		"before a recovery":      {[]string{"etcd-a", "etcd-b"}, refused, 3, 2, "a Healthy 3"},
+		"one is unready already": {[]string{"etcd-a", "etcd-b"}, refused, 3, 0, "b Unavailable 1"},
+		"members were starting":  {[]string{"etcd-a", "etcd-b"}, "Readiness probe failed: connection refused", 3, 600, "a Healthy 3"},
 	} {
 		b := fleettest.NewTenant("b")
 		b.Cluster.Status.Conditions = append(b.Cluster.Status.Conditions,
 			metav1.Condition{Type: etcdv1alpha2.ConditionDegraded, Status: metav1.ConditionFalse, LastTransitionTime: ago(c.recovered)})
+		if c.recovered == 0 {
+			b.Cluster.Status.ReadyMembers, b.Cluster.Status.Conditions[1].Status = 2, metav1.ConditionTrue
+		}
 		for i, pod := range c.pods {
 			b.Others = append(b.Others, &corev1.Event{
 				ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: fmt.Sprint(i)}, Reason: "Unhealthy", Message: c.message, LastTimestamp: ago(c.age),

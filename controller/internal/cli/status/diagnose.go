@@ -91,7 +91,7 @@ func (s *report) explainHealth() {
 		s.problemf("etcd is unavailable: %s. An alarm such as NOSPACE also makes all members unready.",
 			cmp.Or(s.unavailable, "no member is ready"))
 	case fleet.Degraded:
-		s.problemf("%d of %d members are ready.", s.ReadyMembers, s.Replicas)
+		s.problemf("%d of %d members are ready. See: %s", s.ReadyMembers, s.Replicas, s.Command("why", "etcdcluster/"+s.Name))
 	case fleet.Starting:
 		s.problemf("etcd has not started yet.")
 	case fleet.Restoring:

@@ -162,12 +162,17 @@ func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condi
 func (w *walker) members(ctx context.Context, cluster string) (findings []*Finding) {
 	unready, _ := list(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
 		return m.Spec.ClusterName == cluster && !m.Spec.Dormant &&
-			(kinds.Ready(m.Status.Conditions).Status != metav1.ConditionTrue || !m.DeletionTimestamp.IsZero())
+			(kinds.Ready(m.Status.Conditions).Status != metav1.ConditionTrue || !m.DeletionTimestamp.IsZero() || w.lacksPod(ctx, m))
 	})
 	for _, m := range unready[:min(len(unready), maxMembers)] {
 		findings = append(findings, w.member(ctx, m))
 	}
 	return findings
+}
+
+// lacksPod reports whether a member's Pod is known not to exist. If the operator cannot create it, it leaves the member's status at Ready.
+func (w *walker) lacksPod(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
+	return !w.disrupting && apierrors.IsNotFound(w.get(ctx, cmp.Or(m.Status.PodName, m.Name), &corev1.Pod{}))
 }
 
 func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Finding {
@@ -180,12 +185,17 @@ func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Findin
 		since = ready.LastTransitionTime.Time
 	}
 	f.Problem = w.Now.Sub(since) > slow
+	if ready.Status == metav1.ConditionTrue && m.DeletionTimestamp == nil {
+		f.Reason, f.Message, f.Problem = "", "The operator still reports it as ready.", true
+	}
 	pod := &corev1.Pod{}
 	switch err := w.get(ctx, cmp.Or(m.Status.PodName, m.Name), pod); {
 	case err == nil:
 		f.because(w.pod(ctx, pod))
 	case apierrors.IsNotFound(err) && f.Problem:
 		f.detail("It has no Pod.")
+		f.advise("A quota, limit or admission policy may reject the Pod. The operator's log has the error. To see the first two:",
+			w.Hints.Kubectl("describe", "resourcequota,limitrange"))
 		f.advise(checkOperator, w.Hints.Plugin("check"))
 	}
 	return f

@@ -217,6 +217,14 @@ func TestCausesAndRemedies(t *testing.T) {
 			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has: []string{"| panic: corrupt wal", "previous=true", "logs m -c etcd --previous", "ops replace-member m --etcd=etcd -n ns"},
 		},
+		"a Pod that the operator cannot create": {
+			scene: scene{objects: []string{
+				cluster(3, "True", "QuorumHealthy"), `Pod n {}`,
+				`EtcdMember m {spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
+				`EtcdMember n {spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
+			}},
+			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m", has: []string{"It has no Pod", "describe resourcequota,limitrange"},
+		},
 		"no replacement without quorum": {
 			scene: scene{objects: []string{cluster(1, "False", "QuorumLost"), unreadyMember, `Pod m {` + crashed + `}`}},
 			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
