@@ -14,7 +14,7 @@ func whyCommand(env *command.Env) *cobra.Command {
 		Short: "Follow a stuck or failed object to its cause, and print the remedy",
 		Long: `Follow a stuck or failed object to its cause, such as a lock holder, a Pod or the store, and print the remedy.
 
-KIND is backupjob, restorejob, etcdopsrequest, backup, backupmirror, plan, etcdcluster, or etcd for the GitOps wrapper.
+KIND is backupjob, restorejob, etcdopsrequest, backup, backupmirror, plan, etcdcluster, etcdautoscaler, or etcd for the GitOps wrapper.
 The command changes nothing. It lists what it could not read, and exits with 3 if the object needs attention.`,
 		Example: `  kubectl cozy-etcd why backupjob/before-upgrade -n tenant-a
   kubectl cozy-etcd why etcdcluster etcd -n tenant-a

@@ -149,6 +149,8 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},
 		{"Mirrors", failed, "offsite: Not Ready (Why): details", func(i in) { i.Mirror("False", "Copied") }},
 		{"Mirrors", failed, "why backup/last-night", func(i in) { i.Mirror("True", "Pending") }},
+		{"Autoscalers", passed, "1 autoscaled etcd", func(i in) { i.Autoscale("MemoryLimited") }},
+		{"Autoscalers", failed, "cannot grow the memory: remedy", func(i in) { i.Autoscale("MemoryLimited", "MemoryPressure") }},
 		{"Plans", warning, "backup --wait", func(i in) { i.Backup = nil }},
 	} {
 		i := newInstallation(t)

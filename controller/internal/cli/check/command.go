@@ -102,7 +102,7 @@ func (c *checker) run(ctx context.Context) []result {
 	}{
 		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
 		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
-		{"Plans", c.checkPlans}, {"Mirrors", c.checkMirrors},
+		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors},
 	} {
 		r := result{Name: check.name}
 		if err := check.run(ctx, &r); !errors.Is(err, errUnused) {

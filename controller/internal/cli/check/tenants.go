@@ -83,3 +83,22 @@ func (c *checker) checkPlans(_ context.Context, r *result) error {
 	r.Summary = fmt.Sprintf("%s %s a Plan and a current Backup", text.Count(count, "etcd"), text.Form(count, "has", "have"))
 	return err
 }
+
+func (c *checker) checkAutoscalers(_ context.Context, r *result) error {
+	etcds, _ := c.etcds() // other checks report the error
+	count := 0
+	for _, e := range etcds {
+		if e.Autoscaler == nil {
+			continue
+		}
+		count++
+		for _, problem := range e.Autoscaler.Problems {
+			r.failf("%s/%s: %s", e.Namespace, e.Name, problem)
+		}
+	}
+	if count == 0 {
+		return errUnused
+	}
+	r.Summary = text.Count(count, "autoscaled etcd") + " can grow as needed"
+	return nil
+}

@@ -68,7 +68,8 @@ type Etcd struct {
 	Operations           []Operation `json:"operations,omitempty"`
 	PendingApprovals     []Operation `json:"pendingApprovals,omitempty"`
 	// Mirror is nil unless a BackupMirror selects its Backups.
-	Mirror *Mirror `json:"mirror,omitempty"`
+	Mirror     *Mirror     `json:"mirror,omitempty"`
+	Autoscaler *Autoscaler `json:"autoscaler,omitempty"`
 	// Plans has the Plans that back it up.
 	Plans []Plan `json:"-"`
 
@@ -125,8 +126,10 @@ const (
 	typeRestore = "Restore"
 )
 
-// NeedsAttention reports whether the etcd is unhealthy or unprotected.
-func (e *Etcd) NeedsAttention() bool { return e.Health.Bad() || e.Protection.Bad() }
+// NeedsAttention reports whether the etcd is unhealthy or unprotected, or cannot grow as it must.
+func (e *Etcd) NeedsAttention() bool {
+	return e.Health.Bad() || e.Protection.Bad() || e.Autoscaler.Blocked()
+}
 
 // Command returns a command of the plugin for this etcd's cluster and namespace.
 func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
@@ -208,7 +211,8 @@ func (e *Etcd) missedRun(p Plan, now time.Time) bool {
 func compare(a, b *Etcd) int {
 	urgency := func(e *Etcd) (n int) {
 		for _, applies := range []bool{
-			e.Health.Bad() && e.Health != Degraded, e.Protection == NoBackup, e.Health.Bad(), e.Protection.Bad(), len(e.PendingApprovals) > 0,
+			e.Health.Bad() && e.Health != Degraded, e.Protection == NoBackup, e.Health.Bad(), e.Autoscaler.Blocked(), e.Protection.Bad(),
+			len(e.PendingApprovals) > 0,
 		} {
 			if n *= 2; applies {
 				n++

@@ -94,6 +94,8 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 		}
 		return nil
 	})
+	scalers := autoscalers{}
+	group.Go(func() error { return omitted.Tolerate("the autoscaler", scalers.read(gctx, s.Reader, in)) })
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -105,7 +107,7 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 		perNamespace[key.Namespace]++
 	}
 	for key, e := range l.etcds {
-		e.hints, e.hasNeighbors = s.Hints, perNamespace[key.Namespace] > 1
+		e.hints, e.hasNeighbors, e.Autoscaler = s.Hints, perNamespace[key.Namespace] > 1, scalers.of(key)
 	}
 	return l.conclude(s.Now, clustersErr == nil, backupsErr == nil && plansErr == nil), nil
 }

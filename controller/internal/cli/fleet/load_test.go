@@ -110,9 +110,11 @@ func TestSummary(t *testing.T) {
 func TestWhatNeedsAttentionComesFirst(t *testing.T) {
 	a, b, c, d := fleettest.NewTenant("a"), fleettest.NewTenant("b"), fleettest.NewTenant("c"), fleettest.NewTenant("d")
 	b.Plan, c.Backup, d.Cluster = nil, nil, nil
+	e := fleettest.NewTenant("e")
+	e.Autoscale("StorageLimited", "StoragePressure")
 	var order string
-	for _, e := range load(t, a, b, c, d) {
-		order += e.Namespace
+	for _, etcd := range load(t, a, b, c, d, e) {
+		order += etcd.Namespace
 	}
-	require.Equal(t, "dcba", order)
+	require.Equal(t, "dceba", order)
 }

@@ -37,7 +37,7 @@ func (m *Mirror) add(b *backupsv1alpha1.Backup, current *Backup) {
 	if current == nil || m.NewestCopy != nil && !current.TakenAt.After(m.NewestCopy.TakenAt) {
 		return
 	}
-	if b.Labels[mirrorv1alpha1.LabelMirror] == mirrorv1alpha1.StateCopied || len(offsite.CopiesOf(b)) > 0 {
+	if len(offsite.CopiesOf(b)) > 0 {
 		m.NewestCopy = current
 	}
 }

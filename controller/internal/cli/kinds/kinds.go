@@ -9,6 +9,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -34,14 +35,17 @@ var (
 	Plan       = &Kind{"Plan", backupsv1alpha1.Group, "bplan", &backupsv1alpha1.Plan{}, &backupsv1alpha1.PlanList{}}
 	Cluster    = &Kind{"EtcdCluster", etcdv1alpha2.Group, "", &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdClusterList{}}
 	Etcd       = &Kind{"Etcd", gitopsv1alpha1.Group, "etcdgit", &gitopsv1alpha1.Etcd{}, &gitopsv1alpha1.EtcdList{}}
-	Mirror     = &Kind{"BackupMirror", mirrorv1alpha1.Group, "", &mirrorv1alpha1.BackupMirror{}, &mirrorv1alpha1.BackupMirrorList{}}
+	Autoscaler = &Kind{
+		"EtcdAutoscaler", autoscalingv1alpha1.Group, "etcdas", &autoscalingv1alpha1.EtcdAutoscaler{}, &autoscalingv1alpha1.EtcdAutoscalerList{},
+	}
+	Mirror = &Kind{"BackupMirror", mirrorv1alpha1.Group, "", &mirrorv1alpha1.BackupMirror{}, &mirrorv1alpha1.BackupMirrorList{}}
 )
 
 var (
 	// Operations are the kinds that run once and take the lock, in the order of their priority.
 	Operations = []*Kind{RestoreJob, Request, BackupJob}
 	// All lists every kind.
-	All = []*Kind{BackupJob, RestoreJob, Request, Backup, Mirror, Plan, Cluster, Etcd}
+	All = []*Kind{BackupJob, RestoreJob, Request, Backup, Mirror, Plan, Cluster, Etcd, Autoscaler}
 )
 
 // New returns an empty object.

@@ -131,9 +131,11 @@ func TestBackupIsReadWithTheUsersCredentials(t *testing.T) {
 	f.backup.Status.Artifact.Checksum = fmt.Sprintf("sha256:%064d", 0)
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, "changed or damaged after the backup")
 
-	var stored mirror.Stored
-	stored.Name.Namespace = f.backup.Namespace
-	offsite.SetCopy(f.backup, "offsite", stored)
+	name, err := mirror.NewName(mirror.Origin{
+		Namespace: f.backup.Namespace, Application: "etcd", UID: "uid", Checksum: f.backup.Status.Artifact.Checksum, Created: time.Now(),
+	})
+	require.NoError(t, err)
+	offsite.SetCopy(f.backup, "offsite", mirror.Stored{Name: name})
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, `BackupMirror "offsite" has the copy`)
 }
 

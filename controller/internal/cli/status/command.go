@@ -39,9 +39,9 @@ The control planes' shares are bytes of live keys and values, as counted in the 
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
 from the first failed readiness probes.
 
-The exit code is 3 if an etcd is unhealthy or unprotected. It is protected if it has a usable Backup of the running cluster's lineage,
-and a Plan whose last run is not more than 2 hours overdue.
-If a BackupMirror selects its Backups, the mirror's lag must not exceed 6 hours.`,
+The exit code is 3 if an etcd is unhealthy or unprotected, or if its autoscaler cannot grow what it needs. It is protected if it has a
+usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, and no BackupMirror that lags
+by more than 6 hours.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A
   kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,

@@ -20,9 +20,12 @@ func (s *report) diagnose() {
 		switch {
 		case m.Problem != "" && s.Health != fleet.Restoring && s.Health != fleet.ScaledToZero:
 			s.problemf("Member %s: %s", m.Name, m.Problem)
-		case m.Status != nil && len(s.Alarms) == 0 && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
+		case m.Status != nil && len(s.Alarms) == 0 && !s.Autoscaler.OwnsQuota() && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
 			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.CommandOn("ops", "defrag"))
 		}
+	}
+	if s.Autoscaler != nil {
+		s.Problems = append(s.Problems, s.Autoscaler.Problems...)
 	}
 	for _, p := range s.ControlPlanes {
 		if p.State == halfRestored && len(s.Operations) == 0 {
@@ -118,7 +121,11 @@ func (s *report) explainAlarms() {
 			s.problemf("Alarm %s: etcd rejects writes, and names no current member. Restore a Backup if the data is damaged.", a.Type)
 		}
 	}
-	if full {
+	switch {
+	case full && s.Autoscaler.OwnsQuota():
+		s.problemf("Alarm NOSPACE: etcd rejects writes. The autoscaler owns the quota. See: %s",
+			s.Command("why", "etcdautoscaler/"+s.Autoscaler.Name))
+	case full:
 		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes, or delete keys and then run: %s && %s",
 			s.CommandOn("ops", "compact"), s.CommandOn("ops", "defrag"))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -116,6 +117,9 @@ func operations(e *fleet.Etcd) string {
 	if n := len(e.PendingApprovals); n > 0 {
 		types = append(types, fmt.Sprintf("%d to approve", n))
 	}
+	if e.Autoscaler.Blocked() {
+		types = append(types, "autoscaler blocked")
+	}
 	return cmp.Or(strings.Join(types, ", "), none)
 }
 
@@ -156,6 +160,9 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 	if slices.ContainsFunc(s.Members, func(m *member) bool { return m.Status != nil }) {
 		table.Row("Alarms:", s.alarms())
 	}
+	if s.Autoscaler != nil {
+		table.Row("Autoscaler:", autoscaler(s.Autoscaler))
+	}
 	table.Row("Protection:", protection(s.Protection))
 	if s.Protection != fleet.ProtectionUnknown {
 		if s.NewestBackup != s.NewestVerifiedBackup {
@@ -172,6 +179,16 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		table.Row("Next run:", next)
 	}
 	table.Print()
+}
+
+func autoscaler(a *fleet.Autoscaler) string {
+	parts := []string{a.Name, cmp.Or(a.State, "no status")}
+	for i, owned := range []*resource.Quantity{a.Size, a.Quota, a.Memory} {
+		if owned != nil {
+			parts = append(parts, []string{"volume ", "quota ", "memory "}[i]+text.Size(owned.Value()))
+		}
+	}
+	return strings.Join(parts, ", ")
 }
 
 func (s *report) alarms() any {

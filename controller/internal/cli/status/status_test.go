@@ -42,11 +42,15 @@ func TestStatusWithoutMembers(t *testing.T) {
 		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*why restorejob/r -n a`, 1},
 		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Verified Backup: +last-night, 10h ago`, 0},
 		{func(a *fleettest.Tenant) { a.Mirror("True", "Copied") }, `Off-site copy: +last-night, 10h ago\n`, 0},
-		{func(a *fleettest.Tenant) { a.Mirror("True", "Pending") }, `(?s)MirrorBehind.*none; 1 Backup pending, lag 10h.*why backup/last-night`, 1},
+		{func(a *fleettest.Tenant) { a.Mirror("True", "Pending") },
+			`(?s)MirrorBehind.*none; 1 Backup pending, lag 10h.*why backup/last-night`, 1},
 		{func(a *fleettest.Tenant) {
 			a.Backup.Spec.TakenAt.Time = fleettest.Now.Add(-time.Minute)
 			a.Mirror("True", "Pending")
 		}, `(?s)Protected.*lag 60s`, 0},
+		{func(a *fleettest.Tenant) { a.Autoscale("StorageLimited") }, `Autoscaler: +scaler, Why, volume 4.0 GiB, quota 1.0 GiB\n`, 0},
+		{func(a *fleettest.Tenant) { a.Autoscale("StorageLimited", "StoragePressure") }, `scaler cannot grow the storage: remedy`, 1},
+		{func(a *fleettest.Tenant) { a.Autoscale("Stalled") }, `scaler is stalled: remedy`, 1},
 		{func(a *fleettest.Tenant) {
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "j"}}
 			job.CreationTimestamp.Time = fleettest.Now

@@ -17,6 +17,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
@@ -34,7 +35,10 @@ const conditionMembersCurrent = "MembersCurrent"
 // maxMembers is the size of the largest supported cluster.
 const maxMembers = 7
 
-const checkOperator = "Check that the etcd-operator is running:"
+const (
+	checkOperator = "Check that the etcd-operator is running:"
+	noPod         = "It has no Pod."
+)
 
 // clusterNamed explains an EtcdCluster that may not exist.
 func (w *walker) clusterNamed(ctx context.Context, name string) *Finding {
@@ -96,7 +100,10 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 		f.advise(checkOperator, w.Hints.Plugin("check"))
 	case !w.disrupting && (!healthy || len(members) > 0 || len(alarms) > 0):
 		f.Problem = true
-		w.adviseOnMembers(f, c.Name, available, members, alarms)
+		w.adviseOnMembers(ctx, f, c.Name, available, members, alarms)
+	}
+	if a := w.autoscalerOf(ctx, c.Name); fleet.AutoscalerOf(a).Blocked() {
+		f.because(w.explain(ctx, a))
 	}
 	progress := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
 	if progress.Reason != etcdv1alpha2.ReasonReconciled && progress.Message != f.Message {
@@ -125,7 +132,9 @@ func (w *walker) alarms(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdClu
 }
 
 // adviseOnMembers chooses the remedy for the cluster as a whole. The operator reports QuorumLost under an alarm too.
-func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condition, members []*Finding, alarms map[string]string) {
+func (w *walker) adviseOnMembers(
+	ctx context.Context, f *Finding, etcd string, available metav1.Condition, members []*Finding, alarms map[string]string,
+) {
 	raised := func(alarm string) bool {
 		_, reported := alarms[alarm]
 		return reported || slices.ContainsFunc(members, func(m *Finding) bool { return len(m.Causes) > 0 && m.Causes[0].Reason == alarm })
@@ -138,7 +147,7 @@ func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condi
 	case raised(alarmCorrupt):
 		w.apply(f, corrupt, etcd, nil)
 	case raised(alarmNoSpace):
-		w.apply(f, databaseFull, etcd, nil)
+		w.adviseOnSpace(ctx, f, etcd)
 	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
 		f.lastSteps = []hint.Step{{Text: "Bring back enough members, and do not restart the remaining ones. " +
 			"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md."}}
@@ -148,7 +157,7 @@ func (w *walker) adviseOnMembers(f *Finding, etcd string, available metav1.Condi
 		}
 	case available.Status == metav1.ConditionTrue:
 		for _, m := range members {
-			if m.needsAttention() {
+			if m.needsAttention() && !slices.Contains(m.Details, noPod) { // a new member would get no Pod either
 				f.lastSteps = append(f.lastSteps, hint.Step{
 					Text:    "If member " + m.Name + " cannot be repaired, replace it and its volume. The new one gets its data from the others:",
 					Command: w.Hints.Plugin("ops", "replace-member", m.Name, "--etcd="+etcd),
@@ -193,7 +202,7 @@ func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Findin
 	case err == nil:
 		f.because(w.pod(ctx, pod))
 	case apierrors.IsNotFound(err) && f.Problem:
-		f.detail("It has no Pod.")
+		f.detail(noPod)
 		f.advise("A quota, limit or admission policy may reject the Pod. The operator's log has the error. To see the first two:",
 			w.Hints.Kubectl("describe", "resourcequota,limitrange"))
 		f.advise(checkOperator, w.Hints.Plugin("check"))

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -125,6 +126,8 @@ func (w *walker) explain(ctx context.Context, o client.Object) *Finding {
 		w.cluster(ctx, f, o)
 	case *gitopsv1alpha1.Etcd:
 		w.gitops(ctx, f, o)
+	case *autoscalingv1alpha1.EtcdAutoscaler:
+		w.autoscaler(ctx, f, o)
 	}
 	if f.Problem && f.Reason != "" && len(f.fallback) == 0 && !slices.ContainsFunc(f.Causes, (*Finding).needsAttention) {
 		f.fallback = []hint.Step{{Text: fmt.Sprintf("Fix what the message of %s names. See %s in docs/reference/reasons.md.", ref, f.Reason)}}

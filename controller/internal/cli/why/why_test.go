@@ -35,7 +35,7 @@ var apiVersions = map[string]string{
 	"Plan":         "backups.cozystack.io/v1alpha1", "EtcdOpsRequest": "ops.cozy-etcd.io/v1alpha1", "Etcd": "gitops.cozy-etcd.io/v1alpha1",
 	"EtcdCluster": "etcd-operator.cozystack.io/v1alpha2", "EtcdMember": "etcd-operator.cozystack.io/v1alpha2",
 	"EtcdSnapshot": "etcd-operator.cozystack.io/v1alpha2", "Lease": "coordination.k8s.io/v1", "Job": "batch/v1", "Deployment": "apps/v1",
-	"Pod": "v1", "Secret": "v1", "Event": "v1",
+	"EtcdAutoscaler": "autoscaling.cozy-etcd.io/v1alpha1", "Pod": "v1", "Secret": "v1", "Event": "v1",
 }
 
 // scene is a fake namespace. Each object is "KIND NAME {fields}", is an hour old, and has its name as its UID.
@@ -224,6 +224,7 @@ func TestCausesAndRemedies(t *testing.T) {
 				`EtcdMember n {spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
 			}},
 			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m", has: []string{"It has no Pod", "describe resourcequota,limitrange"},
+			lacks: []string{"replace-member"},
 		},
 		"no replacement without quorum": {
 			scene: scene{objects: []string{cluster(1, "False", "QuorumLost"), unreadyMember, `Pod m {` + crashed + `}`}},

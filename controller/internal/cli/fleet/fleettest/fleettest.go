@@ -6,11 +6,14 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -93,7 +96,20 @@ func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
 	t.Backup.CreationTimestamp = t.Backup.Spec.TakenAt
 	record := offsite.Record{Mirror: m.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
 	if state == mirrorv1alpha1.StateCopied {
-		record.Stored.Name.Namespace = t.Backup.Namespace
+		record.Stored.Name = mirror.Name{
+			Namespace: t.Backup.Namespace, Application: "etcd", Lineage: "running", Time: t.Backup.Spec.TakenAt.Time, ID: "0123456789abcdef",
+		}
 	}
 	offsite.SetRecords(t.Backup, []offsite.Record{record}, func(string) bool { return true })
+}
+
+// Autoscale adds an autoscaler that owns the storage, and has these conditions.
+func (t *Tenant) Autoscale(conditions ...string) {
+	a := &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "scaler"}}
+	a.Spec.EtcdRef.Name, a.Status.Size, a.Status.Quota = t.Cluster.Name, new(resource.MustParse("4Gi")), new(resource.MustParse("1Gi"))
+	for _, c := range append(conditions, backupsv1alpha1.ConditionReady) {
+		a.Status.Conditions = append(a.Status.Conditions,
+			metav1.Condition{Type: c, Status: metav1.ConditionTrue, Reason: "Why", Message: "remedy"})
+	}
+	t.Others = append(t.Others, a)
 }

@@ -1,0 +1,45 @@
+package why
+
+import (
+	"context"
+
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+)
+
+// autoscalerOf returns the autoscaler of an etcd, or nil.
+func (w *walker) autoscalerOf(ctx context.Context, etcd string) *autoscalingv1alpha1.EtcdAutoscaler {
+	all, _ := list[*autoscalingv1alpha1.EtcdAutoscaler](ctx, w, &autoscalingv1alpha1.EtcdAutoscalerList{}, nil)
+	inNamespace := &autoscalingv1alpha1.EtcdAutoscalerList{}
+	for _, a := range all {
+		inNamespace.Items = append(inNamespace.Items, *a)
+	}
+	return inNamespace.For(etcd)
+}
+
+func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alpha1.EtcdAutoscaler) {
+	f.fromReady(a.Status.Conditions)
+	f.because(w.controller(ctx, f, a, f.Reason == ""))
+	f.because(w.follow(ctx, operationIn(f.Message)))
+	for _, problem := range fleet.AutoscalerOf(a).Problems {
+		f.advise(problem, "")
+	}
+	for _, s := range a.Shortages() {
+		f.because(w.follow(ctx, operationIn(s.Message)))
+	}
+	if f.Reason == autoscalingv1alpha1.ReasonMembersUnavailable {
+		f.because(w.clusterNamed(ctx, a.Spec.EtcdRef.Name))
+	}
+}
+
+// adviseOnSpace chooses the remedy for a full database. A commit of a higher quota has no effect while an autoscaler owns it.
+func (w *walker) adviseOnSpace(ctx context.Context, f *Finding, etcd string) {
+	a := w.autoscalerOf(ctx, etcd)
+	if !fleet.AutoscalerOf(a).OwnsQuota() {
+		w.apply(f, databaseFull, etcd, nil)
+		return
+	}
+	f.because(w.explain(ctx, a))
+	f.advise("The database is full (alarm NOSPACE). EtcdAutoscaler "+a.Name+" owns the quota, and clears the alarm unless it is at a limit. "+
+		"To see its requests, which may wait for approval:", w.Hints.Plugin("ops", "list"))
+}

@@ -1,0 +1,32 @@
+package why
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
+	const limited = `{type: StorageLimited, status: "True", reason: AtMaximum, message: raise maxSize}`
+	const short = limited + `, {type: StoragePressure, status: "True"}`
+	full := map[string]string{"NOSPACE": ""}
+	for name, c := range map[string]struct {
+		conditions      string
+		alarms          map[string]string
+		arg, chain, has string
+	}{
+		"a limit that is not reached": {limited, nil, "etcd/etcd", "EtcdCluster/etcd", "No problem found"},
+		"a shortage":                  {short, nil, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "cannot grow the storage: raise maxSize"},
+		"by its own name":             {short, nil, "etcdas/a", "EtcdAutoscaler/a", "raise maxSize"},
+		"an alarm":                    {"", full, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "owns the quota"},
+		"an alarm at the limit":       {short, full, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "raise maxSize"},
+	} {
+		e, text := scene{alarms: c.alarms, objects: []string{
+			cluster(3, "True", "QuorumHealthy"), `EtcdAutoscaler a {spec: {etcdRef: {name: etcd}}, status: {quota: 1Gi, ` +
+				`conditions: [{type: Ready, status: "True", reason: Watching}, ` + c.conditions + `]}}`,
+		}}.explain(t, c.arg)
+		require.Equal(t, c.chain, chain(e.Object), name)
+		require.Contains(t, text, c.has, name)
+		require.NotContains(t, text, "quotaBackendBytes", name)
+	}
+}
