@@ -71,6 +71,9 @@ func (i *Item) Usable() bool {
 // NeverWritten reports whether the snapshot is of an etcd that had not had a single write.
 func (i *Item) NeverWritten() bool { return i.request.Facts.Revision == "1" }
 
+// ClusterSpec returns the spec that the EtcdCluster had, as JSON, or "".
+func (i *Item) ClusterSpec() string { return i.request.Facts.ClusterSpec }
+
 // Object returns where the item's Backup expects the snapshot.
 func (i *Item) Object() backupstrategy.S3Object {
 	r := i.request

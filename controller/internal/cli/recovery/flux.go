@@ -95,7 +95,11 @@ func (s *session) planFlux(t *tenant) error {
 	}
 	spec := release.Typed.Spec
 	if spec.Values != nil {
-		if err := s.checkValues(t, spec.Values.Raw); err != nil {
+		values, err := s.valuesFor(t, spec.Values.Raw)
+		if err == nil {
+			err = unstructured.SetNestedMap(release.Object.Object, values, "spec", "values")
+		}
+		if err != nil {
 			return err
 		}
 	}

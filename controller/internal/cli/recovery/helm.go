@@ -3,6 +3,7 @@ package recovery
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -18,7 +19,12 @@ import (
 // size of the plugin, and would not know the user's registries and their credentials.
 func (s *session) planHelm(t *tenant) error {
 	stored := t.document.Release
-	if err := s.checkValues(t, stored.Values); err != nil {
+	values, err := s.valuesFor(t, stored.Values)
+	if err != nil {
+		return err
+	}
+	stdin, err := json.Marshal(values)
+	if err != nil {
 		return err
 	}
 	program, err := exec.LookPath("helm")
@@ -41,7 +47,7 @@ func (s *session) planHelm(t *tenant) error {
 			defer cancel()
 			cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the user's own program and chart
 			// Values may contain secrets, so they are in no file and no argument. HELM_KUBE… would select another cluster.
-			cmd.Stdin = bytes.NewReader(stored.Values)
+			cmd.Stdin = bytes.NewReader(stdin)
 			cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HELM_KUBE") })
 			if output, err := cmd.CombinedOutput(); err != nil {
 				return fmt.Errorf("helm could not install it (%w): %s", err, bytes.TrimSpace(output))

@@ -11,8 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -110,24 +108,6 @@ func cozystackTenant(namespace string) string {
 		parent = "tenant-root"
 	}
 	return fmt.Sprintf("Set etcd: true in Tenant %s of namespace %s", name, parent)
-}
-
-// checkValues refuses the one value that reaches beyond the namespace: DataStores are cluster-scoped, and one with another tenant's
-// name would receive that tenant's control planes. Another name is accepted only if a mirror shows that it pointed at this etcd.
-func (s *session) checkValues(t *tenant, raw []byte) error {
-	var values map[string]any
-	if len(raw) > 0 && utiljson.Unmarshal(raw, &values) != nil {
-		return errors.New("its stored values are not a map: install it yourself")
-	}
-	name, _, _ := unstructured.NestedString(values, "dataStore", "name")
-	used := func(p *controlPlane) bool {
-		return p.object != nil && p.dataStores[0] == name && len(p.dataStores) == 1
-	}
-	if name == "" || name == t.name.Namespace || s.Mirror != "" && slices.ContainsFunc(t.controlPlanes, used) {
-		return nil
-	}
-	return fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
-		"review them with --dry-run --show-secrets, and install it yourself", name)
 }
 
 func (s *session) createNamespace(ctx context.Context, t *tenant) error {

@@ -227,6 +227,21 @@ func TestHelmGetsTheValuesOnStdinAndTheSameCluster(t *testing.T) {
 	require.ErrorContains(t, err, "only by --kubeconfig and --context")
 }
 
+func TestAutoscaledSizesAreKept(t *testing.T) {
+	const spec = `{"storage":{"size":"12Gi"},"options":{"quotaBackendBytes":4294967296},"resources":{"limits":{"memory":"2Gi"}}}`
+	committed := map[string]any{"size": "1Gi"}
+	keepGrowth(committed, spec)
+	require.Equal(t, map[string]any{"size": "1Gi"}, committed)
+
+	autoscaling := map[string]any{"enabled": true, "compute": map[string]any{"enabled": false}}
+	committed["autoscaling"] = autoscaling
+	keepGrowth(committed, spec)
+	require.Equal(t, map[string]any{"size": "12Gi", "quotaBackendBytes": "4294967296", "autoscaling": autoscaling}, committed)
+	delete(autoscaling, "compute")
+	keepGrowth(committed, spec)
+	require.Equal(t, map[string]any{"memory": "2Gi"}, committed["resources"])
+}
+
 func TestRehearsalCannotWriteToTheMirror(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")

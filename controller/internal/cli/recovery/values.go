@@ -1,0 +1,54 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+)
+
+// valuesFor returns the values to install an etcd with. It refuses the one value that reaches beyond the namespace: DataStores are
+// cluster-scoped, and one with another tenant's name would receive that tenant's control planes. Another name than the namespace is
+// accepted only if a mirror shows that it pointed at this etcd.
+func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
+	var values map[string]any
+	if len(stored) > 0 && utiljson.Unmarshal(stored, &values) != nil {
+		return nil, errors.New("its stored values are not a map: install it yourself")
+	}
+	name, _, _ := unstructured.NestedString(values, "dataStore", "name")
+	used := func(p *controlPlane) bool { return slices.Equal(p.dataStores, []string{name}) }
+	if name != "" && name != t.name.Namespace && (s.Mirror == "" || !slices.ContainsFunc(t.controlPlanes, used)) {
+		return nil, fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
+			"review them with --dry-run --show-secrets, and install it yourself", name)
+	}
+	keepGrowth(values, t.item.ClusterSpec())
+	return values, nil
+}
+
+// autoscaled are the values that a section of an autoscaler owns, with their fields in the EtcdCluster's spec.
+var autoscaled = []struct {
+	section      string
+	value, field []string
+}{
+	{"storage", []string{"size"}, []string{"storage", "size"}},
+	{"storage", []string{"quotaBackendBytes"}, []string{"options", "quotaBackendBytes"}},
+	{"compute", []string{"resources", "memory"}, []string{"resources", "limits", "memory"}},
+}
+
+// keepGrowth takes what an autoscaler has raised from the cluster's spec. The release has only the first sizes, which the snapshot may
+// not fit into.
+func keepGrowth(values map[string]any, clusterSpec string) {
+	var spec map[string]any
+	enabled, _, _ := unstructured.NestedBool(values, "autoscaling", "enabled")
+	if !enabled || utiljson.Unmarshal([]byte(clusterSpec), &spec) != nil {
+		return
+	}
+	for _, a := range autoscaled {
+		on, set, _ := unstructured.NestedBool(values, "autoscaling", a.section, "enabled")
+		if grown, found, _ := unstructured.NestedFieldNoCopy(spec, a.field...); found && (on || !set) {
+			_ = unstructured.SetNestedField(values, fmt.Sprint(grown), a.value...) // the chart refuses a parent that is not a map
+		}
+	}
+}
