@@ -16,7 +16,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -29,9 +28,6 @@ func TestOneRestartPerMember(t *testing.T) {
 	tn := c.install(t, map[string]any{
 		"replicas": 1, "version": "3.6.11", "size": "512Mi", "quotaBackendBytes": "64Mi", "gitops": map[string]any{"enabled": true},
 		"changes": "Automatic",
-	})
-	t.Cleanup(func() { // the EtcdCluster outlives its release
-		require.NoError(t, client.IgnoreNotFound(tn.Delete(context.Background(), &etcdv1alpha2.EtcdCluster{ObjectMeta: tn.meta(release)})))
 	})
 	tn.put("first", "write")
 	stop := tn.writeToVoters()

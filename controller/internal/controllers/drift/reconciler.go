@@ -202,7 +202,7 @@ func (r *Reconciler) autoscalerOf(ctx context.Context, cluster *etcdv1alpha2.Etc
 	return name, err
 }
 
-// gitOnlyTypes are created for an Etcd in Git, never for an edit of the EtcdCluster.
+// gitOnlyTypes are created for an Etcd in Git or its autoscaler, never for an edit of the EtcdCluster.
 var gitOnlyTypes = []opsv1alpha1.Type{
 	opsv1alpha1.HorizontalScaling, opsv1alpha1.RotateAuth, opsv1alpha1.StorageMigration, opsv1alpha1.ReconfigureTLS, opsv1alpha1.Defragment,
 }

@@ -118,7 +118,8 @@ func rolledBack(s Observed) Decision {
 		remedy = "Its Pods start with other values: look for an autoscaler, webhook or image mirror that changes them"
 	}
 	return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and was rolled back%s. %s; "+
-		"the remaining members were not changed. %s, then create another request", m.Name, s.desiredValues(), m.Restart.Kept, s.progress(), remedy)
+		"the remaining members were not changed. %s, then create another request",
+		m.Name, s.desiredValues(), m.Restart.Kept, s.progress(), remedy)
 }
 
 // notEvicted ends a request whose member kept its Pod until the timeout.
