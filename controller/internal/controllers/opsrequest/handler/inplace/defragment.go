@@ -164,10 +164,10 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull, "a defragmentation would not clear the NOSPACE alarm: "+
 				"member %s uses %d bytes, with a quota of %d. %s", m.Name, a.DBInUse, m.RunningQuota(), handler.FreeSpaceRemedy)
 		}
-		if has, needs := capacity(m), a.DBSize+a.DBInUse+walSize(a); has > 0 && has < needs {
+		if has, needs := capacity(m), a.DBSize+a.DBInUse+a.WALSize(); has > 0 && has < needs {
 			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace, "member %s needs a volume of %d bytes to defragment, and has %d: "+
 				"%d for the database, %d for its copy, and about %d for the write-ahead log. %s",
-				m.Name, needs, has, a.DBSize, a.DBInUse, walSize(a), growRemedy)
+				m.Name, needs, has, a.DBSize, a.DBInUse, a.WALSize(), growRemedy)
 		}
 	}
 	return nil
@@ -180,18 +180,4 @@ func capacity(m *handler.Member) int64 {
 	}
 	size := m.Claim.Status.Capacity[corev1.ResourceStorage]
 	return size.Value()
-}
-
-// etcd keeps up to five segments of its write-ahead log, and preallocates the next one.
-const (
-	walSegment     = 64_000_000
-	maxWALSegments = 5
-	typicalEntry   = 512
-)
-
-// walSize estimates the write-ahead log from what was written, because neither etcd nor the Kubernetes API reports free disk space.
-func walSize(a observed.MemberStatus) int64 {
-	entries := int64(min(a.Applied, maxWALSegments*walSegment/typicalEntry)) //nolint:gosec // bounded by the constant
-	written := max(a.DBSize, entries*typicalEntry)
-	return (min(written/walSegment+1, maxWALSegments) + 1) * walSegment
 }

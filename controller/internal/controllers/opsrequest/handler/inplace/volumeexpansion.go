@@ -6,11 +6,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -111,8 +108,9 @@ func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 				"replace the member to get a smaller one", m.Name, now.String(), size.String())
 		case -1:
 			grows = true
-			if why, err := notExpandable(ctx, h.Reader, m.Claim); why != "" || err != nil {
-				return &handler.Refusal{Reason: opsv1alpha1.ReasonVolumeFixed, Message: why}, err
+			if why, err := preflight.NotExpandable(ctx, h.Reader, m.Claim); why != "" || err != nil {
+				return handler.Refuse(opsv1alpha1.ReasonVolumeFixed,
+					"%s; replace the members one by one (type ReplaceMember): new ones get volumes of the new size", why), err
 			}
 		}
 	}
@@ -120,27 +118,4 @@ func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 		return &handler.Refusal{Reason: opsv1alpha1.ReasonVolumeLarger, Message: larger}, nil
 	}
 	return nil, nil
-}
-
-// notExpandable explains why a volume cannot be expanded, or returns an empty string.
-func notExpandable(ctx context.Context, reader client.Reader, claim *corev1.PersistentVolumeClaim) (string, error) {
-	const remedy = "replace the members one by one (type ReplaceMember): new ones get volumes of the new size"
-	if ptr.Deref(claim.Spec.StorageClassName, "") == "" {
-		return fmt.Sprintf("PersistentVolumeClaim %s has no StorageClass, so its volume cannot be expanded; %s", claim.Name, remedy), nil
-	}
-	name, class := *claim.Spec.StorageClassName, &storagev1.StorageClass{}
-	err := reader.Get(ctx, client.ObjectKey{Name: name}, class)
-	switch {
-	case apierrors.IsNotFound(err):
-		return fmt.Sprintf("StorageClass %q of PersistentVolumeClaim %s does not exist, so its volume cannot be expanded; %s",
-			name, claim.Name, remedy), nil
-	case err != nil:
-		return "", fmt.Errorf("read StorageClass %q: %w", name, err)
-	case !ptr.Deref(class.AllowVolumeExpansion, false):
-		return fmt.Sprintf("StorageClass %q does not allow volume expansion (allowVolumeExpansion); %s", name, remedy), nil
-	case class.Provisioner == preflight.NoProvisioner: // even with allowVolumeExpansion
-		return fmt.Sprintf("volumes of StorageClass %q are provisioned manually (%s) and cannot be expanded; %s", name,
-			preflight.NoProvisioner, remedy), nil
-	}
-	return "", nil
 }
