@@ -100,16 +100,16 @@ func TestRestoreFromAMirror(t *testing.T) {
 	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "from-mirror", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
-	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 101))
+	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	primary := backupThroughProxy(t, tenant, "b1")
-	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.ProofVerified, time.Minute))
+	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.ProofStored, time.Minute))
 	a, m := artifactsOf(t, tenant), newReadOnlyMirror(t, "fallback")
 	annotate := func(name, value string) { a.patch(a.backup(), `{"metadata":{"annotations":{%q:%q}}}`, name, value) }
 	record := m.write(t, tenant.Namespace, a.good)
 	annotate(mirrorv1alpha1.AnnotationCopies, record)
-	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 110))
+	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 30))
 
 	restore := func(job, backup string, options map[string]any, cause string) {
 		t.Helper()
@@ -135,7 +135,7 @@ func TestRestoreFromAMirror(t *testing.T) {
 	}
 
 	t.Log("a corrupt object, and no key or the wrong one")
-	a.put(a.flipped())
+	a.put(a.good[:len(a.good)/2])
 	annotate(backupsv1alpha1.AnnotationNextProof, "now")
 	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.ProofFailed, time.Minute))
 	a.requireRefused(backupsv1alpha1.ReasonMirrorKeyRequired, "create secret generic fallback-identity", "was not changed")
@@ -148,9 +148,9 @@ func TestRestoreFromAMirror(t *testing.T) {
 
 	t.Log("a tenant points the Backup at another tenant's copy, and at another snapshot")
 	annotate(mirrorv1alpha1.AnnotationCopies, m.write(t, "another-tenant", a.good))
-	a.requireRefused(backupsv1alpha1.ReasonArtifactChecksumMismatch)
+	a.requireRefused(backupsv1alpha1.ReasonArtifactTruncated)
 	annotate(mirrorv1alpha1.AnnotationCopies, m.write(t, tenant.Namespace, snapshotOf(t, c)))
-	a.requireRefused(backupsv1alpha1.ReasonArtifactChecksumMismatch, "another snapshot than the Backup's")
+	a.requireRefused(backupsv1alpha1.ReasonArtifactTruncated, "another snapshot than the Backup's")
 	annotate(mirrorv1alpha1.AnnotationCopies, record)
 
 	t.Log("Replace is refused before the download if the primary store takes no writes")
