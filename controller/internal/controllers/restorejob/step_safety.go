@@ -322,6 +322,7 @@ func (rc *reconcileContext) storeSafety(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	request.TakenAt = rc.snapshots().TakenAt(ctx, request)
 	return rc.snapshots().CreateBackup(ctx, request)
 }
 
