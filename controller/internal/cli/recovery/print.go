@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -71,6 +73,8 @@ func (s *session) describeControlPlane(p *controlPlane) string {
 		return "its namespace is missing or is not this tenant's, so its keys are not restored and it is not created"
 	case len(p.keys) == 0:
 		keys = "its keys are not available, so its kubeconfigs, tokens and nodes become invalid"
+	case !slices.ContainsFunc(p.keys, func(key *importer.ControlPlaneSecret) bool { return key.Outcome != importer.Present }):
+		keys = "it has its keys"
 	}
 	switch {
 	case p.exists:
@@ -80,7 +84,7 @@ func (s *session) describeControlPlane(p *controlPlane) string {
 	case s.apply:
 		return keys + "; not created, because " + p.obstacle()
 	}
-	return keys + "; print what creates it"
+	return keys + "; print its manifest or settings"
 }
 
 // printManifests prints a YAML stream. What cannot be applied is in comments. An etcd that failed is left out, because a control plane

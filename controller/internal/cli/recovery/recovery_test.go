@@ -271,3 +271,26 @@ func TestAnotherRestoreIsNotOvertaken(t *testing.T) {
 	require.NoError(t, f.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
 	f.run(0, options{yes: true}, "")
 }
+
+// The import command reads a mirror through the same inventory.
+func TestImportTakesEveryCopyAndTheNewestKeys(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	d := withControlPlane(none, "a", "kube", "{}")
+	f.store("a", "first", "l1", 1, d)
+	d.Items[0].Data["key"] = []byte("rotated")
+	f.store("a", "second", "l1", 2, d)
+	s, k := f.session(options{}, "", &outcome{}), importer.Importer{Client: f}
+	items, err := s.source.Find(t.Context())
+	require.NoError(t, err)
+	missing, err := k.CreateBackups(t.Context(), items)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a/keys"}, missing)
+	require.Equal(t, []string{"a/first", "a/second"}, f.names(&backupsv1alpha1.BackupList{}))
+	keys, err := s.source.Unseal(t.Context(), items, s.Identities)
+	require.NoError(t, err)
+	require.NoError(t, k.CreateSecrets(t.Context(), keys))
+	secret := &corev1.Secret{}
+	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Namespace: "a", Name: "kube-ca"}, secret))
+	require.Equal(t, "rotated", string(secret.Data["key"]))
+}

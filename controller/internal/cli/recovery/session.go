@@ -161,7 +161,8 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 		return nil
 	}
 	const word = "recover"
-	if err := s.Confirm(ctx, "\nType "+word+" to continue: ", word); errors.Is(err, terminal.ErrNotConfirmed) {
+	s.Notef("\n")
+	if err := s.Confirm(ctx, "Type "+word+" to continue: ", word); errors.Is(err, terminal.ErrNotConfirmed) {
 		return fmt.Errorf("%w: the answer was not %s. Nothing was changed. In scripts, use --yes", err, word)
 	} else if err != nil {
 		return err
