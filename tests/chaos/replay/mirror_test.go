@@ -37,9 +37,14 @@ type mirroring struct {
 	server   *envs3.Server
 	endpoint string
 	key      *age.X25519Identity
+	previous string // the namespace of the previous run
 }
 
 func (m *mirroring) prepare(ctx context.Context, s *session) {
+	if m.previous != "" { // writes to its Backup would have the same name as those under test
+		require.NoError(s.t, s.tenant.Client.DeleteAllOf(ctx, &backupsv1alpha1.Backup{}, client.InNamespace(m.previous)))
+	}
+	m.previous = s.tenant.Namespace
 	dir := s.t.TempDir()
 	server, err := envs3.Start(ctx, envs3.Options{Dir: dir, Binary: filepath.Join(platform.Bin, "versitygw")})
 	require.NoError(s.t, err)
