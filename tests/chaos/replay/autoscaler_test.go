@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,12 +18,13 @@ import (
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // autoscaled returns a scenario in which an etcd under a NOSPACE alarm gets an autoscaler. want is its size, quota and memory at the end.
-func autoscaled(name, size string, compact bool, want string) scenario {
+func autoscaled(name, size string, compact bool, want string, requests ...opsv1alpha1.Type) scenario {
 	values := harness.Quick(1)
 	values["changes"], values["allowDowntime"] = "Automatic", true
 	values["gitops"] = map[string]any{"enabled": true, "deletionPolicy": "Delete"}
@@ -39,7 +41,7 @@ func autoscaled(name, size string, compact bool, want string) scenario {
 			objects[0].SetNamespace(s.tenant.Namespace)
 			return s.tenant.Client.Create(ctx, objects[0])
 		},
-		await: func(ctx context.Context, s *session) error { return awaitAutoscaled(ctx, s, want) },
+		await: func(ctx context.Context, s *session) error { return awaitAutoscaled(ctx, s, want, requests) },
 	}
 }
 
@@ -60,7 +62,7 @@ func raiseNoSpace(ctx context.Context, s *session, compact bool) {
 	}
 }
 
-func awaitAutoscaled(ctx context.Context, s *session, want string) error {
+func awaitAutoscaled(ctx context.Context, s *session, want string, types []opsv1alpha1.Type) error {
 	key := client.ObjectKey{Namespace: s.tenant.Namespace, Name: harness.ReleaseName}
 	a, e := &autoscalingv1alpha1.EtcdAutoscaler{}, &gitopsv1alpha1.Etcd{}
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -73,6 +75,15 @@ func awaitAutoscaled(ctx context.Context, s *session, want string) error {
 		return errors.Join(err, fmt.Errorf("the autoscaler has %s, not %s: %v\nthe Etcd: %v", got, want,
 			a.Status.Conditions, e.Status.Conditions))
 	}
+	var requests []opsv1alpha1.Type
+	for _, g := range e.Status.GitOps.Generations {
+		for _, r := range g.Requests {
+			requests = append(requests, r.Type)
+		}
+	}
+	if !slices.Equal(requests, types) {
+		return fmt.Errorf("the requests are %v, not %v", requests, types)
+	}
 	etcd, err := s.tenant.DataStoreClient(ctx)
 	if err != nil {
 		return err
@@ -84,11 +95,12 @@ func awaitAutoscaled(ctx context.Context, s *session, want string) error {
 // The volume, the quota and the memory each grow by exactly one step.
 func TestAutoscalerGrowthDisturbedAtEachWrite(t *testing.T) {
 	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
-	replay(t, autoscaled("grow", "256Mi", false, "1Gi 16Mi 256Mi"), 0)
+	replay(t, autoscaled("grow", "256Mi", false, "1Gi 16Mi 256Mi",
+		opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure), 0)
 }
 
 // There is exactly one Defragment request, and nothing grows.
 func TestAutoscalerDefragmentDisturbedAtEachWrite(t *testing.T) {
 	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
-	replay(t, autoscaled("reclaim", "1Gi", true, "1Gi 4Mi 200Mi"), 0)
+	replay(t, autoscaled("reclaim", "1Gi", true, "1Gi 4Mi 200Mi", opsv1alpha1.Defragment), 0)
 }

@@ -30,6 +30,7 @@ func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
 	rc.defragments = map[string]*opsv1alpha1.EtcdOpsRequest{}
 	for i := range list.Items {
 		r := &list.Items[i]
+		rc.changing = rc.changing || specdiff.Restarts(r.Spec.Type) && r.Status.StartedAt != nil && !r.Status.Phase.Terminal()
 		if r.Spec.Type != opsv1alpha1.Defragment || !metav1.IsControlledBy(r, rc.cluster) || !r.DeletionTimestamp.IsZero() {
 			continue
 		}

@@ -161,7 +161,9 @@ const oomWindow = time.Hour
 // applyDetails adds the details to the state, replacing any earlier ones.
 func (rc *reconcileContext) applyDetails(d details, usages map[string]etcd.Usage) {
 	if st := rc.state.Storage; st != nil {
-		st.Volume, st.WAL, st.NoSpace, st.Fixed = cmp.Or(d.volume, st.Size), d.wal, d.noSpace, nil
+		st.Volume, st.WAL, st.Fixed = cmp.Or(d.volume, st.Size), d.wal, nil
+		// A rolling restart clears the alarm only after the last member is back with its new quota.
+		st.NoSpace = d.noSpace && (!rc.changing || st.DB+maxRequest >= st.RunningQuota)
 		if d.notExpandable != "" {
 			st.Fixed = problem(autoscalingv1alpha1.ReasonNotExpandable, "%s. Allow expansion, or commit a storageClass that does", d.notExpandable)
 		}

@@ -33,6 +33,7 @@ type reconcileContext struct {
 	cluster     *etcdv1alpha2.EtcdCluster  // the same, typed
 	defragments map[string]*opsv1alpha1.EtcdOpsRequest
 	latest      *opsv1alpha1.EtcdOpsRequest // of those
+	changing    bool                        // a rolling restart is in progress
 	state       Observed
 }
 
