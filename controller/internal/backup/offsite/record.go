@@ -27,7 +27,8 @@ type Record struct {
 	Since     time.Time `json:"since,omitzero"`
 	HoldUntil time.Time `json:"holdUntil,omitzero"`
 	// MaxAge is the mirror's retention under which the copy expired. After a change, the Backup is considered again.
-	MaxAge string        `json:"maxAge,omitempty"`
+	MaxAge string `json:"maxAge,omitempty"`
+	// Stored is the copy. While the Backup waits, it is the earlier one that was found missing or damaged, if any.
 	Stored mirror.Stored `json:"stored,omitzero"`
 	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
 	MissingKeys int `json:"missingKeys,omitempty"`
@@ -52,7 +53,7 @@ func RecordsOf(backup metav1.Object) []Record {
 	}
 	seen := map[string]bool{}
 	for _, r := range all {
-		foreign := r.State == mirrorv1alpha1.StateCopied && r.Stored.Name.Namespace != backup.GetNamespace()
+		foreign := (r.State == mirrorv1alpha1.StateCopied || r.Stored != mirror.Stored{}) && r.Stored.Name.Namespace != backup.GetNamespace()
 		if slices.Contains(states, r.State) && backupsv1alpha1.PossibleName(r.Mirror) && !foreign && !seen[r.Mirror] {
 			valid, seen[r.Mirror] = append(valid, r), true
 		}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -71,19 +72,28 @@ func find(mirrors []mirrorv1alpha1.BackupMirror, name string) *mirrorv1alpha1.Ba
 	return nil
 }
 
-// setRecord replaces the record of one mirror. A Backup that goes on waiting keeps the time since when it does.
+// setRecord replaces the record of one mirror.
 func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record offsite.Record) error {
 	return r.updateRecords(ctx, backup, func(records []offsite.Record) []offsite.Record {
 		i := slices.IndexFunc(records, func(old offsite.Record) bool { return old.Mirror == record.Mirror })
 		if i < 0 {
 			return append(records, record)
 		}
-		if offsite.Waiting(record.State) {
-			record.Since = records[i].Since
-		}
-		records[i] = record
+		records[i] = successor(records[i], record)
 		return records
 	})
+}
+
+// successor carries over what a new record must not lose. A Backup that waits keeps the time since when it does, and its earlier copy:
+// the primary object may turn out to be gone, and that copy to be merely hidden or at the previous destination.
+func successor(old, record offsite.Record) offsite.Record {
+	if offsite.Waiting(record.State) {
+		record.Since, record.Stored = old.Since, old.Stored
+	}
+	if record.Stored == old.Stored {
+		record.MissingKeys = old.MissingKeys
+	}
+	return record
 }
 
 // updateRecords edits the current records of a Backup, applies the mirrors' selection to them, and saves them with the label and the
@@ -117,6 +127,10 @@ func (r *Reconciler) reselect(
 	var result []offsite.Record
 	old := map[string]offsite.Record{}
 	for _, record := range records {
+		if b.Status.Phase == backupsv1alpha1.BackupFailed && record.Stored != (mirror.Stored{}) {
+			// Nothing can replace the copy any more, so a restore should still try it.
+			record.State, record.Since, record.HoldUntil = mirrorv1alpha1.StateCopied, time.Time{}, time.Time{}
+		}
 		if old[record.Mirror] = record; isFinal(record, find(mirrors, record.Mirror)) {
 			result = append(result, record)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -72,5 +73,32 @@ func TestSelection(t *testing.T) {
 		} else {
 			require.Equal(t, []offsite.Record{c.want}, got, name)
 		}
+	}
+}
+
+// The mirror's key is mistyped, or its objects are hidden. Only the download for the new copy shows that the primary object is gone too.
+func TestABackupKeepsACopyThatCannotBeWrittenAgain(t *testing.T) {
+	copied := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, MissingKeys: 1, Stored: mirror.Stored{
+		Name: nameOf("l", 0), Manifest: mirror.Object{Version: "locked"},
+	}}
+	for _, state := range []string{mirrorv1alpha1.StatePending, mirrorv1alpha1.StateDamaged, mirrorv1alpha1.StateLimited} {
+		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "b"}}
+		b.Spec.StrategyRef, b.Status.Phase = backupstrategy.StrategyRef("s3"), backupsv1alpha1.BackupReady
+		offsite.SetRecords(b, []offsite.Record{copied}, func(string) bool { return true })
+		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+		fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
+		r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: func() time.Time { return now }}
+		key := client.ObjectKeyFromObject(b)
+
+		require.NoError(t, r.setRecord(t.Context(), b, offsite.Record{Mirror: "m", State: state}))
+		require.NoError(t, fakeAPI.Get(t.Context(), key, b))
+		require.Equal(t, state, b.Labels[mirrorv1alpha1.LabelMirror])
+		require.Empty(t, offsite.CopiesOf(b))
+
+		b.Status.Phase = backupsv1alpha1.BackupFailed
+		require.NoError(t, fakeAPI.Update(t.Context(), b))
+		require.NoError(t, r.Select(t.Context(), key))
+		require.NoError(t, fakeAPI.Get(t.Context(), key, b))
+		require.Equal(t, []offsite.Record{copied}, offsite.CopiesOf(b), state)
 	}
 }
