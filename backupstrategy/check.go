@@ -60,6 +60,23 @@ func Warn(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass
 	})
 }
 
+// ClassInBucket returns the name of a BackupClass for which the strategy writes to the bucket of a destination, under any key, or "".
+// It does not recognize another name of the same store, or a bucket whose name depends on the application.
+func ClassInBucket(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, d Destination) string {
+	for i := range classes {
+		for _, entry := range classes[i].Spec.Strategies {
+			if !usesStrategy(entry, strategy) {
+				continue
+			}
+			primary, err := sampleDestination(strategy.Spec.Template, entry, collisionSamples[0][0])
+			if err == nil && primary.Endpoint == d.Endpoint && primary.Bucket == d.Bucket {
+				return classes[i].Name
+			}
+		}
+	}
+	return ""
+}
+
 type entryCheck func(strategyv1alpha1.EtcdTemplate, backupsv1alpha1.BackupClassStrategy) error
 
 // checkEntries runs check on each BackupClass entry that uses the strategy, and prefixes each error with the entry's position.

@@ -20,11 +20,14 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupclasses,verbs=list
+// +kubebuilder:rbac:groups=strategy.backups.cozystack.io,resources=etcds,verbs=list
 
 // Opener opens BackupMirrors. It reads their Secrets only from the controller's namespace.
 type Opener struct {
@@ -89,6 +92,25 @@ func (o Opener) OpenObject(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 	return &Mirror{Name: m.Name, Bucket: mirror.Bucket{Store: bucket, Prefix: to.Prefix}, Settings: settings, opener: o}, nil
 }
 
+// CheckSeparate refuses a mirror in the bucket of a BackupClass. Tenants have that bucket's credentials, so they could delete copies, and
+// forge the specs that a recovery applies.
+func (m *Mirror) CheckSeparate(ctx context.Context) error {
+	strategies, classes := &strategyv1alpha1.EtcdList{}, &backupsv1alpha1.BackupClassList{}
+	for _, list := range []client.ObjectList{strategies, classes} {
+		if err := m.opener.Reader.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
+			return fmt.Errorf("list strategies and BackupClasses: %w", err)
+		}
+	}
+	for i := range strategies.Items {
+		if class := backupstrategy.ClassInBucket(&strategies.Items[i], classes.Items, m.Destination); class != "" {
+			return fault.Terminalf(mirrorv1alpha1.ReasonMirrorInvalid,
+				"BackupMirror %q: spec.destination.s3.bucket is %q, which BackupClass %q uses too, so tenants could delete and forge copies: "+
+					"give the mirror a bucket of its own", m.Name, m.Destination.Bucket, class)
+		}
+	}
+	return nil
+}
+
 // Identities reads the private keys. There are none if their Secret does not exist.
 func (m *Mirror) Identities(ctx context.Context) ([]age.Identity, error) {
 	key, secret := client.ObjectKey{Namespace: m.opener.Namespace, Name: m.IdentitySecret}, &corev1.Secret{}
@@ -106,8 +128,9 @@ func (m *Mirror) Identities(ctx context.Context) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// KeyAdvice says how an administrator supplies the private key.
+// KeyAdvice says how an administrator supplies the private key. The command is not at the end, because callers append text.
 func (m *Mirror) KeyAdvice() string {
-	return fmt.Sprintf("an administrator can supply the private keys of BackupMirror %q, one per line in FILE, with: "+
-		"kubectl -n %s create secret generic %s --from-file=%s=FILE", m.Name, m.opener.Namespace, m.IdentitySecret, mirrorv1alpha1.IdentityKey)
+	return fmt.Sprintf("an administrator can run 'kubectl -n %s create secret generic %s --from-file=%s=FILE', where FILE has the private "+
+		"keys of BackupMirror %q, one per line. If that Secret exists, add the key to it",
+		m.opener.Namespace, m.IdentitySecret, mirrorv1alpha1.IdentityKey, m.Name)
 }

@@ -87,12 +87,15 @@ func (r *Reconciler) probe(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 	return err
 }
 
-// open refuses a destination that an older BackupMirror writes too. Each would adopt copies for other recipients, and apply its own
-// retention to them.
+// open refuses to write to a primary bucket, and to a destination that an older BackupMirror writes too. Each would adopt copies for
+// other recipients, and apply its own retention to them.
 func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*offsite.Mirror, error) {
 	open, err := r.Opener.OpenObject(ctx, m)
 	if err != nil || open.ReadOnly {
 		return open, err
+	}
+	if err := open.CheckSeparate(ctx); err != nil {
+		return nil, err
 	}
 	all, err := r.mirrors(ctx)
 	if err != nil {
