@@ -3,6 +3,7 @@ package recreate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -80,7 +81,7 @@ func recoveryUnneeded(h *handler.Context) *handler.Refusal {
 				"makes its Pods unready. Nothing was changed. Raise the quota, or compact and defragment the database", m.Name)
 		}
 		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve other clients.
-		if m.Answer.HasLeader || m.Ready() && !m.PodEnded() {
+		if m.Answer.HasLeader || stillReady(m) {
 			return handler.Refuse(opsv1alpha1.ReasonQuorumThere,
 				"etcd has a quorum (member %s is ready or sees a leader): replace lost members one by one (type ReplaceMember)", m.Name)
 		}
@@ -98,6 +99,12 @@ func recoveryUnneeded(h *handler.Context) *handler.Refusal {
 			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), memberProblems(h, nil))
 	}
 	return nil
+}
+
+// stillReady checks the operator's verdict against the Pod. It is outdated while the operator is down, or cannot create that Pod.
+func stillReady(m *handler.Member) bool {
+	unready := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue }
+	return m.Ready() && m.Pod != nil && !m.PodEnded() && !slices.ContainsFunc(m.Pod.Status.Conditions, unready)
 }
 
 // advice recommends a restore only if no volume with data is left: a restore loses everything since the Backup.

@@ -36,8 +36,15 @@ func recoveryContext(named string, answers ...observed.MemberStatus) *handler.Co
 }
 
 func TestSurvivor(t *testing.T) {
-	ready := recoveryContext("", alone(5), dead, dead)
-	ready.Members[2].Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+	reportedReady := func(pod *corev1.Pod) *handler.Context {
+		h := recoveryContext("", alone(5), dead, dead)
+		h.Members[2].Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+		h.Members[2].Pod = pod
+		return h
+	}
+	pod := func(ready corev1.ConditionStatus) *corev1.Pod {
+		return &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}}}
+	}
 	forgotten := recoveryContext("", alone(5)) // the other EtcdMembers were force-deleted
 	forgotten.Replicas = 3
 	for name, c := range map[string]struct {
@@ -50,7 +57,9 @@ func TestSurvivor(t *testing.T) {
 		"two of three serve":                      {recoveryContext("", dead, follows, follows), "", opsv1alpha1.ReasonQuorumThere},
 		"two of three answer, and find no leader": {recoveryContext("", dead, alone(7), alone(7)), "", opsv1alpha1.ReasonQuorumThere},
 		"no member is left":                       {recoveryContext("", dead, dead, dead), "", opsv1alpha1.ReasonNobodyAnswers},
-		"others are ready, but unreachable":       {ready, "", opsv1alpha1.ReasonQuorumThere},
+		"others are ready, but unreachable":       {reportedReady(pod(corev1.ConditionTrue)), "", opsv1alpha1.ReasonQuorumThere},
+		"the operator is down":                    {reportedReady(pod(corev1.ConditionFalse)), "etcd-0", ""},
+		"the operator cannot create a Pod":        {reportedReady(nil), "etcd-0", ""},
 	} {
 		best, refusal := survivor(c.h)
 		if c.best == "" {
