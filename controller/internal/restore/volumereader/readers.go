@@ -28,6 +28,9 @@ const policy = "etcd-volume-reader.cozy-etcd.io"
 // startLimit is how long a reader may take to be scheduled, to pull its image and to respond.
 const startLimit = 3 * time.Minute
 
+// scheduleLimit is shorter, because a local volume whose node is lost would otherwise delay every recovery by startLimit.
+const scheduleLimit = 20 * time.Second
+
 // Options configure Readers.
 type Options struct {
 	Client      client.Client
@@ -116,6 +119,8 @@ func (r *Readers) connect(ctx context.Context, request *opsv1alpha1.EtcdOpsReque
 		return nil, endpoint{}, cmp.Or(r.Delete(ctx, pod), starting)
 	case specdiff.PodEnded(pod):
 		return nil, endpoint{}, unreadable("Pod %s has ended: %s", name, cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase)))
+	case slices.ContainsFunc(pod.Status.Conditions, unschedulable):
+		return nil, endpoint{}, r.waiting(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
 	case pod.Status.Phase != corev1.PodRunning || pod.Status.PodIP == "" || publicKey(pod) == "":
 		return nil, endpoint{}, r.waiting(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))
 	}
@@ -125,6 +130,10 @@ func (r *Readers) connect(ctx context.Context, request *opsv1alpha1.EtcdOpsReque
 	}
 	config.ServerName = name + "." + pod.Namespace + ".pod" // not verified; a proxy of --etcd-resolve routes by it
 	return pod, endpoint{address: r.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port)), config: config}, nil
+}
+
+func unschedulable(c corev1.PodCondition) bool {
+	return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
 }
 
 // publicKey returns what the init container has reported, or an empty string.

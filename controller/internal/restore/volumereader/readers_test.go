@@ -65,6 +65,11 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 			{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}},
 		}
 	}
+	noNode := func(p *corev1.Pod) {
+		p.Status.Conditions = []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/3 nodes"},
+		}
+	}
 	for name, c := range map[string]struct {
 		probe, create error
 		existing      func(*corev1.Pod)
@@ -79,6 +84,9 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 		"the probe fails":    {probe: errors.New("timeout"), class: fault.Transient, message: "timeout"},
 		"the pull fails":     {existing: pulling, class: fault.Waiting, message: "ImagePullBackOff", pods: 1},
 		"it keeps failing":   {existing: pulling, age: startLimit + time.Minute, class: fault.Terminal, message: "ImagePullBackOff", pods: 1},
+		"the pull is slow":   {existing: pulling, age: time.Minute, class: fault.Waiting, message: "ImagePullBackOff", pods: 1},
+		"no node fits yet":   {existing: noNode, class: fault.Waiting, message: "0/3 nodes", pods: 1},
+		"its node is lost":   {existing: noNode, age: time.Minute, class: fault.Terminal, message: "0/3 nodes", pods: 1},
 		"it was evicted": {
 			existing: func(p *corev1.Pod) { p.Status.Phase, p.Status.Reason = corev1.PodFailed, "Evicted" },
 			class:    fault.Terminal, message: "Evicted", pods: 1,
