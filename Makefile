@@ -82,21 +82,21 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 	CONTRACT_KUBECONFIG=$(abspath $(KUBECONFIG)) $(GO) test $(LINK) -count=1 -timeout 120m -run TestRealOperator -v ./tests/contract/...
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
-CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS LOCAL_ADDRESS
+CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
+CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS
 CLUSTER_TEST_main := TestMainJob
-CLUSTER_TEST_autoscaler := TestAutoscaler
-CLUSTER_TEST_power-cut := TestPowerCut
-CLUSTER_TEST_one-restart := TestOneRestartPerMember
-CLUSTER_SETTINGS += MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS
-CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_getting-started := TestGettingStarted
+CLUSTER_TEST_autoscaler := TestAutoscaler
+CLUSTER_TEST_one-restart := TestOneRestartPerMember
+CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
+CLUSTER_TEST_recover := TestRecover
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
 	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestAutoscaler|TestOneRestartPerMember|TestGettingStarted|TestRecover|TestPowerCut|TestMatrix)'
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestGettingStarted|TestAutoscaler|TestOneRestartPerMember|TestPowerCut|TestRecover|TestMatrix)'
 
 ##@ Build
 .PHONY: build
