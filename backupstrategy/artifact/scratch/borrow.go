@@ -13,6 +13,9 @@ var (
 	errSpaceNeeded = errors.New("other work needs the scratch space")
 )
 
+// growthFactor is how many times its first request a restore may need later, for the staged copy and the test restore.
+const growthFactor = 3
+
 // loan tracks a workspace for background work.
 type loan struct {
 	cancel   context.CancelCauseFunc
@@ -37,8 +40,8 @@ func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Work
 	return ctx, w, nil
 }
 
-// Detach lets others borrow the folder while this borrowed workspace stays open, for work that waits for a slow peer. In return, its
-// context is also cancelled if they need its space.
+// Detach lets others borrow the folder while this borrowed workspace stays open, for work that waits for a slow peer. From then on,
+// its context is cancelled only if others need its space.
 func (w *Workspace) Detach() {
 	s := w.scratch
 	s.mu.Lock()
@@ -92,12 +95,27 @@ func (s *Folder) preemptDetached(w *Workspace) {
 	}
 }
 
-// reclaim preempts the borrowers, and blocks new loans until done is called.
-func (s *Folder) reclaim(ctx context.Context) (done func(), err error) {
+// hasSpace reports whether need bytes fit beside all open workspaces. The caller holds the lock.
+func (s *Folder) hasSpace(need int64) bool {
+	free, err := freeBytes(s.dir)
+	if err != nil {
+		return false
+	}
+	others, err := s.usageOfOthers(nil)
+	return err == nil && s.fits(others, free, 0, need)
+}
+
+// reclaim preempts the borrowers, and blocks new loans until done is called. Detached borrowers continue if space is plentiful, or one
+// tenant's restores could keep another's upload from ever finishing.
+func (s *Folder) reclaim(ctx context.Context, need int64) (done func(), err error) {
 	s.mu.Lock()
 	s.opening++
+	plentiful := s.hasSpace(need * growthFactor)
 	var preempted []*loan
 	for l := range s.loans {
+		if l.detached && plentiful {
+			continue
+		}
 		l.cancel(errPreempted)
 		preempted = append(preempted, l)
 	}

@@ -74,7 +74,12 @@ func TestDetachedWorkspaceGivesWay(t *testing.T) {
 	require.NoError(t, large.Close())
 
 	upload = detach()
-	restore, err := s.Open(t.Context(), 1)
+	restore, err := s.Open(t.Context(), 13)
+	require.NoError(t, err)
+	require.NoError(t, upload.Err(), "a small restore leaves the upload running")
+	require.NoError(t, restore.Close())
+
+	restore, err = s.Open(t.Context(), 14)
 	require.NoError(t, err)
 	require.ErrorIs(t, context.Cause(upload), errPreempted)
 	require.NoError(t, restore.Close())

@@ -56,7 +56,7 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 
 // Open creates a workspace, and waits for a slot and for the needed space.
 func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
-	done, err := s.reclaim(ctx)
+	done, err := s.reclaim(ctx, need)
 	defer done()
 	if err != nil {
 		return nil, err

@@ -85,7 +85,7 @@ func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
 			return Failed(err)
 		}
 		switch {
-		case need+others.growth+reserveBytes <= free && (s.limit == 0 || others.bytes+others.growth+used+need <= s.limit):
+		case s.fits(others, free, used, need):
 			return nil
 		case others.largest != nil:
 			if err := os.Truncate(others.largest.Path(SnapshotName), 0); err != nil {
@@ -102,6 +102,10 @@ func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
 				need, int64(reserveBytes), free, s.dir)
 		}
 	}
+}
+
+func (s *Folder) fits(others usage, free, used, need int64) bool {
+	return need+others.growth+reserveBytes <= free && (s.limit == 0 || others.bytes+others.growth+used+need <= s.limit)
 }
 
 // usage is the space used by the other workspaces.
