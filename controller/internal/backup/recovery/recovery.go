@@ -169,6 +169,12 @@ func (x *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlP
 }
 
 func (x *builder) addSpec(ctx context.Context, u *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane) error {
+	// The stored spec names the DataStore in the status, and a recovery takes that as proof that the name was this etcd's.
+	running := *cp
+	running.Spec.DataStore = Describe(cp).DataStore
+	if len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{running}, x.dataStores)) == 0 {
+		return fmt.Errorf("it has not moved from DataStore %q yet, so its spec %w", running.Spec.DataStore, errUnavailable)
+	}
 	kamaji.MakeRecreatable(u, cp)
 	object, err := authored(u)
 	if err != nil {

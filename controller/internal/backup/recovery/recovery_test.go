@@ -93,6 +93,19 @@ func TestControlPlaneOfAnotherEtcdIsLeftOut(t *testing.T) {
 	require.Equal(t, []string{"b/kube (it does not use this etcd, so it is not available)"}, got.Missing)
 }
 
+func TestSpecOnAnotherTenantsDataStoreIsNotStored(t *testing.T) {
+	got := build(t, []string{"b/kube"}, append(controlPlane("b", "kube", "", "dataStore: a"), dataStore)...)
+	require.Len(t, got.Document.Items, 2)
+	require.Empty(t, got.Document.ControlPlanes)
+	require.Contains(t, got.Missing[0], `it has not moved from DataStore "b" yet`)
+}
+
+func TestAdministratorsSuspensionIsStored(t *testing.T) {
+	got := build(t, nil, helmCluster,
+		`{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {namespace: a, name: etcd}, spec: {suspend: true}}`)
+	require.JSONEq(t, `{"suspend": true}`, string(got.Document.HelmRelease.Spec))
+}
+
 func TestOversizedSpecKeepsItsKeys(t *testing.T) {
 	got := build(t, []string{"a/kube"}, append(controlPlane("a", "kube", "", "padding: "+strings.Repeat("x", maxPart)), dataStore)...)
 	require.Len(t, got.Document.Items, 2)
@@ -104,7 +117,8 @@ func TestCozystackApplicationIsStored(t *testing.T) {
 	owned := "ownerReferences: [{apiVersion: v1, kind: KamajiControlPlane, name: kube, uid: x, controller: true}]"
 	got := build(t, []string{"a/kube"}, append(controlPlane("a", "kube", owned, ""), dataStore,
 		`{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {suspend: true, values: {version: v1.34}},
-		metadata: {namespace: a, name: kube, labels: {apps.cozystack.io/application.kind: Kubernetes}}}`)...)
+		metadata: {namespace: a, name: kube, labels: {apps.cozystack.io/application.kind: Kubernetes},
+		annotations: {`+backupsv1alpha1.AnnotationSuspendedBy+`: job}}}`)...)
 	require.Equal(t, "KamajiControlPlane", got.Document.ControlPlanes[0].Owner)
 	require.JSONEq(t, `{"values": {"version": "v1.34"}}`, string(got.Document.ControlPlanes[0].HelmRelease.Spec))
 }

@@ -92,7 +92,9 @@ func (x *builder) helmRelease(ctx context.Context, name client.ObjectKey) (relea
 			}
 		}
 	}
-	unstructured.RemoveNestedField(u.Object, "spec", "suspend") // a restore may have set it, and a suspended release installs nothing
+	if u.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != "" { // any other suspension may hold back a spec that must not run
+		unstructured.RemoveNestedField(u.Object, "spec", "suspend")
+	}
 	if release, err = authored(u); err != nil || len(release.Spec) > maxPart {
 		return nil, revision, err
 	}

@@ -30,9 +30,10 @@ type controlPlane struct {
 	// dataStores are spec.dataStore, and then those of spec.dataStoreOverrides.
 	dataStores []string
 
-	own    bool // it is in one of the tenant's own namespaces
-	keys   []*importer.ControlPlaneSecret
-	exists bool
+	own      bool // it is in one of the tenant's own namespaces
+	confined bool // its namespace has a Pod Security level
+	keys     []*importer.ControlPlaneSecret
+	exists   bool
 	// refusal is why --apply did not create it.
 	refusal string
 }
@@ -89,7 +90,7 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) (err error) 
 		return err
 	}
 	for _, p := range t.controlPlanes {
-		if p.own, err = s.isOwnNamespace(ctx, t, p.name.Namespace); err != nil {
+		if err := s.observeNamespace(ctx, t, p); err != nil {
 			return err
 		}
 		if !p.own {
@@ -106,14 +107,31 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) (err error) 
 	return nil
 }
 
-// isOwnNamespace reports whether a namespace is the etcd's, or one that Cozystack has assigned to it. Tenants cannot label namespaces.
-func (s *session) isOwnNamespace(ctx context.Context, t *tenant, name string) (bool, error) {
-	if name == t.name.Namespace {
-		return true, nil
-	}
+const labelPodSecurity = "pod-security.kubernetes.io/enforce"
+
+// observeNamespace counts a namespace as the tenant's if it is the etcd's, or Cozystack has assigned it to that. Tenants cannot label
+// namespaces.
+func (s *session) observeNamespace(ctx context.Context, t *tenant, p *controlPlane) error {
 	namespace := &corev1.Namespace{}
-	_, err := s.exists(ctx, client.ObjectKey{Name: name}, namespace)
-	return namespace.Labels[cozystack.LabelNamespaceEtcd] == t.name.Namespace, err
+	_, err := s.exists(ctx, client.ObjectKey{Name: p.name.Namespace}, namespace)
+	p.own = p.name.Namespace == t.name.Namespace || namespace.Labels[cozystack.LabelNamespaceEtcd] == t.name.Namespace
+	p.confined = namespace.Labels[labelPodSecurity] != ""
+	return err
+}
+
+// nodeAccess returns a field with which the control plane's Pods could take over their node, or "". A spec can have one although the lost
+// namespace refused those Pods.
+func (p *controlPlane) nodeAccess() string {
+	deployment := func(field string) []string { return []string{"spec", "controlPlane", "deployment", field} }
+	for _, field := range []string{"additionalContainers", "additionalInitContainers"} {
+		if containers, _, _ := unstructured.NestedSlice(p.object.Object, deployment(field)...); len(containers) > 0 {
+			return field
+		}
+	}
+	if len(stringsIn(p.object, deployment("additionalVolumes"), "hostPath", "path")) > 0 {
+		return "a hostPath volume"
+	}
+	return ""
 }
 
 // checkKeys refuses the recovery while a control plane has other keys. After the restore, deleting it would delete the restored data.
@@ -187,6 +205,8 @@ func (p *controlPlane) obstacle() string {
 		return "it is half restored in this snapshot"
 	case len(p.keys) == 0 || slices.ContainsFunc(p.keys, func(k *importer.ControlPlaneSecret) bool { return k.Outcome == importer.Refused }):
 		return "it would not have its previous keys"
+	case !p.confined && p.nodeAccess() != "":
+		return "it has " + p.nodeAccess() + ", and nothing limits the Pods of its namespace: give that the label " + labelPodSecurity
 	}
 	return ""
 }

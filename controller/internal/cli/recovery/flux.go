@@ -40,11 +40,15 @@ func (s *session) fluxProblem(ctx context.Context, t *tenant) (string, error) {
 		return "it belongs to Cozystack", nil
 	case reachesOut(release) != "":
 		return "its spec." + reachesOut(release) + " reaches beyond the namespace: review it with --dry-run --show-secrets", nil
+	case release.Typed.Spec.Suspend:
+		return "it was suspended, so its spec may never have run: review it with --dry-run --show-secrets", nil
+	case releaseName(release.Typed) != t.name.Name: // tenants can edit the labels that led to it
+		return fmt.Sprintf("it installs the release %q, which is not this etcd", releaseName(release.Typed)), nil
 	}
 	if _, err := s.client.RESTMapper().RESTMapping(release.Object.GroupVersionKind().GroupKind()); meta.IsNoMatchError(err) {
 		return "Flux is not installed", nil
 	}
-	for _, needed := range references(release.Typed) {
+	for _, needed := range references(release) {
 		err := s.client.Get(ctx, client.ObjectKeyFromObject(needed), needed.DeepCopy())
 		if apierrors.IsNotFound(err) {
 			return fmt.Sprintf("it needs %s %s: create that first", needed.Kind, client.ObjectKeyFromObject(needed)), nil
@@ -54,6 +58,19 @@ func (s *session) fluxProblem(ctx context.Context, t *tenant) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// releaseName returns the name of the Helm release that Flux derives from a HelmRelease.
+func releaseName(hr *fluxv2.HelmRelease) string {
+	if hr.Spec.ReleaseName == "" && hr.Spec.TargetNamespace != "" {
+		return hr.Spec.TargetNamespace + "-" + hr.Name
+	}
+	return cmp.Or(hr.Spec.ReleaseName, hr.Name)
+}
+
+func serviceAccountOf(r *flux.Release) string {
+	name, _, _ := unstructured.NestedString(r.Object.Object, "spec", "serviceAccountName")
+	return name
 }
 
 // reachesOut returns a field with which a HelmRelease could create objects outside of its chart or its namespace, or "".
@@ -68,7 +85,8 @@ func reachesOut(r *flux.Release) string {
 }
 
 // references returns the objects that a HelmRelease cannot be installed without.
-func references(hr *fluxv2.HelmRelease) (needed []*metav1.PartialObjectMetadata) {
+func references(r *flux.Release) (needed []*metav1.PartialObjectMetadata) {
+	hr := r.Typed
 	add := func(apiVersion, kind, namespace, name string) {
 		o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: cmp.Or(namespace, hr.Namespace), Name: name}}
 		o.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind))
@@ -85,6 +103,9 @@ func references(hr *fluxv2.HelmRelease) (needed []*metav1.PartialObjectMetadata)
 			add("v1", ref.Kind, "", ref.Name)
 		}
 	}
+	if account := serviceAccountOf(r); account != "" {
+		add("v1", "ServiceAccount", "", account)
+	}
 	return needed
 }
 
@@ -94,6 +115,11 @@ func (s *session) planFlux(t *tenant) error {
 		return err
 	}
 	spec := release.Typed.Spec
+	if deployed := t.document.Release; deployed != nil && len(spec.ValuesFrom) > 0 { // only those include valuesFrom
+		if _, err := s.valuesFor(t, deployed.Values); err != nil {
+			return err
+		}
+	}
 	if spec.Values != nil {
 		values, err := s.valuesFor(t, spec.Values.Raw)
 		if err == nil {
@@ -104,10 +130,14 @@ func (s *session) planFlux(t *tenant) error {
 		}
 	}
 	from := ""
-	if spec.ChartRef != nil {
-		from = spec.ChartRef.Kind + " " + spec.ChartRef.Name
+	if ref := spec.ChartRef; ref != nil {
+		from = fmt.Sprintf("%s %s/%s", ref.Kind, cmp.Or(ref.Namespace, t.name.Namespace), ref.Name)
 	} else if spec.Chart != nil {
-		from = fmt.Sprintf("%s in %s %s", spec.Chart.Spec.Chart, spec.Chart.Spec.SourceRef.Kind, spec.Chart.Spec.SourceRef.Name)
+		source := spec.Chart.Spec.SourceRef
+		from = fmt.Sprintf("%s in %s %s/%s", spec.Chart.Spec.Chart, source.Kind, cmp.Or(source.Namespace, t.name.Namespace), source.Name)
+	}
+	if serviceAccountOf(release) == "" {
+		from += " and Flux's default permissions"
 	}
 	t.installer = installer{
 		description: fmt.Sprintf("create HelmRelease %s, with chart %s", release.Typed.Name, from),

@@ -28,6 +28,8 @@ func (s *session) printPlan(tenants []*tenant) {
 		text.Count(len(tenants), "etcd"), s.describeSource(), cmp.Or(s.stagingClass, s.Class))
 	if s.Mirror != "" {
 		s.Notef("During the restores, the controller has the private key in Secret %s.\n", s.privateKeySecret())
+	} else {
+		s.Notef("Whoever can write that bucket can forge the namespaces, data, keys and values below. Check that you expect each snapshot.\n")
 	}
 	for _, t := range tenants {
 		s.Notef("\n%s\n", t.name)

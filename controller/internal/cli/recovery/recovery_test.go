@@ -137,6 +137,30 @@ func TestApplyStaysWithinTheTenant(t *testing.T) {
 	require.Contains(t, secrets, "system/offsite-identity", "the administrator's own Secret stays")
 }
 
+func TestNodeAccessNeedsAPodSecurityLevel(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	d := none
+	for name, deployment := range map[string]string{
+		"plain":   `"additionalVolumes":[{"emptyDir":{}}]`,
+		"host":    `"additionalVolumes":[{"hostPath":{"path":"/var"}}]`,
+		"sidecar": `"additionalContainers":[{"name":"x"}]`,
+		"init":    `"additionalInitContainers":[{"name":"x"}]`,
+	} {
+		d = withControlPlane(d, "a", name, `{"dataStore":"a","controlPlane":{"deployment":{`+deployment+`}}}`)
+	}
+	f.store("a", "last", "l1", 1, d)
+	require.Contains(t, f.run(command.ExitFailed, options{yes: true, apply: true}, "").stderr.String(), "the label "+labelPodSecurity)
+	require.Equal(t, []string{"a/plain"}, f.names(&kamajiv1alpha1.TenantControlPlaneList{}))
+
+	namespace := &corev1.Namespace{}
+	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: "a"}, namespace))
+	namespace.Labels = map[string]string{labelPodSecurity: "baseline"}
+	require.NoError(t, f.Update(t.Context(), namespace))
+	f.run(0, options{yes: true, apply: true}, "")
+	require.Len(t, f.names(&kamajiv1alpha1.TenantControlPlaneList{}), 4)
+}
+
 func TestOtherKeysAreFoundBeforeTheRestore(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
@@ -157,7 +181,13 @@ func TestTakenBackupNameIsAvoided(t *testing.T) {
 func TestWhichReleasesAreInstalled(t *testing.T) {
 	const chart = `"chartRef":{"kind":"HelmChart","name":"etcd","namespace":"flux"}`
 	for spec, want := range map[string]string{
-		chart + `,"values":{"password":"hush"}`:                    "create HelmRelease etcd, with chart HelmChart etcd",
+		chart + `,"values":{"password":"hush"}`:                    "create HelmRelease etcd, with chart HelmChart flux/etcd and Flux's default",
+		chart + `,"suspend":true`:                                  "it was suspended",
+		chart + `,"releaseName":"other"`:                           `installs the release "other"`,
+		chart + `,"targetNamespace":"a"`:                           `installs the release "a-etcd"`,
+		chart + `,"serviceAccountName":"tenant"`:                   "it needs ServiceAccount a/tenant",
+		chart + `,"values":{"dataStore":{"name":7}}`:               `name the DataStore "7"`,
+		chart + `,"valuesFrom":[{"optional":true}]`:                `name the DataStore "merged"`,
 		chart + `,"targetNamespace":"kube-system"`:                 "spec.targetNamespace reaches beyond",
 		chart + `,"postRenderers":[{}]`:                            "spec.postRenderers reaches beyond",
 		chart + `,"valuesFrom":[{"kind":"Secret","name":"extra"}]`: "it needs Secret a/extra",
@@ -167,7 +197,8 @@ func TestWhichReleasesAreInstalled(t *testing.T) {
 		f := newFixture(t)
 		f.apply(`{apiVersion: source.toolkit.fluxcd.io/v1, kind: HelmChart, metadata: {namespace: flux, name: etcd}}`)
 		f.store("a", "last", "l1", 1, sealing.Secrets{
-			Release: &sealing.Release{}, HelmRelease: &sealing.Object{Namespace: "b", Name: "etcd", Spec: []byte("{" + spec + "}")},
+			Release:     &sealing.Release{Values: []byte(`{"dataStore":{"name":"merged"}}`)},
+			HelmRelease: &sealing.Object{Namespace: "b", Name: "etcd", Spec: []byte("{" + spec + "}")},
 		})
 		out := &outcome{}
 		s := f.session(options{dryRun: true}, "", out)

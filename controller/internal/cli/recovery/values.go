@@ -17,7 +17,10 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 	if len(stored) > 0 && utiljson.Unmarshal(stored, &values) != nil {
 		return nil, errors.New("its stored values are not a map: install it yourself")
 	}
-	name, _, _ := unstructured.NestedString(values, "dataStore", "name")
+	name := ""
+	if value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name"); value != nil {
+		name = fmt.Sprint(value) // the chart turns a number into a name
+	}
 	used := func(p *controlPlane) bool { return slices.Equal(p.dataStores, []string{name}) }
 	if name != "" && name != t.name.Namespace && (s.Mirror == "" || !slices.ContainsFunc(t.controlPlanes, used)) {
 		return nil, fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
