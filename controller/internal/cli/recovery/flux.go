@@ -32,7 +32,7 @@ func storedRelease(t *tenant) (*flux.Release, error) {
 func (s *session) fluxProblem(ctx context.Context, t *tenant) (string, error) {
 	release, err := storedRelease(t)
 	switch {
-	case s.Mirror == "":
+	case !s.trusted():
 		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself", nil
 	case err != nil:
 		return "it is not valid", nil //nolint:nilerr // the error could quote a value

@@ -28,8 +28,9 @@ func (s *session) printPlan(tenants []*tenant) {
 		text.Count(len(tenants), "etcd"), s.describeSource(), cmp.Or(s.stagingClass, s.Class))
 	if s.Mirror != "" {
 		s.Notef("During the restores, the controller has the private key in Secret %s.\n", s.privateKeySecret())
-	} else {
-		s.Notef("Whoever can write that bucket can forge the namespaces, data, keys and values below. Check that you expect each snapshot.\n")
+	}
+	if !s.trusted() {
+		s.Notef("Tenants can write the source, and forge the namespaces, data, keys and values below. Check that you expect each snapshot.\n")
 	}
 	for _, t := range tenants {
 		s.Notef("\n%s\n", t.name)
@@ -55,7 +56,7 @@ func (s *session) printPlan(tenants []*tenant) {
 func (s *session) describeSteps(t *tenant) any {
 	switch {
 	case t.restored:
-		return "already restored, by RestoreJob " + t.job.Name
+		return "already restored, by RestoreJob " + t.job.Name + ". To restore it again, delete that job and use --overwrite"
 	case t.resumed():
 		return "follow RestoreJob " + t.job.Name + " of an earlier run"
 	case t.data != "":
@@ -119,7 +120,7 @@ func (s *session) printControlPlane(t *tenant, p *controlPlane) error {
 	if s.dryRun {
 		s.comment("Do not create it before its etcd is recovered.")
 	}
-	if s.Mirror == "" {
+	if !s.trusted() {
 		s.comment("Tenants can write the bucket that this comes from. Review it before you apply it.")
 	}
 	l := p.listed

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -212,6 +213,19 @@ func TestWhichReleasesAreInstalled(t *testing.T) {
 		require.NoError(t, err)
 		require.ErrorContains(t, tenants[0].err, "tenants can write a class's bucket")
 	}
+}
+
+func TestMirrorInAClassBucketIsNotTrusted(t *testing.T) {
+	f := newFixture(t)
+	f.store("a", "last", "l1", 1, sealing.Secrets{Release: &sealing.Release{}, HelmRelease: &sealing.Object{Name: "etcd", Spec: []byte("{}")}})
+	shared, out := fault.Terminalf("MirrorInvalid", "shared"), &outcome{}
+	require.ErrorContains(t, f.session(options{apply: true}, "", out).checkMirror(shared), "leave out --apply")
+	s := f.session(options{dryRun: true}, "", out)
+	require.NoError(t, s.checkMirror(nil))
+	require.NoError(t, s.run(t.Context()))
+	require.NoError(t, s.checkMirror(shared))
+	require.Error(t, s.run(t.Context()))
+	require.Regexp(t, "(?s)Tenants can write the source.*HelmRelease is not created", out.stderr.String())
 }
 
 func TestCozystackIsToldWhatToSet(t *testing.T) {

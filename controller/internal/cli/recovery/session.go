@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -31,6 +32,22 @@ type session struct {
 	// stagingKeys are those of --credentials, if that is set.
 	stagingKeys importer.Credentials
 	countKeys   func(context.Context, client.ObjectKey) (int64, error)
+	// sharedBucket is set if the mirror is in the bucket of a class.
+	sharedBucket bool
+}
+
+// trusted reports whether tenants cannot write the source.
+func (s *session) trusted() bool { return s.Mirror != "" && !s.sharedBucket }
+
+// checkMirror takes the result of CheckSeparate. A mirror that tenants can write is still read, but like a class's bucket.
+func (s *session) checkMirror(separate error) error {
+	if s.sharedBucket = fault.ClassOf(separate) == fault.Terminal; !s.sharedBucket {
+		return separate
+	}
+	if s.apply {
+		return command.Errorf(command.ExitFailed, "%w. Until then, leave out --apply, and review the printed manifests", separate)
+	}
+	return nil
 }
 
 func connect(ctx context.Context, env *command.Env, o *options) (*session, error) {
@@ -88,6 +105,9 @@ func (s *session) openSource(ctx context.Context) error {
 		return err
 	}
 	s.staging = s.source.Destinations
+	if s.Mirror != "" {
+		return s.checkMirror(s.source.Mirror.CheckSeparate(ctx))
+	}
 	return nil
 }
 

@@ -22,7 +22,7 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 		name = fmt.Sprint(value) // the chart turns a number into a name
 	}
 	used := func(p *controlPlane) bool { return slices.Equal(p.dataStores, []string{name}) }
-	if name != "" && name != t.name.Namespace && (s.Mirror == "" || !slices.ContainsFunc(t.controlPlanes, used)) {
+	if name != "" && name != t.name.Namespace && (!s.trusted() || !slices.ContainsFunc(t.controlPlanes, used)) {
 		return nil, fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
 			"review them with --dry-run --show-secrets, and install it yourself", name)
 	}
