@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -48,6 +49,22 @@ func (st *Storage) aboveThreshold() bool { return st.DB*100 >= st.RunningQuota*s
 
 // pressure explains why the database needs more space, or returns nil. Messages hold no measurements, which would change at each check.
 func (st *Storage) pressure() *observed.Problem {
+	if p := st.quotaPressure(); p != nil || !st.volumeFills() {
+		return p
+	}
+	return problem(autoscalingv1alpha1.ReasonAboveThreshold,
+		"the database is about to fill its volume of %s, which cannot hold the quota of %s", quantity(st.Volume), quantity(st.RunningQuota))
+}
+
+// volumeFills reports pressure on a volume that is full before the quota is reached, as 1Gi is with etcd's default of 2Gi. Like
+// charts/etcd, it leaves at least half of a small volume to the database.
+func (st *Storage) volumeFills() bool {
+	room := max(st.Volume-walReserve, st.Volume/2)
+	return room < st.RunningQuota && (st.DB*100 >= room*st.Threshold || st.DB+st.ahead() >= room)
+}
+
+// quotaPressure explains why the database needs a defragmentation or a larger quota, or returns nil.
+func (st *Storage) quotaPressure() *observed.Problem {
 	switch quota := quantity(st.RunningQuota); {
 	case st.NoSpace:
 		return problem(autoscalingv1alpha1.ReasonNoSpaceAlarm, "etcd has raised the NOSPACE alarm and rejects writes")
@@ -61,7 +78,7 @@ func (st *Storage) pressure() *observed.Problem {
 
 // cramped reports whether the volume is about to lose the room for a defragmentation.
 func (st *Storage) cramped() bool {
-	return st.Volume < volumeFor(st.Quota) && (st.DB+st.InUse)/10*11+2*st.ahead()+walReserve > st.Volume
+	return st.volumeFills() || st.Volume < volumeFor(st.Quota) && (st.DB+st.InUse)/10*11+2*st.ahead()+walReserve > st.Volume
 }
 
 // defragFits reports whether a member's volume can hold the copy.
@@ -154,7 +171,7 @@ func (m *Memory) exhausted() *observed.Problem {
 // unless the quota cannot be raised.
 func (s Observed) wantsDefrag() bool {
 	st := s.Storage
-	if st == nil || st.pressure() == nil || st.RunningQuota < st.Quota || !st.defragFits() || s.CannotRestart != "" {
+	if st == nil || st.quotaPressure() == nil || st.RunningQuota < st.Quota || !st.defragFits() || s.CannotRestart != "" {
 		return false
 	}
 	if st.exhausted() != nil {
@@ -168,7 +185,7 @@ func (s Observed) wantsDefrag() bool {
 func (s Observed) next() values {
 	v := s.recorded()
 	if st := s.Storage; st != nil && !s.Unavailable && !st.pending() && !s.wantsDefrag() {
-		if st.pressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
+		if st.quotaPressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
 			v.quota = st.nextQuota()
 		}
 		if v.quota > st.Quota || st.cramped() {
@@ -199,6 +216,11 @@ func (s Observed) storageLimit() *observed.Problem {
 	case st.pending() && s.Blocked != "":
 		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "%s", s.Blocked)
 	case st.RunningQuota < st.Quota: // the last step is still to come
+		return nil
+	case st.volumeFills() && st.largestVolume() <= st.Volume:
+		return cmp.Or(st.Fixed, problem(autoscalingv1alpha1.ReasonAtMaximum,
+			"spec.storage.maxSize is %s. Raise it (chart value autoscaling.storage.maxSize), or delete keys", quantity(st.MaxSize)))
+	case st.volumeFills() && st.quotaPressure() == nil: // an expansion is enough
 		return nil
 	}
 	return s.Storage.exhausted()
