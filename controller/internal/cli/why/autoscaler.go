@@ -3,6 +3,8 @@ package why
 import (
 	"context"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
@@ -26,6 +28,10 @@ func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alp
 	}
 	for _, s := range a.Shortages() {
 		f.because(w.follow(ctx, operationIn(s.Message)))
+	}
+	pressure := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionStoragePressure)
+	if pressure != nil && pressure.Reason == autoscalingv1alpha1.ReasonNoSpaceAlarm && len(a.Shortages()) == 0 {
+		f.advise("etcd rejects writes until the autoscaler's requests have made space. To see them:", w.Hints.Plugin("ops", "list"))
 	}
 	if f.Reason == autoscalingv1alpha1.ReasonMembersUnavailable {
 		f.because(w.clusterNamed(ctx, a.Spec.EtcdRef.Name))

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,6 +10,7 @@ import (
 func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
 	const limited = `{type: StorageLimited, status: "True", reason: AtMaximum, message: raise maxSize}`
 	const short = limited + `, {type: StoragePressure, status: "True"}`
+	const noSpace = `{type: StoragePressure, status: "True", reason: NoSpaceAlarm}`
 	full := map[string]string{"NOSPACE": ""}
 	for name, c := range map[string]struct {
 		conditions      string
@@ -19,6 +21,7 @@ func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
 		"a shortage":                  {short, nil, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "cannot grow the storage: raise maxSize"},
 		"by its own name":             {short, nil, "etcdas/a", "EtcdAutoscaler/a", "raise maxSize"},
 		"an alarm":                    {"", full, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "owns the quota"},
+		"an alarm, by its own name":   {noSpace, full, "etcdas/a", "EtcdAutoscaler/a", "etcd rejects writes until"},
 		"an alarm at the limit":       {short, full, "etcd/etcd", "EtcdCluster/etcd EtcdAutoscaler/a", "raise maxSize"},
 	} {
 		e, text := scene{alarms: c.alarms, objects: []string{
@@ -27,6 +30,7 @@ func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
 		}}.explain(t, c.arg)
 		require.Equal(t, c.chain, chain(e.Object), name)
 		require.Contains(t, text, c.has, name)
+		require.Equal(t, c.has == "No problem found", strings.Contains(text, "No problem found"), name)
 		require.NotContains(t, text, "quotaBackendBytes", name)
 	}
 }
