@@ -254,6 +254,7 @@ func TestMemberThatDoesNotStartIsRolledBack(t *testing.T) {
 	})
 	await(t, tenant, r, opsv1alpha1.Failed)
 	require.Contains(t, r.Status.Message, "and was rolled back")
+	require.Contains(t, r.Status.Message, "Cause: ")
 	for _, m := range membersOf(t, tenant) {
 		require.Equal(t, before, m.Spec.Version)
 	}

@@ -290,7 +290,8 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 }
 
 func (rc *reconcileContext) restartState(n *restartRecord) *RestartState {
-	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches, Kept: n.Kept.notice()}
+	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches}
+	u.Kept, u.Cause = n.Kept.notice(), n.Cause
 	u.Outdated = n.Desired != nil && !equality.Semantic.DeepEqual(*n.Desired, rc.desired())
 	if n.Previous != nil && rc.hooks.Irreversible != nil {
 		u.Irreversible = rc.hooks.Irreversible(&rc.Context, *n.Previous)

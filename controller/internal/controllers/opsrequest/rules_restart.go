@@ -35,6 +35,8 @@ type restartRecord struct {
 	Carries []opsv1alpha1.Type `json:"carries,omitempty"`
 	// Kept is set if the rollback has not lowered the quota.
 	Kept *keptQuota `json:"kept,omitempty"`
+	// Cause is the member's problem at the time of the rollback.
+	Cause string `json:"cause,omitempty"`
 }
 
 const (
@@ -110,7 +112,10 @@ func rollBack(s Observed) Decision {
 }
 
 func rolledBack(s Observed) Decision {
-	m, remedy := s.restarting(), "Fix the EtcdCluster"
+	m, remedy := s.restarting(), "Correct the values"
+	if m.Restart.Cause != "" {
+		remedy = fmt.Sprintf("Cause: %s. %s", m.Restart.Cause, remedy)
+	}
 	if m.Restart.Pod == "" && m.Healthy {
 		return notEvicted(s)
 	}
@@ -172,7 +177,7 @@ func (rc *reconcileContext) reapply() error {
 // rollBack restores the member's previous values. A Pod that was never evicted still runs with them and is kept.
 func (rc *reconcileContext) rollBack() error {
 	m, record := rc.restarting()
-	record.RolledBack, record.At = true, metav1.NewTime(rc.Now)
+	record.RolledBack, record.At, record.Cause = true, metav1.NewTime(rc.Now), rc.state.restarting().Problem
 	if m.Pod != nil && m.Pod.UID == record.Pod && record.Mismatches == 0 {
 		record.Pod = ""
 	} else if m.Pod != nil {

@@ -98,6 +98,7 @@ type RestartState struct {
 	Outdated     bool      // the EtcdCluster has changed since
 	Mismatches   int       // Pods that started without the new values
 	Kept         string    // tells which new value the rollback has kept
+	Cause        string    // why the member was rolled back
 	Irreversible string    // why the member cannot be rolled back
 }
 
