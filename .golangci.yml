@@ -118,7 +118,7 @@ linters:
         adapters:
           files: ["**/controller/**", "**/backupstrategy/**", "!**/controller/internal/etcd/*.go", "!**/backupstrategy/store/s3/**", "!$test"]
           deny:
-            - {pkg: go.etcd.io/etcd/client, desc: only controller/internal/etcd talks to etcd}
+            - {pkg: go.etcd.io/etcd/client/v3, desc: only controller/internal/etcd talks to etcd}
             - {pkg: github.com/aws, desc: only backupstrategy/store/s3 talks to S3}
         # Observed state is plain data, so that rules can be tested without a cluster.
         observed:

@@ -18,13 +18,13 @@ import (
 
 func TestFailedProbesRevealAnAlarmBeforeTheOperatorDoes(t *testing.T) {
 	const refused = "Readiness probe failed: HTTP probe failed with statuscode: 503"
-	ago := func(seconds time.Duration) metav1.Time {
-		return metav1.NewTime(fleettest.Now.Add(-seconds * time.Second))
+	ago := func(seconds int) metav1.Time {
+		return metav1.NewTime(fleettest.Now.Add(-time.Duration(seconds) * time.Second))
 	}
 	for name, c := range map[string]struct {
 		pods           []string
 		message        string
-		age, recovered time.Duration
+		age, recovered int
 		first          string
 	}{
 		"most members":           {[]string{"etcd-a", "etcd-b"}, refused, 3, 600, "b Unavailable 1"},

@@ -46,7 +46,7 @@ func (r *Reconciler) Requested() (client.ObjectKey, bool) {
 
 // Offer takes over the download of a Backup that has passed its verification, and copies it in the background to the mirrors that wait
 // for it. It never waits for a mirror. Backup and download are nil if the verification did not pass.
-func (r *Reconciler) Offer(ctx context.Context, key client.ObjectKey, b *backupsv1alpha1.Backup, download *verifier.Download) {
+func (r *Reconciler) Offer(key client.ObjectKey, b *backupsv1alpha1.Backup, download *verifier.Download) {
 	var copies sync.WaitGroup
 	detached := false
 	for name, l := range r.lanes.all() {
@@ -59,7 +59,7 @@ func (r *Reconciler) Offer(ctx context.Context, key client.ObjectKey, b *backups
 			continue
 		}
 		detached = true
-		ctx := download.Detach() //nolint:contextcheck // it derives from ctx
+		ctx := download.Detach()
 		copies.Go(func() {
 			if err := r.copyInTurn(ctx, name, l, b, download); err != nil {
 				log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", name)

@@ -55,7 +55,7 @@ type Mirrors interface {
 	Requested() (client.ObjectKey, bool)
 	Requests() source.Source
 	// Offer takes over a verified download, and closes it. Backup and download are nil if the verification did not pass.
-	Offer(ctx context.Context, key client.ObjectKey, backup *backupsv1alpha1.Backup, download *verifier.Download)
+	Offer(key client.ObjectKey, backup *backupsv1alpha1.Backup, download *verifier.Download)
 }
 
 // Reconciler verifies Backups.

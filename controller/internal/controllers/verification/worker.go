@@ -96,7 +96,7 @@ func (r *Reconciler) verifyAndOffer(ctx context.Context, k *entry) (reconcile.Re
 		if r.Mirrors == nil || w.scratchBusy.Load() { // a mirror's request stays open until the scratch directory is free
 			w.download.Close()
 		} else {
-			r.Mirrors.Offer(ctx, k.key, w.verified, w.download)
+			r.Mirrors.Offer(k.key, w.verified, w.download)
 		}
 	}()
 	return r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
