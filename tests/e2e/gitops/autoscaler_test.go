@@ -35,21 +35,25 @@ func TestAnEtcdGrowsWithItsData(t *testing.T) {
 	defer logEvents(t, tenant)
 	committed := await(t, tenant, gitopsv1alpha1.Current, 1)
 	etcd, filler := stage.Login(t, tenant), &harness.Filler{BytesPerSecond: 128 << 10}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	a := &autoscalingv1alpha1.EtcdAutoscaler{}
-	for filler.Bytes() < 20<<20 {
-		_ = filler.Put(ctx, etcd) // a restart interrupts some writes
-		require.Zero(t, filler.NoSpace, "%+v", a.Status)
-		require.NoError(t, tenant.Client.Get(ctx, client.ObjectKeyFromObject(committed), a), "%+v", a.Status)
-		if len(a.Shortages()) > 0 && filler.BytesPerSecond < 1<<30 { // all members have the largest quota
-			require.Contains(t, scrape(t, controller),
-				`cozy_etcd_autoscaler_shortage{application="etcd",namespace="gitops-autoscaled",reason="AtMaximum",resource="storage"} 1`)
-			filler.BytesPerSecond = 1 << 30
+	fillUntil := func(done func() bool) {
+		for !done() {
+			_ = filler.Put(ctx, etcd) // a restart interrupts some writes
+			require.Zero(t, filler.NoSpace, "%+v", a.Status)
+			require.NoError(t, tenant.Client.Get(ctx, client.ObjectKeyFromObject(committed), a), "%+v", a.Status)
 		}
 	}
-	require.NoError(t, filler.Verify(ctx, etcd))
+	// The client pauses below the threshold, so only its rate can have caused the growth, and a slow machine does not run out of space.
+	fillUntil(func() bool { return filler.Bytes() >= 10<<20 || len(a.Shortages()) > 0 })
 	grown := awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, `is 64Mi instead of the committed 16Mi: EtcdAutoscaler "etcd" owns it`)
+	fillUntil(func() bool { return len(a.Shortages()) > 0 })
+	require.Contains(t, scrape(t, controller),
+		`cozy_etcd_autoscaler_shortage{application="etcd",namespace="gitops-autoscaled",reason="AtMaximum",resource="storage"} 1`)
+	filler.BytesPerSecond = 1 << 30
+	fillUntil(func() bool { return filler.Bytes() >= 20<<20 })
+	require.NoError(t, filler.Verify(ctx, etcd))
 	require.Equal(t, committed.Generation, grown.Generation)
 	assert.Equal(t, []opsv1alpha1.Type{opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure}, typesOf(grown))
 	requireValues(t, tenant, "1Gi", 64<<20, "256Mi")
