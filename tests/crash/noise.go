@@ -37,7 +37,7 @@ var noise = []struct {
 	{regexp.MustCompile(`(Downtime:  (?:about |last )?|, median |, maximum )[0-9]+m([0-9]+s)?\b`), "$1<duration>"},
 	{regexp.MustCompile(`("modifiedAt":)"[0-9]+"`), `$1"<time>"`},
 	// etcd's page allocation depends on timing.
-	{regexp.MustCompile(`("sizeBytes":)[0-9]+`), `$1<bytes>`},
+	{regexp.MustCompile(`("(?:sizeBytes|dbSizeBefore)":)[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`\b[0-9]+ bytes\b`), "<bytes>"},
 	{regexp.MustCompile(`\b[0-9]+\.[0-9] KiB\b`), "<bytes>"},
 	// In the record of a copy, which is JSON within a string.
