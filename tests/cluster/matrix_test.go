@@ -45,60 +45,73 @@ func TestMatrix(t *testing.T) {
 	defer printMatrix(&results)
 	for _, s := range states() {
 		t.Run(s.name, func(t *testing.T) {
-			for _, name := range s.needs {
-				if setting(name, "") == "" {
-					t.Skipf("needs %s; see README.md", strings.Join(s.needs, ", "))
-				}
-			}
-			node := newSharedNode(t, c, s, len(operations))
-			var cells sync.WaitGroup
-			for _, op := range operations {
-				cells.Go(func() {
-					seat := node.newUser()
-					defer seat.release()
-					t.Run(op.name, func(t *testing.T) {
-						result := "skipped"
-						t.Cleanup(func() {
-							if t.Failed() {
-								result = "FAILED"
-							}
-							results.Store(s.name+"/"+op.name, result)
-						})
-						result = runCell(t, c, s, op, seat)
-					})
+			runRow(t, c, s, operations, func(t *testing.T, op operation, node *nodeUser) {
+				result := "skipped"
+				t.Cleanup(func() {
+					if t.Failed() {
+						result = "FAILED"
+					}
+					results.Store(s.name+"/"+op.name, result)
 				})
-			}
-			cells.Wait()
+				result = runCell(t, c, s, op, node)
+			})
 		})
 	}
+}
+
+// runRow runs a subtest for each operation, all at once.
+func runRow(t *testing.T, c *cluster, s state, ops []operation, run func(*testing.T, operation, *nodeUser)) {
+	for _, name := range s.needs {
+		if setting(name, "") == "" {
+			t.Skipf("needs %s; see README.md", strings.Join(s.needs, ", "))
+		}
+	}
+	node := newSharedNode(t, c, s, len(ops))
+	var cells sync.WaitGroup
+	for _, op := range ops {
+		cells.Go(func() {
+			seat := node.newUser()
+			defer seat.release()
+			t.Run(op.name, func(t *testing.T) { run(t, op, seat) })
+		})
+	}
+	cells.Wait()
 }
 
 func runCell(t *testing.T, cl *cluster, s state, op operation, node *nodeUser) string {
 	if op.controlPlane {
 		cl.needKamaji(t)
 	}
+	c := newCell(t, cl, s, node)
+	defer node.release() // before the cleanup, which needs the node
+	var data store = c.tenant
+	if op.controlPlane {
+		data = c.startControlPlane()
+	}
+	c.breakAfterBackup(data)
+	result := c.attempt(op)
+	c.checkData(data, op.restores)
+	return result
+}
+
+func newCell(t *testing.T, cl *cluster, s state, node *nodeUser) *cell {
 	values := map[string]any{
 		"size": "512Mi", "quotaBackendBytes": smallQuota,
 		"resources":    map[string]any{"cpu": "500m"},
 		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
 	}
 	maps.Copy(values, s.values)
-	c := &cell{tenant: cl.install(t, values), state: s, node: node, options: map[string]any{}}
-	defer node.release() // before the cleanup, which needs the node
-	var data store = c.tenant
-	if op.controlPlane {
-		data = c.startControlPlane()
-	}
+	return &cell{tenant: cl.install(t, values), state: s, node: node, options: map[string]any{}}
+}
+
+// breakAfterBackup takes a Backup, changes the data, and enters the cell's state.
+func (c *cell) breakAfterBackup(data store) {
 	c.backup = c.backUpThenChange(data)
 	c.fragment()
 	c.member = c.chooseMember()
-
-	node.awaitBroken()
-	s.enter(c)
+	c.node.awaitBroken()
+	c.state.enter(c)
 	c.before = c.members()
-	result := c.attempt(op)
-	c.checkData(data, op.restores)
-	return result
 }
 
 func (c *cell) chooseMember() string {
