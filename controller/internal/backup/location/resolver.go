@@ -4,6 +4,7 @@ package location
 import (
 	"context"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -151,6 +152,23 @@ type Source struct {
 	// Copies can stand in for the object in a restore. FromMirror says which one does and why, once the restore has turned to one.
 	Copies     []Copy `json:"copies,omitempty"`
 	FromMirror string `json:"fromMirror,omitempty"`
+
+	// Log, if set, makes the object a base: a restore applies its change log up to this point. SizeBytes and Checksum stay the base's.
+	Log *LogPoint `json:"changeLog,omitempty"`
+}
+
+// LogPoint is a resolved recovery target. Its chain value identifies the data, so they are the same whenever and wherever the log is read.
+type LogPoint struct {
+	LogID        string `json:"logID"`
+	BaseRevision int64  `json:"baseRevision"`
+	Revision     int64  `json:"revision"`
+	Chain        string `json:"chain"`
+	// Time is when etcd had the data of Revision.
+	Time time.Time `json:"time"`
+	// Uncertain means that later revisions may have happened by the requested time.
+	Uncertain bool `json:"uncertain,omitempty"`
+	// EndUnverified means that no head confirms that the log ends here.
+	EndUnverified bool `json:"endUnverified,omitempty"`
 }
 
 // Copy is a copy of a Source in a BackupMirror.

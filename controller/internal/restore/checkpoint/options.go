@@ -8,6 +8,9 @@ type Options struct {
 	AllowOtherMinor bool `json:"allowOtherMinor,omitempty"`
 	// DryRun stops the restore after its report.
 	DryRun bool `json:"dryRun,omitempty"`
+	// RecoveryTime (RFC 3339 or RecoveryLatest) or RecoveryRevision is how far the Backup's change log is applied.
+	RecoveryTime     string `json:"recoveryTime,omitempty"`
+	RecoveryRevision int64  `json:"recoveryRevision,omitempty"`
 	// SkipAPIServerRestart leaves the tenant API servers running afterwards.
 	SkipAPIServerRestart bool `json:"keepConsumers,omitempty"`
 	// SkipSafetySnapshot disables the safety snapshot.

@@ -52,6 +52,8 @@ var options = []option{
 	{"dryRun", bothMethods, boolean(func(o *decoded, v bool) { o.DryRun = v })},
 	{"safetySnapshot", bothMethods, boolean(func(o *decoded, v bool) { o.SkipSafetySnapshot = !v })},
 	{"allowUnknownEncryptionKeys", bothMethods, boolean(func(o *decoded, v bool) { o.AllowUnknownEncryptionKeys = v })},
+	{"recoveryTime", bothMethods, decodeRecoveryTime},
+	{"recoveryRevision", bothMethods, decodeRecoveryRevision},
 	{"allowOtherMinor", replaceOnly, boolean(func(o *decoded, v bool) { o.AllowOtherMinor = v })},
 	{"restartConsumers", replaceOnly, boolean(func(o *decoded, v bool) { o.SkipAPIServerRestart = !v })},
 	{"unwritten", replaceOnly, boolean(func(o *decoded, v bool) { o.RequireUnmodified = v })},
@@ -91,6 +93,9 @@ func (o *decoded) decode(raw *runtime.RawExtension, defaultMethod string) error 
 			}
 			given[opt.methods] = append(given[opt.methods], opt.name)
 		}
+	}
+	if err := o.checkRecovery(); err != nil {
+		return err
 	}
 	live, err := o.isLive(defaultMethod)
 	switch {
