@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +27,7 @@ func CountKeys(ctx context.Context, c client.Reader, config *rest.Config, name c
 		return 0, errors.New("it has no members")
 	}
 	connector := members.Connector{Reader: c, TLS: members.FromSecrets(c)}
-	var keys int64
-	for _, m := range s.Members {
-		if m.pod == "" {
-			return 0, fmt.Errorf("member %s is not running", m.Name)
-		}
+	return firstCount(s.Members, func(m *member) (keys int64, err error) {
 		target, err := connector.AdminTarget(ctx, cluster, m.host)
 		if err != nil {
 			return 0, err
@@ -44,9 +41,22 @@ func CountKeys(ctx context.Context, c client.Reader, config *rest.Config, name c
 			}
 			return err
 		})
-		if err != nil || keys > 0 {
-			return keys, err
+		return keys, err
+	})
+}
+
+// firstCount passes over members that are down, because the others may have data. If none has, it returns the first failure.
+func firstCount(all []*member, count func(*member) (int64, error)) (_ int64, failure error) {
+	for _, m := range all {
+		if m.pod == "" {
+			failure = cmp.Or(failure, fmt.Errorf("member %s is not running", m.Name))
+			continue
 		}
+		keys, err := count(m)
+		if keys > 0 {
+			return keys, nil
+		}
+		failure = cmp.Or(failure, err)
 	}
-	return 0, nil
+	return 0, failure
 }

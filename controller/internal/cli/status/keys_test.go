@@ -1,0 +1,32 @@
+package status
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestKeysAreCountedOnAnyMemberThatAnswers(t *testing.T) {
+	stopped, silent := &member{Name: "stopped"}, &member{pod: "silent"}
+	empty, full := &member{pod: "empty"}, &member{pod: "full"}
+	count := func(m *member) (int64, error) {
+		if m == silent {
+			return 0, errors.New("no answer")
+		}
+		return map[*member]int64{full: 7}[m], nil
+	}
+
+	keys, err := firstCount([]*member{stopped, silent, empty, full}, count)
+	require.NoError(t, err)
+	require.EqualValues(t, 7, keys)
+
+	_, err = firstCount([]*member{stopped, empty}, count)
+	require.EqualError(t, err, "member stopped is not running")
+	_, err = firstCount([]*member{empty, silent}, count)
+	require.EqualError(t, err, "no answer")
+
+	keys, err = firstCount([]*member{empty, empty}, count)
+	require.NoError(t, err)
+	require.Zero(t, keys)
+}
