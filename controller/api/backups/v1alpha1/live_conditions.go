@@ -26,3 +26,12 @@ const (
 	// AnnotationReplicasBefore is the previous value of spec.controlPlane.deployment.replicas, or "absent".
 	AnnotationReplicasBefore = "cozy-etcd.io/replicas-before"
 )
+
+// Reasons for which a restore of a part of a control plane is refused.
+const (
+	ReasonSelectionNotFound        = "SelectionNotFound"
+	ReasonSelectionUnchecked       = "SelectionUnchecked" // objects that the checks need cannot be read
+	ReasonNamespaceTerminating     = "NamespaceTerminating"
+	ReasonVolumeAtRisk             = "VolumeAtRisk"
+	ReasonControlPlaneHalfRestored = "ControlPlaneHalfRestored"
+)

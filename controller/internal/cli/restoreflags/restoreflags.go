@@ -21,6 +21,9 @@ const (
 	Prefix            = "prefix"
 	SafetySnapshot    = "safetySnapshot"
 	PauseControlPlane = "pauseControlPlane"
+	OnlyNamespaces    = "onlyNamespaces"
+	OnlyResources     = "onlyResources"
+	AddOnly           = "addOnly"
 )
 
 type valueType int
@@ -43,6 +46,9 @@ var options = []option{
 	{DryRun, "dry-run", offByDefault, "Only run the checks and print the report"},
 	{ControlPlane, "control-plane", text, "Restore only this TenantControlPlane, as `namespace/name`, into the running etcd"},
 	{Prefix, "prefix", text, "Restore only the keys below this `prefix`, into the running etcd"},
+	{OnlyNamespaces, "only-namespace", list, "Restore only these `namespaces` of the control plane, with their Namespace objects"},
+	{OnlyResources, "only-resource", list, "Restore only objects of these `types` in the control plane, such as configmaps,deploy"},
+	{AddOnly, "add-only", offByDefault, "Only create the control plane's missing objects. Update and delete nothing"},
 	{"method", "method", text, "The `method`: Replace recreates the cluster, Live writes into the running one (default: the class's)"},
 	{SafetySnapshot, "safety-snapshot", onByDefault, "Back up the current data first. Without that, no rollback is possible"},
 	{"restoreTimeoutSeconds", "deadline", text, "Fail the restore if it takes longer than this `duration` (default 30m)"},

@@ -42,6 +42,7 @@ func TestFlagsRepeatTheOptionsOfAJob(t *testing.T) {
 		`{}`,
 		`{"controlPlane": "a/b", "pauseControlPlane": false, "dryRun": true, "restoreTimeoutSeconds": 604800}`,
 		`{"prefix": "/it's here/", "safetySnapshot": "false", "allowUnknownEncryptionKeys": true, "includeControlPlanes": ["a/b", "c/d"]}`,
+		`{"controlPlane": "a/b", "onlyNamespaces": ["shop", "blog"], "onlyResources": "cm,deploy", "addOnly": true}`,
 		`{"method": "Replace", "allowOtherMinor": true, "restartConsumers": false, "keepOldVolumes": "30d", "unwritten": true}`,
 		`{"storageClassName": "fast", "storageSize": "8Gi", "tls": {"peer":{"secretRef":{"name":"p"}}}, "restoreTimeoutSeconds": "45m"}`,
 	} {

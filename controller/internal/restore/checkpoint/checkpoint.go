@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// FormatVersion is the version of the stored format. A checkpoint of any other version is refused.
+// FormatVersion is the version of the stored format. A checkpoint of an unknown version is refused.
 const FormatVersion = 1
 
 // Step is an intent, saved before the change that it announces.

@@ -30,6 +30,17 @@ const (
 	AnnotationApplication = "cozy-etcd.io/application"
 )
 
+// formatVersionNarrowed marks a checkpoint that earlier releases must refuse after a downgrade: they would ignore some of its options,
+// and overwrite more than was asked for.
+const formatVersionNarrowed = 2
+
+func (cp *Checkpoint) formatVersion() int {
+	if cp.Partial() {
+		return formatVersionNarrowed
+	}
+	return FormatVersion
+}
+
 // SetCluster stores the captured EtcdCluster and its digest.
 func (cp *Checkpoint) SetCluster(object map[string]any) error {
 	raw, err := json.Marshal(object)
@@ -81,9 +92,9 @@ func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
-	if cp.FormatVersion != FormatVersion {
-		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d: run the version that wrote it",
-			cm.Name, cp.FormatVersion, FormatVersion)
+	if cp.FormatVersion != FormatVersion && cp.FormatVersion != formatVersionNarrowed {
+		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d and %d: run the version that wrote it",
+			cm.Name, cp.FormatVersion, FormatVersion, formatVersionNarrowed)
 	}
 	raw, err := gunzip(cm.BinaryData[clusterKey])
 	if err != nil {

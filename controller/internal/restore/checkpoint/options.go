@@ -30,6 +30,7 @@ type Options struct {
 	StorageSize      string `json:"storageSize,omitempty"`
 	TLS              string `json:"tls,omitempty"`
 	Overrides
+	Selection
 }
 
 // RootPrefix covers all control planes on an etcd.

@@ -43,7 +43,7 @@ func (s *Store) Get(ctx context.Context, job types.UID) (*Checkpoint, error) {
 
 // Save creates the checkpoint or updates it with an optimistic lock. ErrChanged, of class Conflict, means that nothing was written.
 func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
-	cp.FormatVersion = FormatVersion
+	cp.FormatVersion = cp.formatVersion()
 	cm, err := cp.encode(s.Namespace)
 	if err != nil {
 		return fmt.Errorf("encode the restore's checkpoint: %w", err)

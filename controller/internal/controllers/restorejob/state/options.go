@@ -58,6 +58,9 @@ var options = []option{
 	{"restartConsumers", replaceOnly, boolean(func(o *decoded, v bool) { o.SkipAPIServerRestart = !v })},
 	{"unwritten", replaceOnly, boolean(func(o *decoded, v bool) { o.RequireUnmodified = v })},
 	{"pauseControlPlane", liveOnly, boolean(func(o *decoded, v bool) { o.KeepRunning = !v })},
+	{"onlyNamespaces", liveOnly, decodeOnlyNamespaces},
+	{"onlyResources", liveOnly, decodeOnlyResources},
+	{"addOnly", liveOnly, boolean(func(o *decoded, v bool) { o.AddOnly = v })},
 	{"keepOldVolumes", replaceOnly, decodeKeepOldVolumes},
 	{"restoreTimeoutSeconds", bothMethods, decodeTimeout},
 	{"includeControlPlanes", bothMethods, decodeIncludeControlPlanes},
@@ -173,7 +176,7 @@ func (o *decoded) setScope() error {
 		return errors.New("spec.options.pauseControlPlane is false, and all control planes are restored: " +
 			"name one in spec.options.controlPlane, or leave it out")
 	}
-	return nil
+	return o.checkSelection()
 }
 
 // controlPlaneName normalizes namespace/name or a bare name. It returns "" for anything else.
@@ -245,16 +248,12 @@ func decodeTimeout(o *decoded, value json.RawMessage) error {
 // decodeIncludeControlPlanes accepts a list of names, or one string of names separated by commas.
 func decodeIncludeControlPlanes(o *decoded, value json.RawMessage) error {
 	const want = "a list of TenantControlPlanes as namespace/name"
-	var names []string
-	if json.Unmarshal(value, &names) != nil {
-		var joined string
-		if json.Unmarshal(value, &joined) != nil {
-			return invalid(value, want)
-		}
-		names = strings.Split(joined, ",")
+	names, ok := stringList(value)
+	if !ok {
+		return invalid(value, want)
 	}
 	for _, name := range names {
-		if name = controlPlaneName(strings.TrimSpace(name)); name == "" {
+		if name = controlPlaneName(name); name == "" {
 			return invalid(value, want)
 		}
 		o.IncludeControlPlanes = append(o.IncludeControlPlanes, name)
