@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"math"
 	"os"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
@@ -92,6 +94,27 @@ func (s *hasher) sums() Sums {
 	_, _ = s.hash.Write(s.tail)
 	s.hash.Sum(out.Whole[:0])
 	return out
+}
+
+// sealed finishes the computation for a database, and returns the sums that it has once its sha256 is appended.
+func (s *hasher) sealed() Sums {
+	trailer := s.sums().Whole
+	s.tail = s.tail[:0]
+	_, _ = s.Write(trailer[:])
+	return s.sums()
+}
+
+// Seal turns a database into a snapshot by appending its sha256, as etcd does.
+func Seal(ctx context.Context, f *os.File) (Sums, error) {
+	s := newHasher()
+	if err := s.readFrom(ctx, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return Sums{}, err
+	}
+	sums := s.sealed()
+	if _, err := f.WriteAt(sums.Trailer[:], sums.DatabaseSize()); err != nil {
+		return Sums{}, scratch.Failed(err)
+	}
+	return sums, nil
 }
 
 // HashFile computes the sums of a file.

@@ -141,20 +141,16 @@ func (p *preparer) revision() int64 {
 
 // appendChecksum appends the sha256 of the pages.
 func (p *preparer) appendChecksum(path string, sum *hasher) (Prepared, error) {
-	trailer := sum.sums().Whole
+	sums := sum.sealed()
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return Prepared{}, scratch.Failed(err)
 	}
-	if _, err := f.Write(trailer[:]); err != nil {
+	if _, err := f.Write(sums.Trailer[:]); err != nil {
 		return Prepared{}, errors.Join(scratch.Failed(err), f.Close())
 	}
 	if err := f.Close(); err != nil {
 		return Prepared{}, scratch.Failed(err)
 	}
-	total := newHasher()
-	total.hash, total.size = sum.hash, sum.size
-	_, _ = total.Write(trailer[:])
-	sums := total.sums()
 	return Prepared{Path: path, SizeBytes: sums.Size, Checksum: sums.Checksum(), Revision: p.revision(), Etcdutl: filepath.Base(p.tool)}, nil
 }

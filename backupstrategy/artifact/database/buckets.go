@@ -17,7 +17,7 @@ func (r *report) meta(key string, value []byte) {
 		f.ConsistentIndex = decodeUint64(value)
 	case "term":
 		f.Term = decodeUint64(value)
-	case "finishedCompactRev", "scheduledCompactRev":
+	case keyFinishedCompaction, keyScheduledCompaction:
 		if main, _, ok := parseRevision(value); ok {
 			f.CompactedRevision = max(f.CompactedRevision, main)
 		}

@@ -52,7 +52,7 @@ func CopiedRevisions(path string) (last, compacted int64, err error) {
 		}
 		name, _ := keys.Cursor().Last()
 		last, _, _ = parseRevision(name)
-		compacted, _, _ = parseRevision(meta.Get([]byte("scheduledCompactRev")))
+		compacted, _, _ = parseRevision(meta.Get([]byte(keyScheduledCompaction)))
 		return nil
 	})
 	return last, compacted, err

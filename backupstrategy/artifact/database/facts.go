@@ -73,6 +73,8 @@ type Auth struct {
 // AlarmCorrupt is the type of the alarm that etcd raises when members' data differ.
 const AlarmCorrupt = "CORRUPT"
 
+const alarmNoSpace = "NOSPACE"
+
 // Alarm is an alarm that was active when the snapshot was taken. It is restored with the data.
 type Alarm struct {
 	MemberID string `json:"memberID"` // hex
@@ -127,7 +129,7 @@ func (a Auth) CheckPassword(user, password string) error {
 func alarmType(n uint64) string {
 	switch n {
 	case 1:
-		return "NOSPACE"
+		return alarmNoSpace
 	case 2:
 		return AlarmCorrupt
 	}

@@ -48,11 +48,15 @@ func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
 	if !r.sawKeys {
-		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), damagedAt(0, "it has no bucket %q, so it is not an etcd database", bucketKey))
+		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), notEtcd())
 	}
 	r.facts.DatabaseBytes = o.DatabaseBytes
 	r.facts.InUseBytes = int64(d.reachedCount) * d.meta.pageSize //nolint:gosec // below the file's size
 	return r.finish(o.Compare)
+}
+
+func notEtcd() error {
+	return damagedAt(0, "it has no bucket %q, so it is not an etcd database", bucketKey)
 }
 
 // Buckets and keys of etcd's database: server/storage/schema.
@@ -66,6 +70,9 @@ const (
 	bucketAuth    = "auth"
 	bucketUsers   = "authUsers"
 	bucketRoles   = "authRoles"
+
+	keyScheduledCompaction = "scheduledCompactRev"
+	keyFinishedCompaction  = "finishedCompactRev"
 )
 
 // report collects facts during a walk.

@@ -15,8 +15,11 @@ import (
 type Revision struct {
 	Key     []byte // valid during the visit only
 	Main    int64
+	Sub     int64 // orders the changes of one transaction
 	Deleted bool
 	Lease   int64 // 0 if the key has no lease
+	// Entry is the key, its value and its revisions in etcd's encoding. It is valid during the visit only.
+	Entry []byte
 	// At and Size locate the entry in the file; see ValueAt.
 	At   int64
 	Size int
@@ -46,7 +49,10 @@ func RevisionsOfFile(ctx context.Context, f *os.File, size int64, each func(Revi
 		if err != nil || len(kv.key) == 0 { // a restore with a revision bump leaves an entry without a key
 			return err
 		}
-		return each(Revision{Key: kv.key, Main: main, Deleted: deleted, Lease: kv.lease, At: at + int64(len(key)), Size: len(value)})
+		return each(Revision{
+			Key: kv.key, Main: main, Sub: int64(binary.BigEndian.Uint64(key[9:])), Deleted: deleted, Lease: kv.lease,
+			Entry: value, At: at + int64(len(key)), Size: len(value),
+		})
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", filepath.Base(f.Name()), err)
@@ -122,6 +128,23 @@ func parseRevision(b []byte) (main int64, deleted, ok bool) {
 		return 0, false, false
 	}
 	return int64(binary.BigEndian.Uint64(b)), len(b) > revisionSize, true //nolint:gosec // the sign bit is clear
+}
+
+func encodeRevision(main, sub int64) []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, revisionSize), uint64(main))
+	return binary.BigEndian.AppendUint64(append(b, '_'), uint64(sub))
+}
+
+// AppendEntry appends the Entry of a key without a lease to b.
+func AppendEntry(b, key, value []byte, created, modified, version int64) []byte {
+	b = protowire.AppendBytes(protowire.AppendTag(b, 1, protowire.BytesType), key)
+	b = protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.VarintType), uint64(created))
+	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.VarintType), uint64(modified))
+	b = protowire.AppendVarint(protowire.AppendTag(b, 4, protowire.VarintType), uint64(version))
+	if len(value) == 0 {
+		return b
+	}
+	return protowire.AppendBytes(protowire.AppendTag(b, 5, protowire.BytesType), value)
 }
 
 // storedKey is the part of a mvccpb.KeyValue that is counted.

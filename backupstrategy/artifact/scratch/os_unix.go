@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // TempFile creates a file that only its owner can read, and that disappears when it is closed or the process dies. An empty dir means the
@@ -20,6 +22,15 @@ func TempFile(dir string) (*os.File, error) {
 		return nil, errors.Join(Failed(err), f.Close())
 	}
 	return f, nil
+}
+
+// Duplicate returns a second handle of an open file, which may have no name. Closing one leaves the other open.
+func Duplicate(f *os.File) (*os.File, error) {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), f.Name()), nil
 }
 
 // tryLock locks a file until it is closed, or fails at once.

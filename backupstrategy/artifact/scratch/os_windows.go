@@ -20,6 +20,16 @@ func TempFile(dir string) (*os.File, error) {
 	return f, nil
 }
 
+// Duplicate returns a second handle of an open file. Closing one leaves the other open.
+func Duplicate(f *os.File) (*os.File, error) {
+	var handle windows.Handle
+	self := windows.CurrentProcess()
+	if err := windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &handle, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(handle), f.Name()), nil
+}
+
 // Only the controller uses a Folder, and it does not run on Windows.
 
 func tryLock(*os.File) error { return errors.ErrUnsupported }

@@ -1,0 +1,186 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+const (
+	// builderPageSize is fixed, so that the result does not depend on the machine.
+	builderPageSize = 4096
+	// builderBatch is the size of one bbolt transaction, which is held in memory.
+	builderBatch = 2 << 20
+)
+
+// Builder writes a database without history and leases, which is compacted at its revision. The same calls produce the same bytes.
+type Builder struct {
+	out      *os.File
+	db       *bbolt.DB
+	revision int64
+	last     int64 // main revision of the last entry
+
+	// A transaction writes one bucket only, because bbolt stores several in random order.
+	tx      *bbolt.Tx
+	bucket  *bbolt.Bucket
+	values  []byte // bbolt refers to them until the commit
+	pending int64  // bytes in the transaction
+	size    int64  // at the last commit
+}
+
+// NewBuilder starts a database at a revision in an empty file, which stays open. The caller must close the Builder.
+func NewBuilder(out *os.File, revision int64) (*Builder, error) {
+	db, err := bbolt.Open(out.Name(), 0o600, &bbolt.Options{
+		PageSize: builderPageSize, NoSync: true, NoGrowSync: true, NoFreelistSync: true,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return scratch.Duplicate(out) },
+	})
+	if err != nil {
+		return nil, scratch.Failed(err)
+	}
+	return &Builder{out: out, db: db, revision: revision}, nil
+}
+
+// Start copies everything but the keys from another database: users, roles, members, versions and a CORRUPT alarm. It omits the leases,
+// and returns their number. It also omits NOSPACE alarms, which describe the other file.
+func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err error) {
+	size, err := databaseSize(from, 0)
+	if err != nil {
+		return 0, err
+	}
+	m, err := readMeta(from, size)
+	if err != nil {
+		return 0, err
+	}
+	d, hasKeys := newDatabase(from, m), false
+	copyBucket := d.buckets(ctx, func(bucket, key, value []byte, _ int64) error {
+		switch {
+		case key == nil:
+			return b.begin(bucket)
+		case string(bucket) == bucketLease:
+			leases++
+			return nil
+		case string(bucket) == bucketAlarm && isNoSpace(key):
+			return nil
+		}
+		return b.put(bucket, key, value)
+	})
+	_, err = d.tree(ctx, m.root, 0, keyRange{}, func(e element) error {
+		if string(e.key) == bucketKey {
+			hasKeys = true
+			return nil
+		}
+		return copyBucket(e)
+	})
+	if err != nil {
+		return 0, err
+	}
+	if !hasKeys {
+		return 0, notEtcd()
+	}
+	return leases, b.begin(keyBucket)
+}
+
+var keyBucket = []byte(bucketKey)
+
+func isNoSpace(alarm []byte) (is bool) {
+	err := forEachField(alarm, func(n protowire.Number, _ []byte, value uint64) {
+		is = is || n == 2 && alarmType(value) == alarmNoSpace
+	})
+	return is && err == nil
+}
+
+// Add writes the only revision of a live key. Revisions must follow Start, in ascending order.
+func (b *Builder) Add(r Revision) error {
+	b.last = r.Main
+	return b.put(keyBucket, encodeRevision(r.Main, r.Sub), r.Entry)
+}
+
+// Size returns the approximate size of the file.
+func (b *Builder) Size() int64 { return b.size + b.pending }
+
+// Finish completes the database, and leaves the file without a trailing sha256.
+func (b *Builder) Finish() error {
+	// etcdutl takes the revision from the last entry. Like its own revision bump, this one has no key.
+	if b.last < b.revision {
+		if err := b.Add(Revision{Main: b.revision}); err != nil {
+			return err
+		}
+	}
+	meta := []byte(bucketMeta)
+	if err := b.begin(meta); err != nil {
+		return err
+	}
+	for _, key := range []string{keyFinishedCompaction, keyScheduledCompaction} {
+		if err := b.put(meta, []byte(key), encodeRevision(b.revision, 0)); err != nil {
+			return err
+		}
+	}
+	if err := b.commit(); err != nil {
+		return err
+	}
+	if err := errors.Join(b.Close(), b.out.Truncate(b.size)); err != nil {
+		return scratch.Failed(err)
+	}
+	return nil
+}
+
+// Close releases the Builder's resources. It is safe to call after Finish.
+func (b *Builder) Close() error {
+	if b.tx != nil {
+		_ = b.tx.Rollback()
+		b.tx = nil
+	}
+	return b.db.Close()
+}
+
+// begin commits the open transaction, and starts one for a bucket.
+func (b *Builder) begin(bucket []byte) (err error) {
+	if err := b.commit(); err != nil {
+		return err
+	}
+	if b.tx, err = b.db.Begin(true); err != nil {
+		return scratch.Failed(err)
+	}
+	if b.bucket, err = b.tx.CreateBucketIfNotExists(bucket); err != nil {
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "bucket %s cannot be copied: %w", quoteKey(bucket), err)
+	}
+	b.bucket.FillPercent = 1
+	return nil
+}
+
+// put writes to the bucket of the last begin.
+func (b *Builder) put(bucket, key, value []byte) error {
+	if b.pending >= builderBatch {
+		if err := b.begin(bucket); err != nil {
+			return err
+		}
+	}
+	b.values = append(b.values, value...)
+	b.pending += int64(elementSize + len(key) + len(value))
+	if err := b.bucket.Put(key, b.values[len(b.values)-len(value):]); err != nil {
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "an entry of bucket %s cannot be copied: %w", quoteKey(bucket), err)
+	}
+	return nil
+}
+
+func (b *Builder) commit() error {
+	if b.tx == nil {
+		return nil
+	}
+	err := b.tx.Commit()
+	b.tx, b.values, b.pending = nil, b.values[:0], 0
+	if err == nil {
+		err = b.db.View(func(tx *bbolt.Tx) error { b.size = tx.Size(); return nil })
+	}
+	if err != nil {
+		return scratch.Failed(err)
+	}
+	return nil
+}
