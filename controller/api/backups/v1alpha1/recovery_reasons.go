@@ -17,5 +17,6 @@ const (
 	ReasonReadingChangeLog          = "ReadingChangeLog"          // the change log is verified up to the target
 	ReasonRecoveryTargetUnreachable = "RecoveryTargetUnreachable" // the target is outside the Backup's window
 	ReasonChangeLogDamaged          = "ChangeLogDamaged"          // a segment is changed, missing or foreign, or the log failed its audit
+	ReasonChangeLogNotFound         = "ChangeLogNotFound"         // the snapshot is not the base of any change log
 	ReasonChangeLogUntrusted        = "ChangeLogUntrusted"        // the log is signed with an unknown key
 )
