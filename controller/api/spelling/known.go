@@ -5,7 +5,7 @@ package spelling
 // planParameters are the class parameters that a Plan can override with an annotation of the same name.
 var planParameters = []string{
 	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly", "retention.othersMaxAge",
-	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning",
+	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning", "changeLog.enabled", "changeLog.flushInterval",
 }
 
 // classParameters can be set only in a BackupClass.
@@ -23,7 +23,7 @@ var otherNames = []string{
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies", "data-bytes", "datastore",
 	"delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob", "fence-source",
 	"finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
-	"kept-claim-uid", "kept-until", "lineage", "mirror",
+	"kept-claim-uid", "kept-until", "lineage", "mirror", "change-log",
 	"lock", "lost-control-planes", "namespace", "ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by",
 	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
 	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",

@@ -10,6 +10,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
@@ -21,6 +22,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
@@ -33,6 +35,9 @@ func cacheSelectors(own string) map[client.Object]cache.ByObject {
 	selectors[&coordinationv1.Lease{}] = cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", cozystack.LeaseName)}
 	selectors[&batchv1.Job{}] = cache.ByObject{
 		Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"}),
+	}
+	selectors[&corev1.ConfigMap{}] = cache.ByObject{
+		Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
 	}
 	return selectors
 }

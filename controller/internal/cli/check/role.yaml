@@ -375,7 +375,9 @@ rules:
   - delete
   - get
   - list
+  - patch
   - update
+  - watch
 - apiGroups:
   - ""
   resources:

@@ -1,0 +1,201 @@
+// Package logstate holds what the controller, the writer, restores and the plugin share about change logs: one ConfigMap for each logged
+// etcd and the signing keys, all in the controller's namespace, and the annotation of each base.
+package logstate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+)
+
+// Why a log, or the window of a base, ended. They are stored. The writer has further causes of its own.
+const (
+	CauseSwitchedOff        = "SwitchedOff"
+	CauseClusterChanged     = "ClusterChanged"
+	CauseDestinationChanged = "DestinationChanged"
+	CauseCompacted          = "Compacted"
+	CauseAuthChanged        = "AuthChanged"
+	// CauseLagging means that the log is open, but its head has fallen behind.
+	CauseLagging = "Lagging"
+	// CauseAuditMismatch means that the log continues, but failed an audit from there on.
+	CauseAuditMismatch = "AuditMismatch"
+	// CauseHeadLost means that the state no longer has the log's head, so its end is unknown.
+	CauseHeadLost = "HeadLost"
+)
+
+const (
+	// maxEnded bounds the heads of ended logs. The newest keepEnded always stay, because the writer's backoff counts them.
+	maxEnded  = 32
+	keepEnded = 8
+	// idleInterval is how often the writer moves the head of a log with nothing to record.
+	idleInterval = time.Minute
+)
+
+// ErrMismatch means that a range of a log failed its audit.
+var ErrMismatch = errors.New("the change log failed its audit")
+
+// State is the content of one etcd's ConfigMap.
+type State struct {
+	Namespace, Application string
+	// Assignment is nil if the log is switched off, or the EtcdCluster is gone. The controller writes it and the Ledger.
+	Assignment *Assignment
+	Ledger     Ledger
+	// Logs are the writer's.
+	Logs Logs
+
+	object  metav1.ObjectMeta // identifies the version of the ConfigMap that was read
+	rawLogs string
+}
+
+// Destination is backupstrategy.Destination as a stored format.
+type Destination struct {
+	Endpoint              string `json:"endpoint"`
+	Bucket                string `json:"bucket"`
+	Prefix                string `json:"prefix,omitempty"`
+	Region                string `json:"region,omitempty"`
+	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string `json:"credentialsSecretName"` // in the application's namespace
+}
+
+// Source returns the location of an imaginary snapshot in the destination, for functions that open the store or the log beside a snapshot.
+func (d Destination) Source() location.Source {
+	return location.Source{
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.Prefix + "x.db", Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		CredentialsSecretName: d.CredentialsSecretName,
+	}
+}
+
+// Assignment tells the writer to record an etcd.
+type Assignment struct {
+	ClusterUID    string          `json:"clusterUID"`
+	Lineage       string          `json:"lineage"`
+	Destination   Destination     `json:"destination"`
+	FlushInterval metav1.Duration `json:"flushInterval"`
+}
+
+// Logs are the heads of one etcd's logs.
+type Logs struct {
+	Open  *Log  `json:"open,omitempty"`
+	Ended []Log `json:"ended,omitempty"` // oldest first
+	// Problem says why the writer cannot advance. Tenants read it on their Plan.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Log is one unbroken run of revisions.
+type Log struct {
+	Head        changelog.Head `json:"head"`
+	ClusterUID  string         `json:"clusterUID"`
+	Destination Destination    `json:"destination"`
+	// Auth identifies the state of etcd's users and roles when the log started. Only the writer interprets it.
+	Auth  string `json:"auth,omitempty"`
+	Cause string `json:"cause,omitempty"` // empty while the log is open
+}
+
+// ID returns the ID of the log.
+func (l Log) ID() string { return l.Head.LogID }
+
+// Ledger is what the controller remembers.
+type Ledger struct {
+	// Plans are the Plans whose Backups become bases.
+	Plans []string `json:"plans,omitempty"`
+	// Requests are the BackupJobs that were recently requested for a log without a base, oldest first.
+	Requests []Request `json:"requests,omitempty"`
+	// Swept are the ended logs of which nothing is left in the store.
+	Swept []string `json:"swept,omitempty"`
+	// Mismatches are the ranges that failed their audit, oldest first.
+	Mismatches []Mismatch `json:"mismatches,omitempty"`
+	// AuditFailed means that the last audit found a mismatch. It outlasts the deletion of the bases.
+	AuditFailed bool `json:"auditFailed,omitempty"`
+}
+
+// Request is the intent to create a BackupJob for a log.
+type Request struct {
+	LogID string    `json:"logID"`
+	Job   string    `json:"job"`
+	At    time.Time `json:"at"`
+}
+
+// Mismatch says that the base at revision From plus the log differs from the base at revision To.
+type Mismatch struct {
+	LogID string `json:"logID"`
+	From  int64  `json:"from"`
+	To    int64  `json:"to"`
+	// Since is the start of the first base's window.
+	Since time.Time `json:"since"`
+	// Finding holds counts and key names, and never a value.
+	Finding string `json:"finding"`
+}
+
+// All returns the ended logs and the open one, oldest first.
+func (s State) All() []Log {
+	if s.Logs.Open == nil {
+		return s.Logs.Ended
+	}
+	return append(slices.Clip(s.Logs.Ended), *s.Logs.Open)
+}
+
+// Log returns the open or ended log with the ID.
+func (s State) Log(id string) (Log, bool) {
+	for _, l := range s.All() {
+		if l.ID() == id {
+			return l, true
+		}
+	}
+	return Log{}, false
+}
+
+// Outdated returns the cause for which the assignment ends the open log, or "".
+func (s State) Outdated() string {
+	open, a := s.Logs.Open, s.Assignment
+	switch {
+	case open == nil:
+		return ""
+	case a == nil && len(s.Ledger.Plans) == 0:
+		return CauseSwitchedOff
+	case a == nil, a.ClusterUID != open.ClusterUID, a.Lineage != open.Head.Lineage:
+		return CauseClusterChanged
+	case a.Destination != open.Destination:
+		return CauseDestinationChanged
+	}
+	return ""
+}
+
+// End returns the logs with the open one ended. If there are too many, it drops one that was swept, or else the oldest.
+func (s State) End(cause string) Logs {
+	logs := Logs{Ended: slices.Clone(s.Logs.Ended), Problem: s.Logs.Problem}
+	if s.Logs.Open == nil {
+		return logs
+	}
+	ended := *s.Logs.Open
+	ended.Cause = cause
+	logs.Ended = append(logs.Ended, ended)
+	if n := len(logs.Ended); n > maxEnded {
+		drop := max(0, slices.IndexFunc(logs.Ended[:n-keepEnded], func(l Log) bool { return slices.Contains(s.Ledger.Swept, l.ID()) }))
+		logs.Ended = slices.Delete(logs.Ended, drop, drop+1)
+	}
+	return logs
+}
+
+// Audited returns an ErrMismatch if the revisions after a base, up to the target, include some that failed their audit.
+func (s State) Audited(logID string, base, target int64) error {
+	for _, m := range s.Ledger.Mismatches {
+		if m.LogID == logID && max(base, m.From) < min(target, m.To) {
+			return fmt.Errorf("%w between revisions %d and %d: %s. Choose a target before %s, or a later Backup as the base",
+				ErrMismatch, m.From, m.To, m.Finding, formatTime(m.Since))
+		}
+	}
+	return nil
+}
+
+// MaxLag returns how far a head may be behind before the log counts as lagging: two missed moves, and time for the upload.
+func MaxLag(flushInterval time.Duration) time.Duration {
+	return 2*max(flushInterval, idleInterval) + time.Minute
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,73 @@
+package logstate
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func at(hour int) time.Time { return time.Date(2026, 12, 24, hour, 0, 0, 0, time.UTC) }
+
+// history has a log that ended, and an open one whose audit failed after 08:00. The base of 08:00 is not usable, so it is left out.
+var history = []Base{
+	{Backup: "d", LogID: "y", Revision: 100, Start: at(10)},
+	{Backup: "a", LogID: "x", Revision: 10, Start: at(1), End: at(4), EndRevision: 40, Cause: CauseCompacted},
+	{Backup: "b", LogID: "x", Revision: 20, Start: at(2), End: at(4), EndRevision: 40, Cause: CauseCompacted},
+	{Backup: "c", LogID: "y", Revision: 60, Start: at(6), End: at(8), EndRevision: 80, Cause: CauseAuditMismatch},
+}
+
+func TestWindowsAreSplitByGapsAndMismatches(t *testing.T) {
+	assert.Equal(t, "2026-12-24T01:00:00Z to 2026-12-24T04:00:00Z (Compacted), gap of 2h0m0s, "+
+		"2026-12-24T06:00:00Z to 2026-12-24T08:00:00Z (AuditMismatch), gap of 2h0m0s, 2026-12-24T10:00:00Z to now",
+		Describe(Windows(history, time.Time{})))
+	assert.Equal(t, at(11), Windows(history, at(11))[2].End)
+	assert.Equal(t, at(10), Windows(history, at(9))[2].End, "a window never ends before its base")
+}
+
+func TestPick(t *testing.T) {
+	windows := Windows(history, time.Time{})
+	for want, targets := range map[string][]changelog.Target{
+		"a": {{Time: at(1)}, {Revision: 19}},
+		"b": {{Time: at(2)}, {Time: at(4)}, {Revision: 40}},
+		"c": {{Time: at(7)}, {Revision: 80}},
+		"d": {{Time: at(23)}, {Revision: 1000}, {Latest: true}},
+	} {
+		for _, target := range targets {
+			b, err := Pick(windows, target)
+			require.NoError(t, err, target)
+			assert.Equal(t, want, b.Backup, target)
+		}
+	}
+	for want, target := range map[string]changelog.Target{
+		"Nearest reachable: 2026-12-24T01:00:00Z":                                     {Time: at(0)},
+		"2026-12-24T04:00:00Z (before a gap: Compacted) and 2026-12-24T06:00:00Z":     {Time: at(5)},
+		"2026-12-24T08:00:00Z (before a gap: AuditMismatch) and 2026-12-24T10:00:00Z": {Time: at(9)},
+		"They are: 2026-12-24T01:00:00Z to":                                           {Revision: 81},
+	} {
+		_, err := Pick(windows, target)
+		require.ErrorContains(t, err, want)
+	}
+	_, err := Pick(nil, changelog.Target{Latest: true})
+	require.ErrorContains(t, err, "no Backup of this etcd is the base")
+}
+
+func TestStoredAnnotationOpens(t *testing.T) {
+	raw, err := os.ReadFile("testdata/base.json")
+	require.NoError(t, err)
+	backup := &metav1.ObjectMeta{Name: "b", Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: string(raw)}}
+	b, usable := UsableBase(backup)
+	require.True(t, usable)
+	assert.JSONEq(t, string(raw), b.Annotation())
+	assert.Equal(t, "b", b.Backup)
+
+	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofFailed}
+	_, usable = UsableBase(backup)
+	assert.False(t, usable)
+}
