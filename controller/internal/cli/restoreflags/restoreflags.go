@@ -24,6 +24,8 @@ const (
 	OnlyNamespaces    = "onlyNamespaces"
 	OnlyResources     = "onlyResources"
 	AddOnly           = "addOnly"
+	RecoveryTime      = "recoveryTime"
+	RecoveryRevision  = "recoveryRevision"
 )
 
 type valueType int
@@ -44,7 +46,9 @@ type option struct {
 
 var options = []option{
 	{DryRun, "dry-run", offByDefault, "Only run the checks and print the report"},
-	{ControlPlane, "control-plane", text, "Restore only this TenantControlPlane, as `namespace/name`, into the running etcd"},
+	{RecoveryTime, "to", text, "Restore the state at this `time` from the change log, or the latest one"},
+	{RecoveryRevision, "to-revision", text, "Restore the state at this etcd `revision` from the change log"},
+	{ControlPlane, "control-plane", text, "Restore only this TenantControlPlane, as `name` or namespace/name, into the running etcd"},
 	{Prefix, "prefix", text, "Restore only the keys below this `prefix`, into the running etcd"},
 	{OnlyNamespaces, "only-namespace", list, "Restore only these `namespaces` of the control plane, with their Namespace objects"},
 	{OnlyResources, "only-resource", list, "Restore only objects of these `types` in the control plane, such as configmaps,deploy"},
