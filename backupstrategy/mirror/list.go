@@ -50,6 +50,9 @@ func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error)
 		if err != nil {
 			return nil, err
 		}
+		if strings.HasPrefix(listed.Key, b.root()+logsDir) {
+			break // no copy follows, and the change logs have far more objects
+		}
 		for suffix, found := range map[string]map[Name]store.Listed{DataSuffix: data, ManifestSuffix: manifests} {
 			text, ok := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()), suffix)
 			if n, err := ParseName(text); ok && err == nil && found[n].Key == "" {
@@ -89,6 +92,13 @@ func newestFirst(a, b Entry) int {
 // If the credentials may only hide versions, both objects are hidden and the error is a store.HiddenError.
 func (b Bucket) Remove(ctx context.Context, n Name) error {
 	keys := []string{b.ManifestKey(n), b.DataKey(n)}
+	if err := b.checkUnlocked(ctx, keys...); err != nil {
+		return err
+	}
+	return b.purge(ctx, keys...)
+}
+
+func (b Bucket) checkUnlocked(ctx context.Context, keys ...string) error {
 	for _, key := range keys {
 		info, err := b.Store.Head(ctx, key)
 		if err != nil && !errors.Is(err, store.ErrNotFound) {
@@ -98,6 +108,11 @@ func (b Bucket) Remove(ctx context.Context, n Name) error {
 			return fault.Terminalf(backupsv1alpha1.ReasonCopyLocked, "%s: %w until %s", key, ErrLocked, info.LockedUntil.UTC().Format(time.RFC3339))
 		}
 	}
+	return nil
+}
+
+// purge deletes objects in order, and continues after one that can only be hidden.
+func (b Bucket) purge(ctx context.Context, keys ...string) error {
 	var hidden error
 	for _, key := range keys {
 		if err := store.Purge(ctx, b.Store, key); errors.As(err, new(*store.HiddenError)) {

@@ -3,6 +3,8 @@
 //	PREFIX/NAMESPACE/APPLICATION/LINEAGE/TIME-ID.db.zst.age   the snapshot, compressed with zstd and encrypted with age
 //	PREFIX/NAMESPACE/APPLICATION/LINEAGE/TIME-ID.json.age     the manifest, encrypted with age
 //
+// The change log that follows a copy is under PREFIX/~changelog/: see log.go.
+//
 // The manifest is written last and deleted first, so a copy exists exactly while its manifest does. Only Open and Read need a private key.
 // Anyone who can write the bucket and knows a public key can forge a copy: encryption does not authenticate the writer.
 package mirror

@@ -53,7 +53,7 @@ func NewName(o Origin) (Name, error) {
 	}
 	n := Name{
 		Namespace: o.Namespace, Application: o.Application, Lineage: cmp.Or(o.Lineage, unknownLineage), Time: o.Created,
-		ID: shortHash(o.UID + " " + strings.ToLower(o.Checksum)),
+		ID: idOf(o.UID, o.Checksum),
 	}
 	if o.TakenAt.Unix() > 0 && o.TakenAt.Before(o.Created) {
 		n.Time = o.TakenAt
@@ -64,6 +64,11 @@ func NewName(o Origin) (Name, error) {
 	}
 	return n, nil
 }
+
+// IsCopyOf reports whether the name is that of a Backup with this UID and a snapshot with this checksum.
+func (n Name) IsCopyOf(uid, checksum string) bool { return n.ID == idOf(uid, checksum) }
+
+func idOf(uid, checksum string) string { return shortHash(uid + " " + strings.ToLower(checksum)) }
 
 func shortHash(text string) string {
 	sum := sha256.Sum256([]byte(text))

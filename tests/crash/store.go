@@ -66,6 +66,12 @@ func storeWriteName(r *http.Request) string {
 		return r.Method + " s3 copy"
 	case strings.HasSuffix(r.URL.Path, ".json.age"):
 		return r.Method + " s3 manifest of a copy"
+	case strings.HasSuffix(r.URL.Path, ".seg.age"):
+		return r.Method + " s3 copy of a segment"
+	case strings.HasSuffix(r.URL.Path, ".base.age"):
+		return r.Method + " s3 copy of a base record"
+	case strings.HasSuffix(r.URL.Path, ".pem"):
+		return r.Method + " s3 public key"
 	}
 	return r.Method + " s3 object"
 }

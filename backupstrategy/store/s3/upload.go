@@ -39,7 +39,11 @@ func (s *Store) Upload(ctx context.Context, key string, u store.Upload) (store.I
 }
 
 func (s *Store) upload(ctx context.Context, key string, u store.Upload) error {
-	first := make([]byte, min(s.config.PartSize, maxStreamPart))
+	size := min(s.config.PartSize, maxStreamPart)
+	if buffer, ok := u.Body.(*bytes.Buffer); ok {
+		size = min(size, int64(buffer.Len())+1) // one more byte lets the read reach the end
+	}
+	first := make([]byte, size)
 	n, ended, err := readPart(u.Body, first)
 	if err != nil {
 		return err

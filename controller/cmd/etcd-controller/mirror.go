@@ -7,6 +7,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupmirror"
@@ -24,6 +25,7 @@ func setupMirrors(mgr ctrl.Manager, o options, v *verifier.Verifier, downloads *
 	r := &backupmirror.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Opener: offsite.Opener{Reader: live, Namespace: o.namespace},
 		Verifier: v, TestRestore: downloads.TestRestore, Now: time.Now, Wrap: downloads.Wrap,
+		States: mgr.GetClient(), Sources: location.Resolver{Client: mgr.GetClient(), Reader: live}, Logs: v.LogArchive,
 	}
 	downloads.Mirrors = r
 	return add(mgr, "BackupMirrors", r)

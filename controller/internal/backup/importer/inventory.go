@@ -172,7 +172,7 @@ func (v *Inventory) list(ctx context.Context) (items []*Item, err error) {
 			v.skip(o.Key, "staged snapshot of a restore")
 		case strings.HasSuffix(o.Key, snapshotSuffix):
 			items = append(items, &Item{Key: o.Key, SizeBytes: o.Size, TakenAt: o.Modified.UTC(), Outcome: Found})
-		case !strings.HasSuffix(o.Key, "/"): // some stores list folders
+		case !strings.HasSuffix(o.Key, "/") && !inChangeLog(o.Key): // some stores list folders
 			others[o.Key] = o.Size
 		}
 	}

@@ -18,6 +18,7 @@ type Backlog struct {
 
 	waiting      []waiting
 	newestCopied map[string]time.Time // by mirror
+	newestBase   map[string]waiting   // by mirror; since is that of its change log
 }
 
 type waiting struct {
@@ -39,17 +40,29 @@ func (l *Backlog) Add(backup metav1.Object, mirrorName string) {
 			l.waiting = append(l.waiting, waiting{r.Mirror, created, latest(r.Since, created)})
 		case r.State == mirrorv1alpha1.StateCopied:
 			if l.newestCopied == nil {
-				l.newestCopied = map[string]time.Time{}
+				l.newestCopied, l.newestBase = map[string]time.Time{}, map[string]waiting{}
 			}
 			l.newestCopied[r.Mirror] = latest(l.newestCopied[r.Mirror], created)
+			l.addBase(r, created)
 		}
 	}
 	l.Selected, l.Pending = l.Selected+selected, l.Pending+pending
 }
 
-// LaggingSince returns since when a Backup has waited that is newer than the newest copied one, or zero. Older Backups do not count: their
-// copies would not make the mirror any more recent.
+func (l *Backlog) addBase(r Record, created time.Time) {
+	if r.Log.State != "" && !created.Before(l.newestBase[r.Mirror].created) {
+		l.newestBase[r.Mirror] = waiting{r.Mirror, created, r.Log.Since}
+	}
+}
+
+// LaggingSince returns since when a Backup has waited that is newer than the newest copied one, or the change log of the newest copied base
+// has. It is zero if none waits. Older Backups do not count: their copies would not make the mirror any more recent.
 func (l *Backlog) LaggingSince() (since time.Time) {
+	for _, w := range l.newestBase {
+		if !w.since.IsZero() && (since.IsZero() || w.since.Before(since)) {
+			since = w.since
+		}
+	}
 	for _, w := range l.waiting {
 		if w.created.After(l.newestCopied[w.mirror]) && (since.IsZero() || w.since.Before(since)) {
 			since = w.since

@@ -32,6 +32,23 @@ type Record struct {
 	Stored mirror.Stored `json:"stored,omitzero"`
 	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
 	MissingKeys int `json:"missingKeys,omitempty"`
+	// Log is set if the Backup is the base of a change log, and has been copied.
+	Log LogRecord `json:"log,omitzero"`
+}
+
+// LogRecord is the state of the part of a change log that reaches from a base to the next one, or to the end of the log.
+type LogRecord struct {
+	// State is Pending or Limited until that part has ended and the mirror has all of it, and Copied afterwards.
+	State string `json:"state"`
+	// Since is when a copy of segments first failed or was refused. It is zero while they are copied on schedule.
+	Since time.Time `json:"since,omitzero"`
+	// HoldUntil is how long the primary's retention keeps the Backup, and with it those segments. It moves on while Since is zero.
+	HoldUntil time.Time `json:"holdUntil,omitzero"`
+}
+
+// MayLagInLog reports, without decoding its records, whether the change log after a Backup may be behind in a mirror.
+func MayLagInLog(backup metav1.Object) bool {
+	return strings.Contains(backup.GetAnnotations()[mirrorv1alpha1.AnnotationCopies], `"since"`)
 }
 
 // states are in the order in which they decide the label.
@@ -81,11 +98,15 @@ func OnlyInMirror(backup metav1.Object) bool {
 	return backupsv1alpha1.IsImported(backup) && len(CopiesOf(backup)) > 0
 }
 
-// HoldUntil returns until when the primary's retention keeps a Backup because a copy is still to be written. It is zero if none is.
+// HoldUntil returns until when the primary's retention keeps a Backup because a copy of it, or of the change log that follows it, is still
+// to be written. It is zero if none is.
 func HoldUntil(backup metav1.Object) (until time.Time) {
 	for _, r := range RecordsOf(backup) {
-		if Waiting(r.State) && r.HoldUntil.After(until) {
-			until = r.HoldUntil
+		if Waiting(r.State) {
+			until = latest(until, r.HoldUntil)
+		}
+		if Waiting(r.Log.State) {
+			until = latest(until, r.Log.HoldUntil)
 		}
 	}
 	return until
@@ -149,7 +170,7 @@ func (r Record) describe() string {
 		if r.MissingKeys > 0 {
 			message += ". It lacks the CA and service-account keys of " + text.Count(r.MissingKeys, "control plane")
 		}
-		return message
+		return message + r.Log.describe()
 	case mirrorv1alpha1.StateExpired:
 		return fmt.Sprintf("BackupMirror %q keeps no copy, because the Backup is older than %s", r.Mirror, r.MaxAge)
 	case mirrorv1alpha1.StateLimited:
@@ -163,4 +184,19 @@ func (r Record) describe() string {
 		message += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
 	}
 	return message
+}
+
+func (l LogRecord) describe() string {
+	since := l.Since.UTC().Format(time.RFC3339)
+	switch {
+	case l.State == "":
+		return ""
+	case l.State == mirrorv1alpha1.StateCopied:
+		return ". Its change log is copied too"
+	case l.Since.IsZero():
+		return ". Its change log is being copied"
+	case l.State == mirrorv1alpha1.StateLimited:
+		return ". The copy of its change log has waited since " + since + ", because this namespace has used its daily limit"
+	}
+	return ". The copy of its change log has failed since " + since + ". The controller's log has the cause"
 }

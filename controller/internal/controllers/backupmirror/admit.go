@@ -101,11 +101,15 @@ func (a *admission) alternative(ctx context.Context, now time.Time) (offsite.Rec
 	}
 	if !a.replace && slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Name == a.name && e.Complete }) {
 		stored, err := a.open.Bucket.Stat(ctx, a.name)
-		if !errors.Is(err, store.ErrNotFound) && !errors.Is(err, mirror.ErrDamaged) {
+		if !isMissingOrDamaged(err) {
 			return offsite.Record{State: mirrorv1alpha1.StateCopied, Stored: stored}, err
 		}
 	}
 	return offsite.Record{State: refusal(entries, a.name, a.open.Settings, now)}, nil
+}
+
+func isMissingOrDamaged(err error) bool {
+	return errors.Is(err, store.ErrNotFound) || errors.Is(err, mirror.ErrDamaged)
 }
 
 // refusal returns the state of a copy that must not be written now, or "". The entries are those of its namespace.

@@ -32,6 +32,8 @@ const (
 	checkSlice = 30 * time.Second
 	// maxDamaged keeps the status small. The condition is False either way.
 	maxDamaged = 100
+	// damagedLog follows the name of an intact copy in status.damagedCopies if its change log is damaged.
+	damagedLog = "/changelog"
 	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
 	saveTimeout = 5 * time.Second
 )
@@ -118,7 +120,10 @@ func (c *checker) run(ctx context.Context, targets []target, until time.Time) er
 			return nil
 		}
 		limited, cancel := context.WithTimeout(ctx, copyTimeout+time.Duration(t.SizeBytes/slowestRate)*time.Second)
-		err := c.checkOne(limited, t)
+		err := c.checkLog(limited, t)
+		if err == nil {
+			err = c.checkOne(limited, t)
+		}
 		cancel()
 		if err != nil {
 			return err
@@ -141,7 +146,7 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 	if err == nil && !tested { // a test restore has compared the hash of the ciphertext too
 		err = c.open.Bucket.Check(ctx, stored)
 	}
-	if err != nil && !errors.Is(err, mirror.ErrDamaged) && !errors.Is(err, store.ErrNotFound) {
+	if err != nil && !isMissingOrDamaged(err) {
 		return err
 	}
 	c.progress.Checked++
@@ -153,7 +158,26 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 	}
 	c.listings.Delete(c.mirror.Name) // the next listing marks its Backup
 	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
-		setDamaged(s, conditions, t.Name, err)
+		setDamaged(s, conditions, t.text, err)
+	})
+}
+
+// checkLog checks the change log of an etcd's newest copy, which a recovery would use. The older segments are too many to download.
+func (c *checker) checkLog(ctx context.Context, t target) (err error) {
+	if t.newest {
+		if err = c.open.Bucket.CheckLog(ctx, t.Name); err != nil && !isMissingOrDamaged(err) {
+			return err
+		}
+	}
+	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text+damagedLog) {
+		return nil
+	}
+	if err != nil {
+		err = fmt.Errorf("%w. A change log is not written again: take a new Backup", err)
+		log.FromContext(ctx).Error(err, "the change log of a copy is damaged", "copy", t.text)
+	}
+	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
+		setDamaged(s, conditions, t.text+damagedLog, err)
 	})
 }
 
@@ -229,10 +253,10 @@ func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus,
 }
 
 // setDamaged lists a copy as damaged, or with a nil cause removes it from the list.
-func setDamaged(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, name mirror.Name, cause error) {
-	s.DamagedCopies = slices.DeleteFunc(s.DamagedCopies, func(listed string) bool { return listed == name.String() })
+func setDamaged(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, name string, cause error) {
+	s.DamagedCopies = slices.DeleteFunc(s.DamagedCopies, func(listed string) bool { return listed == name })
 	if cause != nil && len(s.DamagedCopies) < maxDamaged {
-		s.DamagedCopies = append(s.DamagedCopies, name.String())
+		s.DamagedCopies = append(s.DamagedCopies, name)
 	}
 	reportDamage(s, c, cause)
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -132,7 +131,7 @@ func (r *Reconciler) copy(ctx context.Context, name string, l *lane, b *backupsv
 		"bytes", stored.Data.SizeBytes, "missingKeys", keys.Missing)
 	if a.replace {
 		if err := r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
-			setDamaged(s, c, stored.Name, nil)
+			setDamaged(s, c, stored.Name.String(), nil)
 		}); err != nil {
 			return err
 		}
@@ -150,12 +149,9 @@ func (a *admission) request(
 	sums := download.File.Sums
 	request := mirror.Request{
 		Name: a.name, SizeBytes: sums.Size, Checksum: sums.Checksum(), Recipients: a.open.Recipients, Replace: a.replace,
-		Backup: backupstrategy.NewManifest(b, download.Key, found.ControlPlanes), Recovery: document,
+		Backup: backupstrategy.NewManifest(b, download.Key, found.ControlPlanes), Recovery: document, Lock: a.open.Protection(now).Lock,
 	}
 	// A Backup of Cozystack's built-in driver may record neither.
 	request.Backup.Object.SizeBytes, request.Backup.Object.Checksum = request.SizeBytes, request.Checksum
-	if period := a.open.Retention.Lock; period > 0 {
-		request.Lock = store.Lock{Mode: a.open.LockMode, Until: now.Add(period)}
-	}
 	return request, nil
 }

@@ -1,6 +1,7 @@
 package backupmirror
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -35,6 +36,7 @@ type lanes struct {
 
 // lane is what the controller remembers about the copies to one mirror. Losing it only causes earlier retries.
 type lane struct {
+	logTarget logTarget
 	// turn is held while a copy is written, so that the daily limit is exact and memory is bounded.
 	turn chan struct{}
 
@@ -45,6 +47,7 @@ type lane struct {
 	requested  client.ObjectKey // the Backup that verification was asked to download
 	probe      backoff
 	store      backoff // of failed writes
+	logs       backoff // of failed requests for change logs, which must not pause the copies of snapshots
 	backups    map[client.ObjectKey]backoff
 	limited    map[string]time.Time // until when each namespace counts as limited
 	changed    bool                 // a copy was written since the last listing
@@ -82,7 +85,7 @@ func (ls *lanes) of(m *mirrorv1alpha1.BackupMirror) *lane {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.uid != m.UID || l.generation < m.Generation {
-		l.uid, l.generation, l.probe, l.store = m.UID, m.Generation, backoff{}, backoff{}
+		l.uid, l.generation, l.probe, l.store, l.logs = m.UID, m.Generation, backoff{}, backoff{}, backoff{}
 		l.backups, l.limited = map[client.ObjectKey]backoff{}, map[string]time.Time{}
 	}
 	return l
@@ -114,7 +117,7 @@ func (l *lane) probed(err error, now time.Time) {
 		return
 	}
 	if l.probe.err != nil { // the outage is over, and it probably caused the other failures
-		l.store, l.changed = backoff{}, true
+		l.store, l.logs, l.changed = backoff{}, backoff{}, true
 		clear(l.backups)
 	}
 	l.probe = backoff{until: now.Add(probeInterval)}
@@ -123,16 +126,16 @@ func (l *lane) probed(err error, now time.Time) {
 }
 
 // problem returns why the mirror is not ready. A failed write counts until one succeeds, or nothing is left to write.
-func (l *lane) problem(waiting bool) error {
+func (l *lane) problem(waiting, logsWait bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !waiting {
 		l.store = backoff{}
 	}
-	if l.probe.err != nil {
-		return l.probe.err
+	if !logsWait {
+		return cmp.Or(l.probe.err, l.store.err)
 	}
-	return l.store.err
+	return cmp.Or(l.probe.err, l.store.err, l.logs.err)
 }
 
 // nextAttempt returns how long nothing can change without an event.
@@ -243,4 +246,22 @@ func (l *lane) takeChange() bool {
 	changed := l.changed
 	l.changed = false
 	return changed
+}
+
+// logsPaused reports whether change logs must leave the store alone for now.
+func (l *lane) logsPaused(now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.probe.err != nil || now.Before(l.logs.until)
+}
+
+// logsResult records the outcome of a request for a change log. A failure causes a probe.
+func (l *lane) logsResult(err error, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil {
+		l.logs = backoff{}
+		return
+	}
+	l.logs, l.probe.until = l.logs.after(err, now, maxProbeRetry), now
 }

@@ -1,10 +1,12 @@
 package backupmirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,6 +36,8 @@ const (
 	listTimeout  = 30 * time.Minute
 	// deletionsPerListing bounds how many copies are deleted before the spec and the store are read again.
 	deletionsPerListing = 500
+	// logPruningSlice does the same for change logs.
+	logPruningSlice = 5 * time.Minute
 )
 
 // listing is the content of a mirror at one time.
@@ -43,6 +47,8 @@ type listing struct {
 	entries    []mirror.Entry
 	// due is when the mirror is listed again, and earliest when a new copy may cause that.
 	due, earliest time.Time
+	// logs has the result of the last pruning of change logs, and when the next is due.
+	logs backoff
 }
 
 // maintain lists a mirror, applies its retention, and continues its check. It reads the spec from the API server, because it deletes.
@@ -76,7 +82,9 @@ func (r *Reconciler) maintain(ctx context.Context, request reconcile.Request) (r
 func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror) (*listing, error) {
 	changed, began := r.lanes.of(m).takeChange(), r.Now()
 	previous, _ := r.listings.Load(m.Name)
+	var logs backoff
 	if l, ok := previous.(*listing); ok && l.uid == m.UID && l.generation == m.Generation {
+		logs = l.logs
 		if changed && l.earliest.Before(l.due) {
 			l.due = l.earliest
 		}
@@ -95,7 +103,10 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 	var pruneErr error
 	if l.entries = entries; !open.ReadOnly {
 		l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, now)
-		if len(entries)-len(l.entries) == deletionsPerListing {
+		if l.logs = logs; !now.Before(logs.until) || len(l.entries) < len(entries) {
+			l.logs = r.pruneLogs(ctx, open, l.entries, now)
+		}
+		if pruneErr = cmp.Or(pruneErr, l.logs.err); len(entries)-len(l.entries) == deletionsPerListing || l.logs.until.Equal(now) {
 			l.due = now
 		}
 	}
@@ -157,6 +168,32 @@ func prune(ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, da
 	return slices.DeleteFunc(slices.Clone(entries), func(e mirror.Entry) bool { return deleted[e.Name] }), problem
 }
 
+// pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked, and stops at any
+// other refusal. If it stops for lack of time, the result is due now.
+func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) backoff {
+	result := backoff{until: now.Add(listInterval)}
+	if open.Retention.MaxAge == 0 {
+		return result
+	}
+	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
+	var bases []mirror.BaseEntry
+	bases, result.err = open.Bucket.ListBases(ctx)
+	until := r.Now().Add(logPruningSlice)
+	for _, p := range mirror.ExpiredLogs(bases, copies, open.Retention, now) {
+		if r.Now().After(until) {
+			return backoff{err: result.err, until: now}
+		}
+		done, err := open.Bucket.Prune(ctx, p)
+		if result.err = cmp.Or(err, result.err); done {
+			actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(open.Destination.Bucket, p.Records[0]),
+				"removed the change log of an expired copy")
+		} else if err != nil && !errors.Is(err, mirror.ErrLocked) {
+			break
+		}
+	}
+	return result
+}
+
 func (r *Reconciler) reportListing(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry, pruneErr error,
 ) error {
@@ -169,8 +206,8 @@ func (r *Reconciler) reportListing(
 			}
 		}
 		for _, text := range slices.Clone(s.DamagedCopies) {
-			if name, err := mirror.ParseName(text); err == nil && names[name].Name != name {
-				setDamaged(s, c, name, nil)
+			if name, err := mirror.ParseName(strings.TrimSuffix(text, damagedLog)); err == nil && names[name].Name != name {
+				setDamaged(s, c, text, nil)
 			}
 		}
 		switch {
@@ -207,7 +244,7 @@ func (r *Reconciler) correctRecords(
 			// The copy may be newer than the listing.
 			if _, err := open.Bucket.Stat(ctx, name); err == nil {
 				continue
-			} else if !errors.Is(err, store.ErrNotFound) && !errors.Is(err, mirror.ErrDamaged) {
+			} else if !isMissingOrDamaged(err) {
 				return storeError{err}
 			}
 			corrected.State = mirrorv1alpha1.StatePending

@@ -23,6 +23,7 @@ type queue struct {
 	// waiting has the newest Backup of each namespace first, so that a flood delays no other tenant's. Then it has the others, newest first.
 	waiting      []waiter
 	applications map[client.ObjectKey]*offsite.Backlog
+	logsWait     bool // a change log is behind
 }
 
 type waiter struct {
@@ -40,6 +41,9 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 		state := b.Labels[mirrorv1alpha1.LabelMirror]
 		if state != "" && b.CreationTimestamp.After(newest[b.Namespace]) {
 			newest[b.Namespace] = b.CreationTimestamp.Time
+		}
+		if offsite.MayLagInLog(b) && !offsite.RecordOf(b, mirrorName).Log.Since.IsZero() {
+			behind[b.Namespace], q.logsWait = true, true
 		}
 		if !offsite.Waiting(state) {
 			continue

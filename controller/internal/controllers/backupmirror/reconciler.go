@@ -1,8 +1,9 @@
-// Package backupmirror copies Backups to the stores that BackupMirrors name. It has three controllers, so that none waits for another:
+// Package backupmirror copies Backups to the stores that BackupMirrors name. It has four controllers, so that none waits for another:
 //
 //   - selection.go marks each Backup with the mirrors that select it. It never contacts a store.
 //   - reconciler.go reports a mirror's availability and lag, and asks verification for the next Backup that lacks a copy.
 //     copy.go writes the copies from verification's downloads.
+//   - logs.go copies the change logs of the copied Backups, with logcopy.go.
 //   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
 //
 // The store is the source of truth. Tenants can edit their Backups, so nothing in a mirror is deleted or overwritten on a Backup's word.
@@ -64,7 +65,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	}
 	q := queueOf(backups, m.Name)
 	r.exported.set(m, q, r.Now())
-	if err := r.report(ctx, m, q, l.problem(len(q.waiting) > 0)); err != nil {
+	if err := r.report(ctx, m, q, l.problem(len(q.waiting) > 0, q.logsWait)); err != nil {
 		return reconcile.Result{}, err
 	}
 	if more := !m.Spec.ReadOnly && r.catchUp(ctx, m, l, q); more {

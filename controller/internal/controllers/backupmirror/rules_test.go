@@ -110,7 +110,7 @@ func TestLanePausesOnlyForErrorsOfTheStore(t *testing.T) {
 	require.True(t, l.skips(bad, now))
 	require.False(t, l.skips(good, now))
 	require.True(t, l.idle(now))
-	require.NoError(t, l.problem(true))
+	require.NoError(t, l.problem(true, false))
 
 	denied := storeError{errors.New("denied")}
 	for range 20 {
@@ -119,7 +119,7 @@ func TestLanePausesOnlyForErrorsOfTheStore(t *testing.T) {
 	require.False(t, l.hold(now.Add(maxCopyRetry-time.Second)))
 	require.True(t, l.idle(now.Add(maxCopyRetry)))
 	l.probed(nil, now)
-	require.Equal(t, denied, l.problem(true), "a store that lists may still refuse writes")
+	require.Equal(t, denied, l.problem(true, false), "a store that lists may still refuse writes")
 
 	m.Generation++
 	require.False(t, all.of(m).skips(good, now), "an edit ends all pauses")

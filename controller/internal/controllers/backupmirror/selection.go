@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -44,7 +45,9 @@ func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 // settled reports whether the metadata of a Backup shows that its records need no change.
 func (r *Reconciler) settled(ctx context.Context, b metav1.Object, mirrors []mirrorv1alpha1.BackupMirror) (bool, error) {
 	records := offsite.RecordsOf(b)
-	if slices.ContainsFunc(records, func(record offsite.Record) bool { return !isFinal(record, find(mirrors, record.Mirror)) }) {
+	if slices.ContainsFunc(records, func(record offsite.Record) bool {
+		return !isFinal(record, find(mirrors, record.Mirror)) || logMayFollow(b, record)
+	}) {
 		return false, nil
 	}
 	for i := range mirrors {
@@ -113,6 +116,11 @@ func (r *Reconciler) updateRecords(ctx context.Context, backup metav1.Object, ed
 		if err != nil {
 			return err
 		}
+		for i := range records {
+			if records[i].Log, err = r.reselectLog(ctx, before, records[i], find(mirrors, records[i].Mirror)); err != nil {
+				return err
+			}
+		}
 		after := before.DeepCopy()
 		offsite.SetRecords(after, records, func(name string) bool { return find(mirrors, name) != nil })
 		_, err = status.Patch(ctx, status.WithoutSubresource(r.Client), before, after)
@@ -158,6 +166,36 @@ func (r *Reconciler) reselect(
 		result = append(result, record)
 	}
 	return result, nil
+}
+
+// logMayFollow reports whether a copy may still need segments of a change log.
+func logMayFollow(b metav1.Object, record offsite.Record) bool {
+	if record.State != mirrorv1alpha1.StateCopied || record.Log.State != "" {
+		return offsite.Waiting(record.Log.State)
+	}
+	_, isBase := logstate.BaseOf(b)
+	return isBase
+}
+
+// reselectLog returns the state of the change log after a copy. The hold for the segments starts in the write that ends the hold for the
+// snapshot. The mirror is nil if it does not exist.
+func (r *Reconciler) reselectLog(
+	ctx context.Context, b *backupsv1alpha1.Backup, record offsite.Record, m *mirrorv1alpha1.BackupMirror,
+) (offsite.LogRecord, error) {
+	if !logMayFollow(b, record) {
+		return record.Log, nil
+	}
+	if _, isBase := logstate.BaseOf(b); !isBase || m == nil || record.State != mirrorv1alpha1.StateCopied {
+		return offsite.LogRecord{}, nil
+	}
+	selection, selected, err := r.selects(ctx, m, b)
+	if !selected {
+		return offsite.LogRecord{}, err
+	}
+	if record.Log.State != "" {
+		return record.Log, nil
+	}
+	return onSchedule(record.Log, selection.PrimaryRetentionWait, r.Now()), nil
 }
 
 // selects reports whether a mirror is to copy a Backup. One that is damaged, imported or on its way out is not copied.

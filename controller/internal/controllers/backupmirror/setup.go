@@ -22,6 +22,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -30,6 +31,8 @@ import (
 const (
 	// concurrency is the number of mirrors that can be unreachable before one of them delays another.
 	concurrency = 4
+	// logWorkers is the number of namespaces whose change logs are copied at once.
+	logWorkers = 8
 	// debounce merges the changes of many Backups into one reconcile of their mirror.
 	debounce = time.Second
 )
@@ -44,12 +47,17 @@ type Reconciler struct {
 	Opener      offsite.Opener
 	Verifier    *verifier.Verifier
 	TestRestore verifier.TestRestore
-	Now         func() time.Time
+	// States is a cache of the change logs' heads. Sources and Logs find their segments in the primary store.
+	States  client.Reader
+	Sources location.Resolver
+	Logs    Logs
+	Now     func() time.Time
 	// Wrap is middleware around each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	lanes    lanes
 	listings sync.Map // *listing by the mirror's name; only maintain uses it
+	tenants  sync.Map // *tenantLogs by the request of copyLogs
 	exported gauges
 	// These wake verification's worker, Reconcile and maintain.
 	requests, reconciles, maintenances trigger
@@ -82,7 +90,7 @@ func (t *trigger) send(name string) {
 // Requests yields an empty request whenever Requested has a new result.
 func (r *Reconciler) Requests() source.Source { return &r.requests }
 
-// SetupWithManager adds the three controllers.
+// SetupWithManager adds the four controllers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
 	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
@@ -94,6 +102,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).WatchesRawSource(&r.reconciles)
 	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").For(&mirrorv1alpha1.BackupMirror{}, edited).
 		WatchesRawSource(&r.maintenances)
+	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
 	options := controller.Options{MaxConcurrentReconciles: concurrency}
 	return errors.Join(
 		ratelimit.Complete(selection, options, r.Wrap(reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
@@ -101,6 +110,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		}))),
 		ratelimit.Complete(copying, options, r.Wrap(r)),
 		ratelimit.Complete(maintenance, options, r.Wrap(reconcile.Func(r.maintain))),
+		ratelimit.Complete(logs, controller.Options{MaxConcurrentReconciles: logWorkers}, r.Wrap(reconcile.Func(r.copyLogs))),
 	)
 }
 
@@ -131,6 +141,22 @@ func mirrorsOfBackup() handler.EventHandler {
 	return handler.Funcs{
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q workQueue) { later(q, e.ObjectOld, e.ObjectNew) },
 		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q workQueue) { later(q, e.Object) },
+	}
+}
+
+// logsOfBackup enqueues the namespace of a base, for each mirror that may lack segments for it. The end of a log changes its bases, and
+// copyLogs finds new segments with a timer.
+func logsOfBackup() handler.EventHandler {
+	later := func(q workQueue, b client.Object) {
+		for _, record := range offsite.RecordsOf(b) {
+			if offsite.Waiting(record.Log.State) {
+				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: b.GetNamespace(), Name: record.Mirror}}, debounce)
+			}
+		}
+	}
+	return handler.Funcs{
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q workQueue) { later(q, e.Object) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q workQueue) { later(q, e.ObjectNew) },
 	}
 }
 

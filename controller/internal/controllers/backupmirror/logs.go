@@ -1,0 +1,272 @@
+package backupmirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+const (
+	// An open log is copied after flushesPerCopy flush intervals, and after maxLogInterval at the latest.
+	flushesPerCopy = 5
+	maxLogInterval = 5 * time.Minute
+	// holdSteps is how often in one primaryRetentionWait the hold of a base moves on. Each step is a write to the Backup.
+	holdSteps = 8
+	// logSlice is how long one namespace keeps a worker before the others get their turn, and logTimeout bounds the last request of it.
+	logSlice   = 30 * time.Second
+	logTimeout = 10 * time.Minute
+	// unknownEnd is the goal in a log whose head is no longer recorded: all that the primary store has.
+	unknownEnd = math.MaxInt64
+)
+
+var (
+	errLogsPaused = errors.New("the mirror is unavailable")
+	errLogLimited = errors.New("the namespace has used its daily limit")
+)
+
+// base is a copied Backup that says that it is the base of a change log. Only its state has been verified.
+type base struct {
+	backup   *metav1.PartialObjectMetadata
+	record   offsite.Record
+	revision int64
+}
+
+// baseState is what the controller remembers about a base whose segments are being copied. Losing it only causes an earlier copy.
+type baseState struct {
+	// verified is set once the mirror has the base record, which ties the copy in name to a log in the store of source.
+	verified *changelog.Base
+	name     mirror.Name
+	source   location.Source
+
+	due   time.Time
+	retry backoff
+}
+
+// part is the stretch of a log that a base needs, beyond what the next base does.
+type part struct {
+	goal     int64 // the last revision that is stored so far
+	final    bool  // the goal will not move
+	interval time.Duration
+}
+
+// partOf returns the part that ends at the next base's revision, or if that is 0 at the end of the log.
+func partOf(state logstate.State, logID string, next int64) part {
+	p := part{goal: cmp.Or(next, unknownEnd), final: true, interval: maxLogInterval}
+	if a := state.Assignment; a != nil && a.FlushInterval.Duration > 0 {
+		p.interval = min(p.interval, flushesPerCopy*a.FlushInterval.Duration)
+	}
+	if l, found := state.Log(logID); found {
+		p.goal, p.final = min(p.goal, l.Head.Stored), l.Cause != "" || next > 0 && l.Head.Revision >= next
+	}
+	return p
+}
+
+// basesByLog returns the bases of the logs that still need copying, the highest revision first.
+func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[mirror.Log][]base {
+	logs := map[mirror.Log][]base{}
+	for i := range backups {
+		b := &backups[i]
+		hint, isBase := logstate.BaseOf(b)
+		if !isBase || backupsv1alpha1.IsImported(b) {
+			continue
+		}
+		if record := offsite.RecordOf(b, mirrorName); record.State == mirrorv1alpha1.StateCopied && record.Log.State != "" {
+			id := mirror.Log{Namespace: b.Namespace, Application: record.Stored.Name.Application, ID: hint.LogID}
+			logs[id] = append(logs[id], base{b, record, hint.Revision})
+		}
+	}
+	maps.DeleteFunc(logs, func(_ mirror.Log, bases []base) bool {
+		slices.SortFunc(bases, func(a, b base) int {
+			return cmp.Or(cmp.Compare(b.revision, a.revision), b.backup.CreationTimestamp.Compare(a.backup.CreationTimestamp.Time),
+				cmp.Compare(b.backup.Name, a.backup.Name))
+		})
+		return !slices.ContainsFunc(bases, func(b base) bool { return offsite.Waiting(b.record.Log.State) })
+	})
+	return logs
+}
+
+// logCopier is one reconcile of the change logs of one namespace in one mirror.
+type logCopier struct {
+	*Reconciler
+	*tenantLogs
+	mirror *mirrorv1alpha1.BackupMirror
+	lane   *lane
+	wait   time.Duration // primaryRetentionWait
+	until  time.Time     // the end of its slice
+	again  time.Time     // when to reconcile next
+}
+
+// copyLogs copies the new segments of a namespace. The request's name is the mirror's. If the heads show none, it contacts no store.
+func (r *Reconciler) copyLogs(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	c, logs, err := r.observeLogs(ctx, request)
+	if err != nil || len(logs) == 0 {
+		r.tenants.Delete(request)
+		return reconcile.Result{}, client.IgnoreNotFound(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, logTimeout+logSlice)
+	defer cancel()
+	previous := c.bases
+	c.bases = map[types.UID]*baseState{}
+	for _, bases := range logs {
+		for _, b := range bases {
+			if offsite.Waiting(b.record.Log.State) {
+				c.bases[b.backup.UID] = cmp.Or(previous[b.backup.UID], &baseState{})
+			}
+		}
+	}
+	for id, bases := range logs {
+		err = errors.Join(err, c.copyLog(ctx, id, bases))
+	}
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	return reconcile.Result{RequeueAfter: max(c.again.Sub(r.Now()), time.Millisecond)}, nil
+}
+
+func (r *Reconciler) observeLogs(ctx context.Context, request reconcile.Request) (*logCopier, map[mirror.Log][]base, error) {
+	m := &mirrorv1alpha1.BackupMirror{}
+	if err := r.Get(ctx, client.ObjectKey{Name: request.Name}, m); err != nil {
+		return nil, nil, err
+	}
+	selection, covered, err := r.covers(ctx, m, request.Namespace)
+	if !covered {
+		return nil, nil, err
+	}
+	backups, err := r.backupMetadata(ctx, client.InNamespace(request.Namespace))
+	if err != nil {
+		return nil, nil, err
+	}
+	known, _ := r.tenants.Load(request)
+	t, ok := known.(*tenantLogs)
+	if !ok || t.uid != m.UID || t.generation != m.Generation {
+		t = &tenantLogs{uid: m.UID, generation: m.Generation}
+		r.tenants.Store(request, t)
+	}
+	now := r.Now()
+	return &logCopier{
+		Reconciler: r, tenantLogs: t, mirror: m, lane: r.lanes.of(m), wait: selection.PrimaryRetentionWait,
+		until: now.Add(logSlice), again: now.Add(maxLogInterval),
+	}, basesByLog(backups, m.Name), nil
+}
+
+func (c *logCopier) requeueAt(at time.Time) {
+	if at.Before(c.again) {
+		c.again = at
+	}
+}
+
+// copyLog starts with the newest base, which a recovery would use. A part that cannot be copied does not block the others.
+func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) error {
+	state, _, err := logstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
+	if err != nil {
+		return err
+	}
+	var next int64
+	for _, b := range bases {
+		s := c.bases[b.backup.UID]
+		if s != nil {
+			if err := c.saveLog(ctx, b, c.copyPart(ctx, id, b, s, partOf(state, id.ID, next))); err != nil {
+				return err
+			}
+		}
+		if s == nil || s.verified != nil {
+			next = b.revision
+		}
+	}
+	return nil
+}
+
+// copyPart copies what is due of a base's part, and returns the new record of it.
+func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *baseState, p part) offsite.LogRecord {
+	complete, err := false, s.retry.err
+	if !c.Now().Before(s.retry.until) {
+		if complete, err = c.advance(ctx, id, b, s, p); complete && p.final {
+			return offsite.LogRecord{State: mirrorv1alpha1.StateCopied}
+		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return b.record.Log
+		}
+		c.noteResult(ctx, b, s, p, err)
+	}
+	if err != nil {
+		c.requeueAt(s.retry.until)
+		return overdue(b.record.Log, errors.Is(err, errLogLimited), c.wait, c.Now())
+	}
+	if c.requeueAt(s.due); !complete && !b.record.Log.Since.IsZero() {
+		return b.record.Log // it is catching up
+	}
+	return onSchedule(b.record.Log, c.wait, c.Now())
+}
+
+func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part, err error) {
+	switch {
+	case err == nil:
+		s.retry = backoff{}
+	case errors.Is(err, errLogsPaused):
+		s.retry = s.retry.after(err, c.Now(), refresh)
+	default:
+		log.FromContext(ctx).Error(err, "cannot copy a change log yet", "backup", client.ObjectKeyFromObject(b.backup), "mirror", c.mirror.Name)
+		if s.retry = s.retry.after(err, c.Now(), p.interval); errors.As(err, new(storeError)) {
+			c.lane.logsResult(err, c.Now())
+			c.reconciles.send(c.mirror.Name)
+		}
+	}
+}
+
+// onSchedule returns the record of a part that is copied in time. Its hold ends at most one wait from now, and moves on in steps.
+func onSchedule(old offsite.LogRecord, wait time.Duration, now time.Time) offsite.LogRecord {
+	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, HoldUntil: old.HoldUntil}
+	if left := old.HoldUntil.Sub(now); wait == 0 {
+		record.HoldUntil = time.Time{}
+	} else if left > wait || left < wait-max(wait/holdSteps, time.Minute) || left <= 0 {
+		record.HoldUntil = now.Add(wait).UTC().Truncate(time.Second)
+	}
+	return record
+}
+
+// overdue returns the record of a part that cannot be copied. Its hold ends one wait after the first failure.
+func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.Time) offsite.LogRecord {
+	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, Since: old.Since}
+	if limited {
+		record.State = mirrorv1alpha1.StateLimited
+	}
+	if record.Since.IsZero() || record.Since.After(now.Add(time.Minute)) {
+		record.Since = now.UTC().Truncate(time.Second)
+	}
+	record.HoldUntil = record.Since.Add(wait)
+	return record
+}
+
+func (c *logCopier) saveLog(ctx context.Context, b base, state offsite.LogRecord) error {
+	if old := b.record.Log; old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout) // a copy that timed out must show as lag
+	defer cancel()
+	return c.updateRecords(ctx, b.backup, func(records []offsite.Record) []offsite.Record {
+		for i := range records {
+			if records[i].Mirror == c.mirror.Name && offsite.Waiting(records[i].Log.State) {
+				records[i].Log = state
+			}
+		}
+		return records
+	})
+}

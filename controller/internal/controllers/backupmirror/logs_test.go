@@ -1,0 +1,284 @@
+package backupmirror
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+// logFixture has a fake API server, both stores in memory, and a clock that the test moves. The log starts after revision 10.
+type logFixture struct {
+	*Reconciler
+	t                *testing.T
+	now              time.Time
+	primary, offsite *storetest.Memory
+	log              *changelogtest.Log
+	key              *age.X25519Identity
+	// requests counts those to both stores, and outage makes the mirror fail them.
+	requests int
+	outage   bool
+}
+
+var logRequest = reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "a", Name: "m"}}
+
+func newLogFixture(t *testing.T) *logFixture {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	f := &logFixture{t: t, now: time.Now().UTC().Truncate(time.Second), primary: storetest.NewMemory(), offsite: storetest.NewMemory(), key: key}
+	f.primary.Fail = func(string, string) error { f.requests++; return nil }
+	f.offsite.Fail = func(verb, _ string) error {
+		if f.requests++; f.outage {
+			return store.Failed(verb, store.ErrUnavailable, "")
+		}
+		return nil
+	}
+	id := changelog.Identity{Namespace: "a", Application: "etcd", Lineage: "l"}
+	f.log = changelogtest.New(t, changelog.In(f.primary, "a/etcd"), id, 10, f.now)
+	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
+		Endpoint: "http://store.example", Bucket: "primary", Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
+		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
+	}
+	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
+		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
+	}}
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
+		WithObjects(strategy, class, &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}).Build()
+	f.restart(c)
+	return f
+}
+
+// restart replaces the reconciler by one that remembers nothing.
+func (f *logFixture) restart(c client.Client) {
+	f.Reconciler = &Reconciler{
+		Client: c, Reader: c, Metadata: c, States: c, Sources: location.Resolver{Client: c, Reader: c},
+		Opener: offsite.Opener{Namespace: "system"}, Now: func() time.Time { return f.now },
+		Logs: func(_ context.Context, _ string, source location.Source) (changelog.Archive, error) {
+			return changelog.Beside(f.primary, source.Key), nil
+		},
+	}
+	m := &mirrorv1alpha1.BackupMirror{}
+	require.NoError(f.t, c.Get(f.t.Context(), client.ObjectKey{Name: "m"}, m))
+	target := &f.lanes.of(m).logTarget
+	target.generation, target.expires = fmt.Sprint(m.UID, "/", m.Generation), f.now.Add(100*day)
+	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &offsite.Mirror{
+		Bucket: mirror.Bucket{Store: f.offsite}, Settings: offsite.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
+	}}
+}
+
+// write stores one segment for each of the next revisions, and moves the head. A cause ends the log.
+func (f *logFixture) write(revisions int, cause string) (names []string) {
+	for range revisions {
+		n := f.log.Head.Revision + 1
+		f.log.Add(changelog.Revision{Number: n, Received: f.now, Events: []changelog.Event{changelogtest.Put("/k", "v", 11, n-10)}})
+		names = append(names, "a/etcd/changelog/"+f.log.Flush(n, f.now))
+	}
+	ctx := f.t.Context()
+	state, _, err := logstate.Get(ctx, f.Client, "system", "a", "etcd")
+	require.NoError(f.t, err)
+	state, err = logstate.Save(ctx, f.Client, state)
+	require.NoError(f.t, err)
+	if state.Logs.Open = (&logstate.Log{Head: f.log.Head}); cause != "" {
+		state.Logs = state.End(cause)
+	}
+	_, err = logstate.SetLogs(ctx, f.Client, f.Client, state, state.Logs)
+	require.NoError(f.t, err)
+	return names
+}
+
+// base creates a Backup at the log's current revision, with its base record and its copy.
+func (f *logFixture) base(name string, edits ...func(*mirror.Origin)) *backupsv1alpha1.Backup {
+	ctx, checksum := f.t.Context(), fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(name)))
+	request, err := f.Sources.BackupRequest(ctx, "gold", "a", corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"})
+	require.NoError(f.t, err)
+	request.Name, request.Snapshot = name, name
+	request.Artifact = backupsv1alpha1.BackupArtifact{URI: request.Destination.URI(name), SizeBytes: int64(len(name)), Checksum: checksum}
+	b, err := backupstrategy.NewBackup(request)
+	require.NoError(f.t, err)
+	recorded := f.log.Base(name+".db", checksum, f.log.Head.Revision, f.now)
+	b.UID, b.CreationTimestamp = types.UID(name), metav1.NewTime(f.now)
+	b.Annotations = map[string]string{
+		backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: recorded.LogID, Revision: recorded.Revision}.Annotation(),
+	}
+	require.NoError(f.t, f.Create(ctx, b))
+	origin := mirror.Origin{Namespace: "a", Application: "etcd", UID: name, Checksum: checksum, Created: f.now}
+	for _, edit := range edits {
+		edit(&origin)
+	}
+	copyName, err := mirror.NewName(origin)
+	require.NoError(f.t, err)
+	stored, err := mirror.Bucket{Store: f.offsite}.Write(ctx, mirror.Request{
+		Name: copyName, Snapshot: strings.NewReader(name), SizeBytes: int64(len(name)), Checksum: checksum,
+		Recipients: []age.Recipient{f.key.Recipient()},
+	})
+	require.NoError(f.t, err)
+	require.NoError(f.t, f.setRecord(ctx, b, offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: stored}))
+	return f.current(b)
+}
+
+func (f *logFixture) current(b *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	current := &backupsv1alpha1.Backup{}
+	require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKeyFromObject(b), current))
+	return current
+}
+
+// after reconciles some time later, and returns the ranges of the mirror's segments.
+func (f *logFixture) after(d time.Duration) string {
+	f.now = f.now.Add(d)
+	_, err := f.copyLogs(f.t.Context(), logRequest)
+	require.NoError(f.t, err)
+	fail := f.offsite.Fail
+	f.offsite.Fail = nil
+	defer func() { f.offsite.Fail = fail }()
+	var ranges []string
+	for s, err := range (mirror.Bucket{Store: f.offsite}).ListSegments(f.t.Context(), mirror.Log{Namespace: "a"}) {
+		require.NoError(f.t, err)
+		ranges = append(ranges, fmt.Sprint(s.From, "-", s.To))
+	}
+	return strings.Join(ranges, " ")
+}
+
+func (f *logFixture) laggingSince() time.Time {
+	backups, err := f.backupMetadata(f.t.Context())
+	require.NoError(f.t, err)
+	return queueOf(backups, "m").laggingSince()
+}
+
+func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
+	f := newLogFixture(t)
+	f.write(1, "")
+	first := f.base("first")
+	require.Equal(t, f.now.Add(7*day), offsite.HoldUntil(first), "the hold starts with the copy")
+	f.write(3, "")
+	require.Equal(t, "12-14", f.after(0))
+	f.write(2, "")
+	require.Equal(t, "12-14", f.after(time.Minute))
+	require.Equal(t, "12-14 15-16", f.after(4*time.Minute))
+	require.Equal(t, first.ResourceVersion, f.current(first).ResourceVersion, "a batch does not write the Backup")
+
+	f.requests = 0
+	f.after(2 * day)
+	require.Zero(t, f.requests, "the head has no new segment")
+	require.Equal(t, f.now.Add(7*day), offsite.HoldUntil(f.current(first)))
+
+	f.write(1, "")
+	second := f.base("second")
+	f.write(1, "")
+	f.restart(f.Client)
+	require.Equal(t, "12-14 15-16 17-17 18-18", f.after(0))
+	require.Zero(t, offsite.HoldUntil(f.current(first)))
+	require.NotZero(t, offsite.HoldUntil(f.current(second)))
+
+	f.write(1, logstate.CauseSwitchedOff)
+	require.Equal(t, "12-14 15-16 17-17 18-18 19-19", f.after(time.Second), "an ended log does not wait for the interval")
+	require.Zero(t, offsite.HoldUntil(f.current(second)))
+	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(offsite.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	base, err := changelog.FindBase(t.Context(), archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
+	require.NoError(t, err)
+	point, err := changelog.Read(t.Context(), archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 19, point.Recorded)
+}
+
+func TestAnUnreachableMirrorLagsAndCatchesUp(t *testing.T) {
+	f := newLogFixture(t)
+	f.write(0, "")
+	b := f.base("b")
+	f.after(0)
+	f.write(2, "")
+	f.outage = true
+	f.after(5 * time.Minute)
+	since := f.now
+	f.restart(f.Client)
+	require.Empty(t, f.after(3*day))
+	require.Equal(t, since, f.laggingSince())
+	require.Equal(t, since.Add(7*day), offsite.HoldUntil(f.current(b)), "retention waits no longer than the limit")
+
+	f.outage = false
+	require.Equal(t, "11-12", f.after(time.Minute))
+	require.Zero(t, f.laggingSince())
+
+	require.NoError(t, f.Delete(t.Context(), &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}))
+	require.NoError(t, f.Select(t.Context(), client.ObjectKeyFromObject(b)))
+	require.Zero(t, offsite.HoldUntil(f.current(b)))
+}
+
+func TestOnlyVerifiedSegmentsAreCopied(t *testing.T) {
+	for name, damage := range map[string]func(f *logFixture, key string) error{
+		"changed": func(f *logFixture, key string) error {
+			return f.primary.Put(t.Context(), key, storetest.Content([]byte("forged")))
+		},
+		"missing": func(f *logFixture, key string) error { return f.primary.Delete(t.Context(), key) },
+	} {
+		f := newLogFixture(t)
+		first := f.base("first")
+		require.NoError(t, damage(f, f.write(1, "")[0]))
+		require.Empty(t, f.after(0), name)
+		require.Equal(t, f.now, f.laggingSince(), name)
+
+		f.now = f.now.Add(time.Minute)
+		f.base("second")
+		f.write(1, "")
+		require.Equal(t, "12-12", f.after(0), "%s: the next base is not blocked", name)
+		require.Zero(t, f.laggingSince(), name)
+		require.NotZero(t, offsite.HoldUntil(f.current(first)), name)
+	}
+}
+
+func TestALogIsNotAttachedToTheCopyOfAnotherBackup(t *testing.T) {
+	f := newLogFixture(t)
+	f.base("b", func(o *mirror.Origin) { o.UID = "another" })
+	f.write(1, "")
+	require.Empty(t, f.after(0))
+	require.Len(t, f.offsite.Keys(), 2)
+}
+
+func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
+	f := newLogFixture(t)
+	flood := strings.Replace(f.write(1, "")[0], "a/etcd/changelog/", "~changelog/segments/a/other/", 1) + ".age"
+	require.NoError(t, f.offsite.Put(t.Context(), flood, storetest.Content(make([]byte, bytesPerCopy))))
+	b := f.base("b")
+	f.write(1, "")
+	require.Equal(t, "11-11", f.after(0))
+	require.Equal(t, mirrorv1alpha1.StateLimited, offsite.RecordOf(f.current(b), "m").Log.State)
+	require.Equal(t, "12-12 11-11", f.after(day+2*time.Hour))
+	require.Zero(t, f.laggingSince())
+}
+
+func TestNextBatch(t *testing.T) {
+	stored := []changelog.SegmentInfo{
+		{From: 1, To: 4, Size: 1}, {From: 1, To: 9, Size: 2}, {From: 5, To: 9, Size: 1}, {From: 10, To: 11, Size: 9}, {From: 13, To: 13, Size: 1},
+	}
+	require.Equal(t, stored[1:2], nextBatch(stored, 4, 5), "overlapping segments are skipped")
+	require.Equal(t, stored[3:4], nextBatch(stored, 9, 5), "one segment may exceed the limit")
+	require.Equal(t, stored[3:4], nextBatch(stored, 9, 100), "a gap ends the batch")
+	require.Empty(t, nextBatch(stored, 11, 100))
+}
