@@ -69,8 +69,7 @@ func fill(db *bbolt.DB, size int64, freePercent int) error {
 			keys.FillPercent = 0.9 // as etcd's own batches
 			for range batch {
 				_, _ = noise.Read(value)
-				key := fmt.Sprintf("/registry/kind-%d/ns-%d/%d", next%30, next%namespaces, next)
-				if err := keys.Put(revision(next), keyValue(key, next, value)); err != nil {
+				if err := keys.Put(revision(next), keyValue(filledKey(next), next, value)); err != nil {
 					return err
 				}
 				next++
@@ -90,6 +89,11 @@ func fill(db *bbolt.DB, size int64, freePercent int) error {
 		}
 		return nil
 	})
+}
+
+// filledKey returns the key that fill writes at a revision.
+func filledKey(rev uint64) string {
+	return fmt.Sprintf("/registry/kind-%d/ns-%d/%d", rev%30, rev%namespaces, rev)
 }
 
 func revision(main uint64) []byte {
