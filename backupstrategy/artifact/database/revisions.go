@@ -11,6 +11,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// walkBuffer is the most that is read ahead while pages follow each other in the file.
+const walkBuffer = 128 << 10
+
 // Revision is one write or deletion of a key.
 type Revision struct {
 	Key     []byte // valid during the visit only
@@ -41,7 +44,8 @@ func RevisionsOfFile(ctx context.Context, f *os.File, size int64, each func(Revi
 	if err != nil {
 		return err
 	}
-	_, err = walk(ctx, f, size, func(bucket, key, value []byte, at int64) error {
+	ahead := &readAhead{file: f, size: size, buffer: make([]byte, 0, walkBuffer)}
+	_, err = walk(ctx, ahead, size, func(bucket, key, value []byte, at int64) error {
 		if key == nil || string(bucket) != bucketKey {
 			return nil
 		}

@@ -44,28 +44,6 @@ type sorter struct {
 	runs     []*os.File
 }
 
-// Last describes the last revision of a key.
-type Last struct {
-	Number          int64 // the revision's zero-based position in the input
-	Deleted, Leased bool
-}
-
-// LastRevisions calls each once for every key, including deleted ones. The input is a function that visits revisions in order.
-func LastRevisions(spillDir string, revisions func(visit func(database.Revision) error) error, each func(Last) error) error {
-	b := &sorter{dir: spillDir, limit: sorterLimit, last: map[string]row{}}
-	defer b.close()
-	var number int64
-	err := revisions(func(r database.Revision) error {
-		r.At = number
-		number++
-		return b.add(r)
-	})
-	if err != nil {
-		return err
-	}
-	return b.merged(func(r row) error { return each(Last{Number: r.at, Deleted: r.deleted, Leased: r.leased}) })
-}
-
 func (b *sorter) add(r database.Revision) error {
 	if _, known := b.last[string(r.Key)]; !known {
 		b.buffered += len(r.Key) + rowMemory

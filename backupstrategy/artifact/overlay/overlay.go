@@ -3,8 +3,8 @@
 // The result has the last revision of each key under its original number, and is compacted at the target. It has no leases or leased
 // keys, because the log does not record them. Everything else, such as users and members, is as in the base.
 //
-// The log is read once, into a spool file. An external sort then finds the last revision of each key in the base and the spool, and a
-// second pass over both copies those. Memory use is constant, except for one bit per revision in these two files.
+// The log is read once, into a spool file. One pass over the base and the spool then finds the last revision of each key, and a second
+// pass copies those. Memory use is constant, except for one bit per revision in these two files.
 package overlay
 
 import (
@@ -13,7 +13,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -151,7 +150,7 @@ func revisionsOf(ctx context.Context, f *os.File, visit func(database.Revision) 
 // findLive returns the positions of the revisions that the result keeps.
 func (j *job) findLive(ctx context.Context) (live positions, err error) {
 	all := func(visit func(database.Revision) error) error { return j.revisions(ctx, visit) }
-	err = keyspace.LastRevisions(j.dir, all, func(last keyspace.Last) error {
+	err = database.LastRevisions(j.dir, all, func(last database.Last) {
 		switch {
 		case last.Deleted:
 		case last.Leased:
@@ -159,7 +158,6 @@ func (j *job) findLive(ctx context.Context) (live positions, err error) {
 		default:
 			live.add(last.Number)
 		}
-		return ctx.Err()
 	})
 	return live, err
 }

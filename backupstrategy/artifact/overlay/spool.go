@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 )
@@ -93,10 +92,9 @@ func (s *spool) compact(ctx context.Context) error {
 	var last positions
 	var keys int64
 	all := func(visit func(database.Revision) error) error { return s.revisions(ctx, visit) }
-	err := keyspace.LastRevisions(s.dir, all, func(l keyspace.Last) error {
+	err := database.LastRevisions(s.dir, all, func(l database.Last) {
 		last.add(l.Number)
 		keys++
-		return ctx.Err()
 	})
 	if err != nil {
 		return err
