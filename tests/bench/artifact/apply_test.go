@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,12 +66,13 @@ func measureApply(b *testing.B, base string, log, longLog overlay.Log) {
 		require.NoError(b, os.Remove(result))
 		short.measure(b, func() error { return apply(b.Context(), result, base, log) })
 	}
-	replayed := replay(b, base, log, result)
+	replayed, replayCPU := replay(b, base, log, result)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(replayed.Seconds(), "replay-s")
 	b.ReportMetric(short.best.Seconds(), "apply-s")
 	b.ReportMetric(short.cpu.Seconds(), "apply-cpu-s")
 	b.ReportMetric(replayed.Seconds()/short.best.Seconds(), "apply-speed/replay")
+	b.ReportMetric(replayCPU.Seconds()/short.cpu.Seconds(), "apply-speed/replay-cpu")
 	b.ReportMetric(float64(short.kib)/1024, "anon-MiB")
 	b.ReportMetric(long.best.Seconds(), "tenfold-s")
 	b.ReportMetric(long.best.Seconds()/short.best.Seconds(), "tenfold/apply")
@@ -94,13 +96,13 @@ func apply(ctx context.Context, result, base string, log overlay.Log) error {
 }
 
 // replay is the baseline. It must arrive at the revision and the number of keys of the applied result.
-func replay(b *testing.B, base string, log overlay.Log, result string) time.Duration {
+func replay(b *testing.B, base string, log overlay.Log, result string) (took, cpu time.Duration) {
 	ctx, data := b.Context(), filepath.Join(b.TempDir(), "data")
 	etcdutl := snapshots.Tool(b, "etcdutl-"+snapshots.V36)
 	out, err := exec.CommandContext(ctx, etcdutl, "snapshot", "restore", base, "--data-dir", data).CombinedOutput()
 	require.NoError(b, err, "%s", out)
 	etcd := snapshots.Start(b, snapshots.V36, data)
-	began := time.Now()
+	began, before := time.Now(), cpuTime()+serverCPU(b, etcd.Address)
 	_, err = log(func(r changelog.Revision) error {
 		ops := make([]clientv3.Op, len(r.Events))
 		for i, e := range r.Events {
@@ -111,14 +113,28 @@ func replay(b *testing.B, base string, log overlay.Log, result string) time.Dura
 		_, err := etcd.Txn(ctx).Then(ops...).Commit()
 		return err
 	})
-	took := time.Since(began)
+	took, cpu = time.Since(began), cpuTime()+serverCPU(b, etcd.Address)-before
 	require.NoError(b, err)
 	all, err := etcd.Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	require.NoError(b, err)
 	facts, err := product.Inspect(ctx, result, product.Options{})
 	require.NoError(b, err)
 	require.Equal(b, []int64{all.Header.Revision, all.Count}, []int64{facts.Revision, facts.Keys.Keys})
-	return took
+	return took, cpu
+}
+
+// serverCPU returns the CPU time of a running etcd.
+func serverCPU(b *testing.B, address string) time.Duration {
+	response, err := http.Get("http://" + address + "/metrics")
+	require.NoError(b, err)
+	defer func() { _ = response.Body.Close() }()
+	metrics, err := io.ReadAll(response.Body)
+	require.NoError(b, err)
+	_, value, _ := bytes.Cut(metrics, []byte("\nprocess_cpu_seconds_total "))
+	var seconds float64
+	_, err = fmt.Sscan(string(value), &seconds)
+	require.NoError(b, err)
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // writeLog stores a log after a base of fill, and returns a function that reads its first revisions. Every twentieth revision deletes a
