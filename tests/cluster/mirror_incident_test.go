@@ -8,11 +8,13 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
@@ -87,7 +89,7 @@ func (c *cell) restoreFromMirror(identity string) {
 	}}))
 }
 
-// recoverOver is refused because the etcd has data, and succeeds with --overwrite.
+// recoverOver is refused because the etcd has data, and succeeds with --overwrite, at the latest after the remedy that it names.
 func (c *cell) recoverOver(plugin, identity string) {
 	run := func(more ...string) (string, error) {
 		args := append([]string{
@@ -101,7 +103,19 @@ func (c *cell) recoverOver(plugin, identity string) {
 	output, err := run()
 	require.Error(c.t, err)
 	require.Contains(c.t, output, "--overwrite")
-	require.Equal(c.t, "after", c.get("changed"))
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	require.NoError(c.t, c.List(c.t.Context(), jobs, client.InNamespace(c.namespace)))
+	require.Empty(c.t, jobs.Items)
+
+	if output, err = run("--overwrite"); err == nil {
+		return
+	}
+	_, refusal, _ := strings.Cut(output, "not recovered")
+	require.Regexp(c.t, c.state.cause(c), refusal, "the refusal does not name the cause")
+	remedy := c.remedyIn(refusal)
+	require.NotNil(c.t, remedy, "the refusal names no remedy")
+	c.t.Logf("following the remedy: %s", remedy.name)
+	remedy.follow(c)
 	_, err = run("--overwrite")
 	require.NoError(c.t, err)
 }
