@@ -65,7 +65,7 @@ type directory struct {
 func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for o, err := range d.bucket.List(ctx, d.root+prefix) {
-			if errors.Is(err, store.ErrNotFound) {
+			if o.Key != "" && errors.Is(err, store.ErrNotFound) {
 				continue // deleted during the listing
 			}
 			if !yield(Entry{Name: strings.TrimPrefix(o.Key, d.root), Size: o.Size}, err) || err != nil {

@@ -77,7 +77,8 @@ func runsOf(parts []part) [][]part {
 	var runs [][]part
 	for len(parts) > 0 {
 		n, rest := 1, int64(0)
-		for n < len(parts) && parts[n].size < smallBytes && parts[n].from <= parts[n-1].to+1 && parts[0].size+rest+parts[n].size <= FullBytes {
+		for n < len(parts) && parts[n].size < smallBytes && parts[n].from <= parts[n-1].to+1 &&
+			parts[0].size+rest+parts[n].size <= FullBytes {
 			rest += parts[n].size
 			n++
 		}

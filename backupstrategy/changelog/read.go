@@ -149,11 +149,16 @@ func (r *reader) try(ctx context.Context, n signedName) error {
 	case err != nil:
 		return err
 	}
-	r.failure, r.unknownKey, r.vanished = nil, nil, false
-	if err = r.consume(ctx, n, h, body); errors.Is(err, ErrDamaged) {
+	before := r.at
+	switch err = r.consume(ctx, n, h, body); {
+	case !errors.Is(err, ErrDamaged):
+		r.failure, r.unknownKey, r.vanished = nil, nil, false
+		return err
+	case r.at > before: // the caller has received some of its revisions
 		return r.outOfRange(err)
 	}
-	return err
+	r.failure = err
+	return nil
 }
 
 // problem returns the evidence that the log continues after the cursor, or nil if it may end there.
