@@ -29,6 +29,7 @@ func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.
 		Checkpoints:        checkpoints,
 		Sources:            location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
 		Artifacts:          v,
+		ChangeLogs:         v,
 		Background:         restorejob.NewBackground(),
 		Dialer:             etcd.NetDialer{Resolve: o.resolve},
 		KeySync:            &keysync.Runner{Opener: v, DialKeySpace: etcd.NetDialer{Resolve: o.resolve}.DialKeySpace},

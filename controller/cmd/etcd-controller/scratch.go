@@ -43,7 +43,7 @@ func newVerifier(reader client.Reader, o options) (*verifier.Verifier, error) {
 	}
 	return &verifier.Verifier{
 		Reader: reader, Scratch: scratch, Tools: artifact.Tools{Dir: dir}, Roots: o.storeCA.Roots(),
-		Mirrors: offsite.Opener{Reader: reader, Namespace: o.namespace},
+		Mirrors: offsite.Opener{Reader: reader, Namespace: o.namespace}, Namespace: o.namespace,
 	}, nil
 }
 

@@ -4,7 +4,6 @@ package location
 import (
 	"context"
 	"fmt"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -159,16 +159,10 @@ type Source struct {
 
 // LogPoint is a resolved recovery target. Its chain value identifies the data, so they are the same whenever and wherever the log is read.
 type LogPoint struct {
-	LogID        string `json:"logID"`
-	BaseRevision int64  `json:"baseRevision"`
-	Revision     int64  `json:"revision"`
-	Chain        string `json:"chain"`
-	// Time is when etcd had the data of Revision.
-	Time time.Time `json:"time"`
-	// Uncertain means that later revisions may have happened by the requested time.
-	Uncertain bool `json:"uncertain,omitempty"`
-	// EndUnverified means that no head confirms that the log ends here.
-	EndUnverified bool `json:"endUnverified,omitempty"`
+	changelog.Point
+	BaseRevision int64 `json:"baseRevision"`
+	// FromMirror says which mirror's log was read and why, once the restore has turned to one.
+	FromMirror string `json:"fromMirror,omitempty"`
 }
 
 // Copy is a copy of a Source in a BackupMirror.

@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"filippo.io/age"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // primaryFailures are the reasons for which a copy can stand in for the primary object, with a short cause for users.
@@ -88,27 +91,38 @@ func (v *Verifier) fetchFirstCopy(
 	return artifact.File{}, "", failures
 }
 
-// fetchCopy decrypts a copy into the workspace. Tenants can edit what a Backup says about it, so it must be of their own namespace.
-func (v *Verifier) fetchCopy(
-	ctx context.Context, namespace string, source location.Source, c location.Copy, w *artifact.Workspace,
-) (artifact.File, error) {
+// openMirror opens the mirror of a copy. Tenants can edit what a Backup says about a copy, so it must be of their own namespace.
+func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*offsite.Mirror, []age.Identity, error) {
 	if c.Name.Namespace != namespace {
-		return artifact.File{}, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "%s belongs to another namespace", c.Name)
+		return nil, nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "%s belongs to another namespace", c.Name)
 	}
 	m, err := v.Mirrors.Open(ctx, c.Mirror)
 	if err != nil {
-		return artifact.File{}, err
+		return nil, nil, err
 	}
 	identities, err := m.Identities(ctx)
+	return m, identities, err
+}
+
+// withKeyAdvice says how to supply a missing private key. It returns any other error unchanged.
+func withKeyAdvice(m *offsite.Mirror, err error) error {
+	if errors.Is(err, mirror.ErrWrongKey) {
+		return fault.Terminalf(backupsv1alpha1.ReasonMirrorKeyRequired, "%w; %s", mirror.ErrWrongKey, m.KeyAdvice())
+	}
+	return err
+}
+
+// fetchCopy decrypts a copy into the workspace.
+func (v *Verifier) fetchCopy(
+	ctx context.Context, namespace string, source location.Source, c location.Copy, w *artifact.Workspace,
+) (artifact.File, error) {
+	m, identities, err := v.openMirror(ctx, namespace, c)
 	if err != nil {
 		return artifact.File{}, err
 	}
 	manifest, err := m.Bucket.Open(ctx, c.Name, c.ManifestVersion, identities)
-	if errors.Is(err, mirror.ErrWrongKey) {
-		return artifact.File{}, fault.Terminalf(backupsv1alpha1.ReasonMirrorKeyRequired, "%w; %s", mirror.ErrWrongKey, m.KeyAdvice())
-	}
 	if err != nil {
-		return artifact.File{}, err
+		return artifact.File{}, withKeyAdvice(m, err)
 	}
 	if source.Checksum != "" && !strings.EqualFold(source.Checksum, manifest.Snapshot.Checksum) {
 		return artifact.File{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,

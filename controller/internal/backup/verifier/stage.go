@@ -16,7 +16,9 @@ import (
 func (v *Verifier) Stage(
 	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
 ) (StagedSnapshot, error) {
-	source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
+	if source.Log == nil { // otherwise verified describes the result, which the base's checksum and the log's chain determine
+		source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
+	}
 	file, w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
 		return plan, err

@@ -3,6 +3,7 @@
 //
 //   - verify.go checks the hashes and pages of a snapshot before a restore, and background.go at other times.
 //   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
+//   - changelog.go resolves a recovery target, and applies the change log to its base.
 //   - testrestore.go starts a snapshot in a temporary etcd.
 //   - login.go checks that the operator can log in to the restored cluster.
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
@@ -44,6 +45,8 @@ type Verifier struct {
 	Roots *x509.CertPool
 	// Mirrors opens the mirrors that a restore falls back on.
 	Mirrors offsite.Opener
+	// Namespace is the controller's. It has the keys that verify change logs.
+	Namespace string
 }
 
 func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {

@@ -109,6 +109,7 @@ func corruptMember(alarms []artifact.Alarm) string {
 	return ""
 }
 
+// fetch puts the source's snapshot into a new workspace. If the source has a point in its change log, it is the snapshot at that point.
 func (v *Verifier) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
 	need := source.SizeBytes
 	if need > 0 {
@@ -120,6 +121,9 @@ func (v *Verifier) fetch(ctx context.Context, namespace string, source location.
 		return artifact.File{}, nil, err
 	}
 	file, err := v.fetchAnywhere(ctx, namespace, source, w)
+	if err == nil && source.Log != nil {
+		file, err = v.applyLog(ctx, namespace, source, file, w)
+	}
 	if err != nil {
 		return artifact.File{}, nil, errors.Join(err, w.Close())
 	}

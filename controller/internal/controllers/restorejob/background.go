@@ -29,6 +29,7 @@ const (
 type backgroundStep string
 
 const (
+	stepResolve      backgroundStep = "ResolveTarget"
 	stepVerify       backgroundStep = "Prove"
 	stepStage        backgroundStep = "Prepare"
 	stepVerifySafety backgroundStep = "ProveSafety"

@@ -15,11 +15,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -42,6 +45,13 @@ type Sources interface {
 	RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
 }
 
+// ChangeLogs reads the change log of a Backup.
+type ChangeLogs interface {
+	// Resolve verifies the log up to a target, and returns the point that the target stands for.
+	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
+		heads verifier.Heads) (location.LogPoint, error)
+}
+
 // Tools are the dependencies of a restore.
 type Tools struct {
 	Client      client.Client
@@ -59,6 +69,7 @@ type Tools struct {
 	StoreCA *storeca.Trust
 	// Artifacts verifies and stages snapshots. Background runs that work outside the reconciles.
 	Artifacts  staging.Artifacts
+	ChangeLogs ChangeLogs
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
 	// KeySync writes the keys of live restores.
@@ -118,8 +129,10 @@ type reconcileContext struct {
 	// APIServers is the checkpoint's list of Pods, updated with their current state.
 	APIServers *kamaji.Restart
 	Lock       *lock.Lock
-	Safety     safetyObjects
-	Volumes    []corev1.PersistentVolume
+	// ChangeLog is read only until the recovery target is resolved.
+	ChangeLog logstate.State
+	Safety    safetyObjects
+	Volumes   []corev1.PersistentVolume
 	// ControlPlanes are those that the restore scales down or up.
 	ControlPlanes []*kamaji.ControlPlane
 }

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -25,17 +26,23 @@ func copiesOf(b *backupsv1alpha1.Backup) []location.Copy {
 	return copies
 }
 
-// recordingFallback makes a step save that it read the snapshot from a mirror. Any step that downloads can be the first to do so.
+// recordingFallback makes a step save that it read the snapshot or its change log from a mirror. Any step that downloads can be
+// the first to do so.
 func recordingFallback(work backgroundWork) backgroundWork {
 	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		var note string
-		apply, err := work(verifier.OnFallback(ctx, func(n string) { note = n }))
-		if err != nil || note == "" {
+		var note, logNote string
+		ctx = verifier.OnFallback(ctx, func(n string) { note = n })
+		apply, err := work(verifier.OnLogFallback(ctx, func(n string) { logNote = n }))
+		if err != nil || note+logNote == "" {
 			return apply, err
 		}
 		return func(cp *checkpoint.Checkpoint) {
 			apply(cp)
-			cp.Source.FromMirror = note
+			cp.Source.FromMirror = cmp.Or(note, cp.Source.FromMirror)
+			if logNote != "" {
+				cp.Source.Log = copyOf(cp.Source.Log)
+				cp.Source.Log.FromMirror = logNote
+			}
 		}, nil
 	}
 }

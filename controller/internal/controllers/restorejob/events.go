@@ -51,7 +51,7 @@ func (r *Reconciler) emitConditionEvent(rc *reconcileContext, now metav1.Conditi
 	}
 	switch now.Reason {
 	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings,
-		backupsv1alpha1.ReasonPrimaryUnusable:
+		backupsv1alpha1.ReasonPrimaryUnusable, backupsv1alpha1.ReasonTargetRounded, backupsv1alpha1.ReasonLogEndUnverified:
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(rc.Job, nil, kind, now.Reason, "Restore", "%s", text.Truncate(now.Type+": "+now.Message, maxEventNote))

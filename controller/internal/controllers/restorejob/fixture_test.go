@@ -42,8 +42,9 @@ type fixture struct {
 	events      *events.FakeRecorder
 	source      location.Source
 	// sources, if set, is used instead of source.
-	sources Sources
-	ops     fakeOperator
+	sources    Sources
+	changeLogs ChangeLogs
+	ops        fakeOperator
 	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
 	storeHook func(verb string) error
 	revisions sync.Map
@@ -119,7 +120,7 @@ func (f *fixture) reconciler() *Reconciler {
 	return &Reconciler{Tools: Tools{
 		Client: c, Reader: f.admin, Checkpoints: &checkpoint.Store{Client: c, Reader: f.admin, Namespace: controllerNamespace}, Sources: f,
 		Dialer: f, Events: f.events,
-		Artifacts: f, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
+		Artifacts: f, ChangeLogs: f.changeLogs, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
 		Locks:         &lock.Store{Client: c, Leases: f.admin, Live: f.admin, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
 		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },

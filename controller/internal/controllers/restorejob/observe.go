@@ -170,10 +170,7 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 	if cp.GraceUntil != nil {
 		f.GraceUntil = cp.GraceUntil.Time
 	}
-	f.FromMirror = cp.Source.FromMirror
-	if cp.Findings != nil {
-		f.Warnings = cp.Findings.Warnings
-	}
+	f.FromMirror, f.Warnings, f.Target = cp.MirrorNote(), cp.Warnings(), describeTarget(cp.Source.Log)
 	oldUID, oldClusterID := cp.ClusterToDelete()
 	f.OldUID, f.OldClusterID = string(oldUID), oldClusterID
 	f.UninstallNote, f.CleanupOnly = cp.UninstallLeftovers, cp.CleanupOnly
@@ -212,11 +209,10 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 	}
 	rc.State.Working = rc.Background.Running(rc.Job.UID)
 	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Verified != nil, cp.Staged.Stored() || cp.Live()
-	if err := rc.observeSafety(ctx); err != nil {
-		return err
-	}
-	if err := rc.observeVolumes(ctx); err != nil {
-		return err
+	for _, observe := range []func(context.Context) error{rc.observeRecovery, rc.observeSafety, rc.observeVolumes} {
+		if err := observe(ctx); err != nil {
+			return err
+		}
 	}
 	if cp.Verified == nil || !state.Reversible(rc.State) {
 		return nil

@@ -20,7 +20,8 @@ var Table = statemachine.Table[state.Observed, *reconcileContext, detail]{
 	)},
 	{Name: "no checkpoint yet", When: untouched, Rules: slices.Concat(validateRules, startRules)},
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
-		downtimeLimitRules, abortRules, recaptureRules, verifyRules, reportRules, stageRules, safetyRules, stageSafetyRules,
+		downtimeLimitRules, abortRules, recaptureRules, recordWaitRules, resolveRules, verifyRules, reportRules, stageRules, safetyRules,
+		stageSafetyRules,
 	)},
 	{Name: "method Live", When: isLive, Rules: slices.Concat(loadRules, scaleDownRules, finalSafetyRules, writeRules)},
 	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(

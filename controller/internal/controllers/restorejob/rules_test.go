@@ -139,7 +139,8 @@ type decideCase struct {
 func decideCases() []decideCase {
 	return slices.Concat(finalCases(), releaseCleanupCases(), waitingCases(), lostCheckpointCases(), untouchedCases(), lockCases(),
 		reversibleCases(), safetyCases(), volumeCases(), deletedCases(), expiredIntentCases(), lateRefusalCases(), rollbackCases(),
-		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases())
+		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases(),
+		recoveryCases())
 }
 
 func TestDecide(t *testing.T) {

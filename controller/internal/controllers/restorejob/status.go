@@ -56,7 +56,8 @@ func phaseOverwrittenNote(s state.Observed) string {
 
 // backgroundNote says that a background step is queued, or why its previous attempt failed.
 func (r *Reconciler) backgroundNote(rc *reconcileContext, d decision) string {
-	if d.Reason != backupsv1alpha1.ReasonProving && d.Reason != backupsv1alpha1.ReasonPreparing {
+	if d.Reason != backupsv1alpha1.ReasonProving && d.Reason != backupsv1alpha1.ReasonPreparing &&
+		d.Reason != backupsv1alpha1.ReasonReadingChangeLog {
 		return ""
 	}
 	if waits, _ := r.Background.Waiting(rc.Job.UID); waits {
@@ -93,6 +94,7 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 	if note := s.Checkpoint.FromMirror; note != "" {
 		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable, "%s", note)
 	}
+	rc.targetCondition(c)
 	rc.safetyConditions(c)
 	rc.suspendedCondition(c)
 	rc.reportedCondition(c)
@@ -115,6 +117,22 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone, "%s", message)
 	}
 	rc.healthConditions(c)
+}
+
+// targetCondition reports what the recovery target was resolved to.
+func (rc *reconcileContext) targetCondition(c status.Conditions) {
+	point := rc.Checkpoint.Source.Log
+	if point == nil {
+		return
+	}
+	reason, note := backupsv1alpha1.ReasonTargetResolved, ""
+	if point.Uncertain {
+		reason, note = backupsv1alpha1.ReasonTargetRounded, "; rounded to the earlier revision, because the time is uncertain"
+	}
+	if point.EndUnverified {
+		reason, note = backupsv1alpha1.ReasonLogEndUnverified, note+"; the end of the change log is unverified"
+	}
+	c.Set(backupsv1alpha1.ConditionRecoveryTarget, metav1.ConditionTrue, reason, "%s%s", describeTarget(point), note)
 }
 
 func (rc *reconcileContext) suspendedCondition(c status.Conditions) {
@@ -182,7 +200,7 @@ func (rc *reconcileContext) reportedCondition(c status.Conditions) {
 			rc.Checkpoint.ReportError, message, f.Lost)
 	case rc.Report != nil:
 		reason, lost := backupsv1alpha1.ReasonReported, rc.Report.Annotations[backupsv1alpha1.AnnotationLost]
-		if len(f.Warnings) > 0 {
+		if len(rc.State.Checkpoint.Warnings) > 0 {
 			reason = backupsv1alpha1.ReasonReportHasWarnings
 		}
 		if lost != "" {

@@ -42,7 +42,11 @@ var resultRules = []rule{
 	{Name: "Succeeded",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded },
 		Then: func(s state.Observed) decision {
-			message := s.Checkpoint.Outcome.Message + aftermathNote(s) + s.Checkpoint.WarningsNote()
+			message := s.Checkpoint.Outcome.Message + aftermathNote(s)
+			if target := s.Checkpoint.Target; target != "" {
+				message += ". Recovery target: " + target
+			}
+			message += s.Checkpoint.WarningsNote()
 			if note := s.Checkpoint.FromMirror; note != "" {
 				message += ". Warning: " + note
 			}

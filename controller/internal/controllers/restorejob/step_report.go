@@ -144,10 +144,13 @@ func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, err
 		Live: report.Live{
 			Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError, OtherCluster: cp.Origin.OtherCluster,
 		},
-		Deleted: f.Deleted, Created: f.Created, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: f.Warnings,
+		Deleted: f.Deleted, Created: f.Created, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: cp.Warnings(),
 		Nodes: report.Nodes{Removed: report.Names(f.RemovedNodes), Returning: report.Names(f.ReturningNodes)},
 	}
-	if note := cp.Source.FromMirror; note != "" {
+	if out.Recovery = report.RecoveryOf(cp); out.Recovery != nil {
+		out.Snapshot.ObjectBytes = cp.Source.SizeBytes
+	}
+	if note := cp.MirrorNote(); note != "" {
 		out.Warnings = append([]string{note}, out.Warnings...)
 	}
 	if out.Snapshot.EtcdVersion == "" {

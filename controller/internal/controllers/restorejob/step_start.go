@@ -145,10 +145,13 @@ func (rc *reconcileContext) takeLock(ctx context.Context) error {
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
-// unlock releases the lock, and stores on it the highest revision that clients may have seen.
+// unlock releases the lock, and stores on it the highest revision that clients may have seen, and when keys were written.
 func (rc *reconcileContext) unlock(ctx context.Context) error {
 	rc.Lock.Release()
 	rc.Lock.RaiseHighWater(rc.highestRevisionServed())
+	if write, wrote := liveWriteOf(rc.Checkpoint); wrote {
+		rc.Lock.RecordWrite(write)
+	}
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 

@@ -30,13 +30,17 @@ const (
 	minRecordedWait = 30 * time.Second
 )
 
-// verifyRules download and verify the snapshot in the background, and compare it with the live keys.
-var verifyRules = []rule{
+// recordWaitRules save the time that background steps have waited for scratch space.
+var recordWaitRules = []rule{
 	{Name: "RecordWait",
 		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= minRecordedWait },
 		Then: func(state.Observed) decision {
 			return persist(actionRecordWait, backupsv1alpha1.ReasonProving, "recording how long the restore has waited for scratch space")
 		}},
+}
+
+// verifyRules download and verify the snapshot in the background, and compare it with the live keys.
+var verifyRules = []rule{
 	{Name: "AwaitVerification",
 		When: func(s state.Observed) bool { return !s.Gates.Verified && s.Working },
 		Then: func(state.Observed) decision {

@@ -34,9 +34,9 @@ var loadRules = []rule{
 				later = fmt.Sprintf("; running controllers have changed %s again since", text.Count(written.ChangedSince, "object"))
 			}
 			return recordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
-				"%s is as in the Backup, except for existing Nodes: what differed below %s was written back in %dms, "+
+				"%s is as %s, except for existing Nodes: what differed below %s was written back in %dms, "+
 					"and no other key was changed%s",
-				s.Checkpoint.Subject(), s.Checkpoint.Prefix, written.Milliseconds, later)})
+				s.Checkpoint.Subject(), s.Checkpoint.RestoredState(), s.Checkpoint.Prefix, written.Milliseconds, later)})
 		}},
 	{Name: "ExtendWriting",
 		When: func(s state.Observed) bool { return state.Writing(s) && s.NeedsGrace() },

@@ -60,13 +60,15 @@ type Checkpoint struct {
 	Source location.Source `json:"source"`
 	// Revision is a lower bound of the snapshot's revision, or 0 if unknown.
 	Revision int64 `json:"revision,omitempty"`
+	// RecoveryWarnings are saved together with Source.Log.
+	RecoveryWarnings []string `json:"recoveryWarnings,omitempty"`
 	// EtcdVersion is the version that took the snapshot, if the Backup has it.
 	EtcdVersion string `json:"etcdVersion,omitempty"`
 	// TakenAt is the Backup's spec.takenAt.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
 	// Origin describes the control planes at the time of the backup. It is empty in checkpoints of earlier releases.
 	Origin Origin `json:"origin,omitzero"`
-	// HighWater is the highest revision that the previous restore knew of, or 0.
+	// HighWater is the highest revision that the previous restore or the change log knew of, or 0.
 	HighWater int64 `json:"highWater,omitempty"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Verified *verifier.Verified `json:"proof,omitempty"`

@@ -35,7 +35,7 @@ const (
 const formatVersionNarrowed = 2
 
 func (cp *Checkpoint) formatVersion() int {
-	if cp.Partial() {
+	if cp.Partial() || cp.HasRecoveryTarget() {
 		return formatVersionNarrowed
 	}
 	return FormatVersion

@@ -12,7 +12,8 @@ const (
 
 // LiveState is the part of a checkpoint about control planes and long steps.
 type LiveState struct {
-	// HalfRestored names the control planes that were half restored when the Backup was taken, as namespace/name.
+	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery target, as
+	// namespace/name.
 	HalfRestored []string `json:"halfRestored,omitempty"`
 	// ScaledBy is a field manager that set the replicas of a control plane back during the restore.
 	ScaledBy string `json:"scaledBy,omitempty"`

@@ -1,7 +1,9 @@
 package checkpoint
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -25,4 +27,24 @@ func (cp *Checkpoint) DataAt() time.Time {
 		return cp.Source.Log.Time
 	}
 	return cp.TakenAt.Time
+}
+
+// FormatTime formats the time of a recovery target for messages. It keeps the fraction, so that it can be given as recoveryTime.
+func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+// Warnings returns those about the recovery target, and then those of the review.
+func (cp *Checkpoint) Warnings() []string {
+	if cp.Findings == nil {
+		return cp.RecoveryWarnings
+	}
+	return slices.Concat(cp.RecoveryWarnings, cp.Findings.Warnings)
+}
+
+// MirrorNote says what was read from a mirror, and why. It is empty if only the primary store was used.
+func (cp *Checkpoint) MirrorNote() string {
+	notes := []string{cp.Source.FromMirror}
+	if cp.Source.Log != nil {
+		notes = append(notes, cp.Source.Log.FromMirror)
+	}
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
 }

@@ -38,7 +38,9 @@ type Report struct {
 	WrittenAt     metav1.Time `json:"writtenAt"`
 
 	Snapshot Snapshot `json:"snapshot"`
-	Live     Live     `json:"live"`
+	// Recovery is absent without a recovery target. With one, the revision, keys and bytes of Snapshot are those at the target.
+	Recovery *Recovery `json:"recovery,omitempty"`
+	Live     Live      `json:"live"`
 	// RevisionDistance is how many revisions the live cluster is ahead; absent if no member answered, or if it is another cluster.
 	RevisionDistance *int64 `json:"revisionDistance,omitempty"`
 	// Deleted and Created count the keys that the restore deletes and creates. They are absent if nothing was compared.

@@ -78,6 +78,7 @@ func NewSurvey(cp *checkpoint.Checkpoint, found *checkpoint.Findings, stores []s
 	for i := range users {
 		p := controlPlane{root: kamaji.SchemaOf(&users[i]), current: &users[i]}
 		p.atBackup = s.backupEntry(p.root, kamaji.QualifiedName(p.current))
+		p.atBackup = s.atTarget(p)
 		p.state, used[p.root] = s.stateOf(p), true
 		s.controlPlanes = append(s.controlPlanes, p)
 	}

@@ -65,9 +65,13 @@ func (r Report) Text() string {
 	for _, warning := range r.Warnings {
 		line("Warning:   %s.", warning)
 	}
+	r.writeRecovery(line)
 	taken := "at an unknown time"
 	if !r.Snapshot.TakenAt.IsZero() {
 		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
+	}
+	if r.Recovery != nil {
+		taken += " and brought up to the target"
 	}
 	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3", taken,
 		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,

@@ -1,9 +1,9 @@
 // Package lock ensures that only one RestoreJob, EtcdOpsRequest or BackupJob works on an application at a time.
 //
 // The lock is one Lease per application, in the application's namespace. Its holderIdentity includes the holder's UID, and every write
-// is a compare-and-swap on the version that was read. The Lease has no owner and outlives its holders, because it also stores two
+// is a compare-and-swap on the version that was read. The Lease has no owner and outlives its holders, because it also stores
 // longer-lived facts: the fence that prevents an empty cluster from being created, which the admission policy in charts/etcd-controller
-// enforces, and the highest revision that clients may have seen.
+// enforces, the highest revision that clients may have seen, and when live restores wrote.
 package lock
 
 import (
@@ -53,6 +53,8 @@ type Lock struct {
 	Fence *Fence
 	// HighWater is the highest revision that restores have recorded, or 0.
 	HighWater int64
+	// Writes are the latest live restores, oldest first.
+	Writes []LiveWrite
 
 	lease *coordinationv1.Lease // nil if it does not exist
 }
@@ -91,6 +93,7 @@ func decode(namespace, application string, lease *coordinationv1.Lease) *Lock {
 	}
 	l.Holder = HolderOf(lease)
 	a := lease.Annotations
+	l.Writes = decodeWrites(a[AnnotationLiveWrites])
 	if revision, err := strconv.ParseInt(a[AnnotationHighWater], 10, 64); err == nil && revision > 0 {
 		l.RaiseHighWater(revision)
 	}
@@ -126,7 +129,7 @@ func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 	before := decode(l.Namespace, l.Application, l.lease)
 	set(&lease.Labels, map[string]string{Label: LabelValue, labelManagedBy: managedBy, LabelFence: ""})
 	set(&lease.Annotations, map[string]string{
-		AnnotationApplication: l.Application, AnnotationHighWater: "",
+		AnnotationApplication: l.Application, AnnotationHighWater: "", AnnotationLiveWrites: encodeWrites(l.Writes),
 		AnnotationFenceJob: "", AnnotationFenceSource: "", AnnotationFenceRelease: "",
 	})
 	if l.HighWater > 0 {

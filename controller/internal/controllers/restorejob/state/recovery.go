@@ -10,6 +10,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// Recovery is the state of the recovery target.
+type Recovery struct {
+	// Unresolved reports that there is a target, and that the checkpoint does not have its point yet.
+	Unresolved bool
+	// FlushBy is until when the restore waits for the change log to reach the target. It is zero if there is nothing to wait for.
+	FlushBy time.Time
+}
+
+// RestoredState names the state that is restored, after "as".
+func (f *Checkpoint) RestoredState() string {
+	if f.HasRecoveryTarget() {
+		return "at the recovery target"
+	}
+	return "in the Backup"
+}
+
 // decodeRecoveryTime requires a zone, since the controller's is not the user's. It stores the time in UTC.
 func decodeRecoveryTime(o *decoded, value json.RawMessage) error {
 	if strings.EqualFold(scalar(value), checkpoint.RecoveryLatest) {

@@ -23,6 +23,7 @@ type Observed struct {
 	Request    *Request
 	Checkpoint *Checkpoint
 	Gates      Gates
+	Recovery   Recovery
 	Safety     Safety
 	// Quorum is that of the cluster to be replaced.
 	Quorum  quorum.Verdict
@@ -134,8 +135,10 @@ type Checkpoint struct {
 	Keys      int64    // in the snapshot
 	StagedKey string   // of the planned or stored staged snapshot, until it is deleted
 	Warnings  []string // of the report
-	// FromMirror says from which mirror the snapshot was read, and why. It is empty if the primary object was used.
+	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the primary store was used.
 	FromMirror string
+	// Target is the time and revision of the resolved recovery target, or empty.
+	Target string
 
 	SuspendIntended, DeleteIntended, ScaleDownIntended, WriteIntended bool
 	// DeleteAt, ScaleDownAt, WriteAt and RollbackAt are the times of the intents.

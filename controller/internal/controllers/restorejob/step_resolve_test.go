@@ -1,0 +1,203 @@
+package restorejob
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+func recoveryCases() []decideCase {
+	unresolved := with(captured(), func(s *state.Observed) { s.Gates.Verified, s.Recovery.Unresolved = false, true })
+	flushBy := func(at time.Time) state.Observed {
+		return with(unresolved, func(s *state.Observed) { s.Recovery.FlushBy = at })
+	}
+	const reading = backupsv1alpha1.ReasonReadingChangeLog
+	return []decideCase{
+		{"ResolveTarget", "before verification", unresolved, statemachine.Do, actionResolveTarget.Name, reading},
+		{"AwaitFlush", "ahead of the head", flushBy(now.Add(time.Second)), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForChangeLog},
+		{"ResolveTarget", "the flush is overdue", flushBy(now), statemachine.Do, actionResolveTarget.Name, reading},
+		{"AwaitResolution", "in progress", with(unresolved, func(s *state.Observed) { s.Working = true }), statemachine.Wait, "", reading},
+	}
+}
+
+func TestHowLongARestoreWaitsForTheNextFlush(t *testing.T) {
+	const noWait, second = time.Duration(0), time.Second
+	at := func(d time.Duration) changelog.Target { return changelog.Target{Time: now.Add(d)} }
+	latest := changelog.Target{Latest: true}
+	for name, c := range map[string]struct {
+		target                  changelog.Target
+		through, interval, want time.Duration
+	}{
+		"a time within the log":      {at(-20 * second), -10 * second, 10 * second, noWait},
+		"a time just after the head": {at(-5 * second), -10 * second, 10 * second, 80 * second},
+		"a client's clock is ahead":  {at(5 * second), -10 * second, 10 * second, 80 * second},
+		"a time in the future":       {at(time.Hour), -10 * second, 10 * second, noWait},
+		"a revision within the log":  {changelog.Target{Revision: 100}, -10 * second, 10 * second, noWait},
+		"a revision after the head":  {changelog.Target{Revision: 101}, -10 * second, 10 * second, 80 * second},
+		"a revision that never came": {changelog.Target{Revision: 101}, second, 10 * second, noWait},
+		"latest":                     {latest, -10 * second, 10 * second, 80 * second},
+		"latest, after the flush":    {latest, second, 10 * second, noWait},
+		"latest of a stalled log":    {latest, -10 * time.Minute, 10 * second, -510 * second},
+		"a long flush interval":      {latest, -10 * second, time.Hour, maxFlushWait},
+	} {
+		want := time.Time{}
+		if c.want != noWait {
+			want = now.Add(c.want)
+		}
+		head := changelog.Head{Revision: 100, Through: now.Add(c.through)}
+		require.Equal(t, want, flushDeadline(c.target, head, c.interval, now, maxFlushWait), name)
+	}
+}
+
+// fakeChangeLogs is a change log that resolves every target with the function.
+type fakeChangeLogs func() (location.LogPoint, error)
+
+// Resolve implements ChangeLogs.
+func (f fakeChangeLogs) Resolve(context.Context, string, location.Source, changelog.Target, verifier.Heads) (location.LogPoint, error) {
+	return f()
+}
+
+// resolverCase has Backup "old" of log a, which ended an hour ago, and Backup "new" of the open log b.
+type resolverCase struct {
+	resolver
+	point location.LogPoint
+	err   error
+}
+
+func newResolverCase() *resolverCase {
+	base := func(name string, b logstate.Base) *backupsv1alpha1.Backup {
+		backup := newBackup()
+		backup.Name, backup.Annotations = name, map[string]string{backupsv1alpha1.AnnotationChangeLog: b.Annotation()}
+		return backup
+	}
+	log := func(id string, revision int64, through time.Time) logstate.Log {
+		return logstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: revision, Through: through}}
+	}
+	ended := now.Add(-time.Hour)
+	c := &resolverCase{point: location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 50, Time: ended}, BaseRevision: 10}}
+	c.resolver = resolver{
+		Tools: &Tools{
+			ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
+			Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
+				base("old", logstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
+				base("new", logstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
+			).Build(),
+		},
+		cp:     checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
+		backup: "old", target: changelog.Target{Time: ended}, lock: &lock.Lock{},
+		logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
+	}
+	return c
+}
+
+func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
+	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
+	beyond := func(d time.Duration) func(*resolverCase) {
+		return func(c *resolverCase) {
+			c.target.Time, c.err = now.Add(d), fault.Terminalf(unreachable, "after the end")
+		}
+	}
+	for name, c := range map[string]struct {
+		change          func(*resolverCase)
+		reason, message string
+	}{
+		"in another window": {beyond(-time.Minute), unreachable, `after the end. Backup "new" reaches the target`},
+		"in the gap":        {beyond(-45 * time.Minute), unreachable, "07:00:00Z (before a gap: Compacted) and 2027-01-15T07:30:00Z"},
+		"latest of an earlier log": {func(c *resolverCase) { c.target = changelog.Target{Latest: true} }, unreachable,
+			`restore Backup "new". For the end of this log, set spec.options.recoveryRevision to 50`},
+		"a failed audit": {func(c *resolverCase) { c.logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
+			backupsv1alpha1.ReasonChangeLogDamaged, "failed its audit between revisions 10 and 55"},
+	} {
+		r := newResolverCase()
+		c.change(r)
+		_, err := r.resolve(t.Context())
+		require.ErrorContains(t, err, c.message, name)
+		require.Equal(t, fault.Terminal, fault.ClassOf(err), name)
+		require.Equal(t, c.reason, fault.ReasonOf(err, ""), name)
+	}
+}
+
+func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
+	latestOf := func(log string) func(*resolverCase) {
+		return func(c *resolverCase) {
+			c.target, c.point.LogID, c.point.Time = changelog.Target{Latest: true}, log, now.Add(-time.Minute)
+		}
+	}
+	unverified := func(c *resolverCase) { c.point.EndUnverified = true }
+	for want, changes := range map[string][]func(*resolverCase){
+		"keys with an etcd lease":     {func(c *resolverCase) { c.cp.Prefix = "" }},
+		"rounded down to revision 50": {func(c *resolverCase) { c.point.Uncertain = true }},
+		"its head is not recorded":    {latestOf("imported"), unverified},
+		"but it reached revision 90":  {latestOf("b"), unverified},
+		"before this restore began":   {latestOf("b"), func(c *resolverCase) { c.serving = true }},
+		"had not finished writing tenant/a": {func(c *resolverCase) {
+			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
+		}},
+	} {
+		r := newResolverCase()
+		r.cp.Prefix = "/a/"
+		for _, change := range changes {
+			change(r)
+		}
+		apply, err := r.resolve(t.Context())
+		require.NoError(t, err, want)
+		apply(&r.cp)
+		require.Len(t, r.cp.RecoveryWarnings, 1, want)
+		require.Contains(t, r.cp.RecoveryWarnings[0], want)
+		require.Len(t, r.cp.HalfRestored, len(r.lock.Writes), want)
+	}
+}
+
+// The log grows with every read, and its head is far above the members, as if they had lost their newest data.
+func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	var reads atomic.Int64
+	f.changeLogs = fakeChangeLogs(func() (location.LogPoint, error) {
+		point := changelog.Point{LogID: "a", Revision: f.verified.Revision - 1 + reads.Add(1), Time: now, Uncertain: true}
+		return location.LogPoint{Point: point, BaseRevision: 800}, nil
+	})
+	const logged = 5_000_000_000
+	logs, _, err := logstate.Get(t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
+	require.NoError(t, err)
+	logs, err = logstate.Save(t.Context(), f.admin, logs)
+	require.NoError(t, err)
+	_, err = logstate.SetLogs(t.Context(), f.admin, f.admin, logs, logstate.Logs{Open: &logstate.Log{Head: changelog.Head{Revision: logged}}})
+	require.NoError(t, err)
+	f.setupSingleMember("again")
+	f.setOptions("again", map[string]any{"recoveryTime": "latest"})
+
+	f.run("again", settled)
+	cp := f.checkpoints()[0]
+	require.Equal(t, f.verified.Revision, cp.Source.Log.Revision)
+	require.Greater(t, cp.Staged.Revision, int64(logged))
+	require.True(t, cp.Safety.Ready())
+	require.Nil(t, cp.Safety.Source.Log, "a rollback must not apply the log to the safety snapshot")
+
+	job := f.finish("again")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Equal(t, int64(1), reads.Load())
+	require.Equal(t, "True/TargetRounded", condition(job, backupsv1alpha1.ConditionRecoveryTarget))
+	require.Contains(t, job.Status.Message, "Recovery target: 2027-01-15T08:00:00Z, revision 900")
+	_, cm := f.report("again")
+	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15 08:00:00 UTC, revision 900 (requested: latest)")
+	require.Contains(t, cm.Data["report.txt"], "keys with an etcd lease")
+}

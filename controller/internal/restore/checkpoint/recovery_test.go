@@ -1,0 +1,27 @@
+package checkpoint
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The sample is record.json as the first release with change logs wrote it. Earlier releases would ignore the target and restore the
+// Backup alone, so it has a format version that they refuse.
+func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
+	stored, err := os.ReadFile("testdata/recovery.json")
+	require.NoError(t, err)
+	cp := &Checkpoint{}
+	require.NoError(t, json.Unmarshal(stored, cp))
+	cp.FormatVersion = 0
+	s := newStore()
+	require.NoError(t, s.Save(t.Context(), cp))
+	read, err := s.Get(t.Context(), "u1")
+	require.NoError(t, err)
+	written, err := json.Marshal(read)
+	require.NoError(t, err)
+	require.JSONEq(t, string(stored), string(written))
+	require.Equal(t, "2026-12-24T14:02:00.25Z", FormatTime(read.DataAt()))
+}

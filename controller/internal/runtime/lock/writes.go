@@ -1,0 +1,67 @@
+package lock
+
+import (
+	"encoding/json"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// AnnotationLiveWrites lists when the latest live restores wrote their keys, as a JSON array.
+const AnnotationLiveWrites = "cozy-etcd.io/live-writes"
+
+// maxLiveWrites bounds the list. The oldest entry is dropped first.
+const maxLiveWrites = 50
+
+// LiveWrite is the period in which a live restore wrote keys. A change log records these writes like any others, so a recovery target
+// within the period is a half-restored state.
+type LiveWrite struct {
+	// ControlPlane is namespace/name, or empty for all control planes.
+	ControlPlane string      `json:"controlPlane,omitempty"`
+	From         metav1.Time `json:"from"`
+	// Until is zero if the write did not finish.
+	Until metav1.Time `json:"until,omitzero"`
+	// Partial means that only selected keys were written, which does not complete an unfinished restore.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// writeMargin covers the fraction of a second that Until lacks, and the delay with which a change log receives the last write.
+const writeMargin = 2 * time.Second
+
+// RecordWrite adds a period. The caller must save the lock.
+func (l *Lock) RecordWrite(w LiveWrite) {
+	l.Writes = append(l.Writes, w)
+	l.Writes = l.Writes[max(0, len(l.Writes)-maxLiveWrites):]
+}
+
+// HalfWritten reports whether a live restore that began between two times had left a control plane half restored at the second.
+func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
+	half := false
+	for _, w := range l.Writes {
+		switch {
+		case w.From.Time.Before(since) || w.From.After(at) || (w.ControlPlane != "" && w.ControlPlane != controlPlane):
+		case w.Until.IsZero() || at.Before(w.Until.Add(writeMargin)):
+			half = true
+		case !w.Partial:
+			half = false
+		}
+	}
+	return half
+}
+
+// decodeWrites treats an invalid annotation as empty.
+func decodeWrites(annotation string) []LiveWrite {
+	var writes []LiveWrite
+	if json.Unmarshal([]byte(annotation), &writes) != nil {
+		return nil
+	}
+	return writes
+}
+
+func encodeWrites(writes []LiveWrite) string {
+	raw, err := json.Marshal(writes)
+	if err != nil || len(writes) == 0 {
+		return ""
+	}
+	return string(raw)
+}

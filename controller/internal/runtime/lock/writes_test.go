@@ -1,0 +1,53 @@
+package lock
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// storedWrites is the annotation as the first release with change logs wrote it.
+const storedWrites = `[{"controlPlane":"t/a","from":"2026-12-24T10:00:00Z","until":"2026-12-24T10:01:00Z"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T11:00:00Z"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T12:00:00Z","until":"2026-12-24T12:01:00Z","partial":true},` +
+	`{"from":"2026-12-24T13:00:00Z","until":"2026-12-24T13:01:00Z"}]`
+
+func TestWhenAControlPlaneWasHalfWritten(t *testing.T) {
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{AnnotationLiveWrites: storedWrites}}}
+	l := decode("t", "etcd", lease)
+	require.JSONEq(t, storedWrites, l.encode(time.Now()).Annotations[AnnotationLiveWrites])
+	clock := func(s string) time.Time {
+		at, err := time.Parse(time.RFC3339, "2026-12-24T"+s+"Z")
+		require.NoError(t, err)
+		return at
+	}
+	for _, c := range []struct {
+		name, controlPlane, since, at string
+		half                          bool
+	}{
+		{"before the first write", "t/a", "00:00:00", "09:59:59", false},
+		{"during a write", "t/a", "00:00:00", "10:00:30", true},
+		{"within the second of the last write", "t/a", "00:00:00", "10:01:00.9", true},
+		{"after a write", "t/a", "00:00:00", "10:01:05", false},
+		{"another control plane", "t/b", "00:00:00", "10:00:30", false},
+		{"after an unfinished write", "t/a", "00:00:00", "11:59:00", true},
+		{"a later base knows that itself", "t/a", "11:30:00", "11:59:00", false},
+		{"a partial restore does not complete it", "t/a", "00:00:00", "12:30:00", true},
+		{"during a restore of all", "t/b", "00:00:00", "13:00:30", true},
+		{"a restore of all completes it", "t/a", "00:00:00", "14:00:00", false},
+	} {
+		require.Equal(t, c.half, l.HalfWritten(c.controlPlane, clock(c.since), clock(c.at)), c.name)
+	}
+}
+
+func TestOnlyTheLatestWritesAreKept(t *testing.T) {
+	l := decode("t", "etcd", nil)
+	for i := range int64(maxLiveWrites + 1) {
+		l.RecordWrite(LiveWrite{From: metav1.Unix(i, 0)})
+	}
+	require.Len(t, l.Writes, maxLiveWrites)
+	require.Equal(t, int64(1), l.Writes[0].From.Unix())
+}
