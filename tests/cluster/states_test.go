@@ -109,9 +109,7 @@ func (c *cell) awaitNoneReady() {
 
 // makePending recreates one member's Pod with an affinity that no node satisfies.
 func makePending(c *cell) {
-	c.patch(&etcdv1alpha2.EtcdMember{ObjectMeta: c.meta(c.member)}, `{"spec":{"affinity":{"nodeAffinity":{
-		"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[
-		{"matchExpressions":[{"key":"no-such-label","operator":"Exists"}]}]}}}}}`)
+	c.patch(&etcdv1alpha2.EtcdMember{ObjectMeta: c.meta(c.member)}, unschedulable)
 	eventually(c.t, "the member to be unschedulable", func(ctx context.Context) error {
 		pod := &corev1.Pod{}
 		if err := c.Get(ctx, c.key(c.member), pod); err != nil {
@@ -169,3 +167,8 @@ func cordonNode(t *testing.T, c *cluster, broken bool) {
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, broken))
 	require.NoError(t, c.Patch(context.Background(), node, patch))
 }
+
+// unschedulable is a patch for an EtcdMember after which no node accepts its next Pod.
+const unschedulable = `{"spec":{"affinity":{"nodeAffinity":{
+	"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[
+	{"matchExpressions":[{"key":"no-such-label","operator":"Exists"}]}]}}}}}`
