@@ -1,0 +1,142 @@
+package verifier
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+// verifierWithMirror returns a verifier whose primary store and mirror "offsite" are two buckets of a real S3 server.
+func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, location.Source) {
+	t.Helper()
+	server, err := envs3.Start(t.Context(), envs3.Options{Dir: t.TempDir(), Binary: snapshots.Tool(t, "versitygw")})
+	require.NoError(t, err)
+	t.Cleanup(server.Stop)
+	require.NoError(t, server.CreateBucket(t.Context(), "offsite"))
+	secret := func(namespace, name string) *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{
+			etcdv1alpha2.AccessKeyIDKey: []byte(server.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte(server.SecretKey),
+			mirrorv1alpha1.IdentityKey: []byte(key.String()),
+		}}
+	}
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	m.Spec.Encryption.Recipients = []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}
+	m.Spec.Destination.S3 = mirrorv1alpha1.S3{
+		Endpoint: server.Endpoint, Bucket: "offsite", ForcePathStyle: true,
+		CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "offsite-identity"},
+	}
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
+		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys")).Build()
+	require.NoError(t, logstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
+	scratch, err := artifact.NewScratch(t.TempDir(), 0, 1)
+	require.NoError(t, err)
+	source := location.Source{
+		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
+		Checksum: "sha256:" + strings.Repeat("5a", 32),
+	}
+	name, err := mirror.NewName(mirror.Origin{
+		Namespace: "tenant", Application: "etcd", Lineage: "first", UID: "u", Checksum: source.Checksum, Created: time.Now(),
+	})
+	require.NoError(t, err)
+	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
+	return &Verifier{Reader: c, Scratch: scratch, Namespace: "system", Mirrors: offsite.Opener{Reader: c, Namespace: "system"}}, source
+}
+
+// writeLog writes a log with a base at revision 10 and a segment for each of 11 to 13. The mirror lacks the last one.
+func writeLog(t *testing.T, v *Verifier, source location.Source, key *age.X25519Identity) (l *changelogtest.Log, segments []string) {
+	t.Helper()
+	ctx, began := t.Context(), time.Now().Add(-time.Hour)
+	primary, err := v.store(ctx, "tenant", source)
+	require.NoError(t, err)
+	m, err := v.Mirrors.Open(ctx, "offsite")
+	require.NoError(t, err)
+	id := changelog.Identity{Namespace: "tenant", Application: "etcd", Lineage: "first", ClusterID: "1f"}
+	l = changelogtest.New(t, changelog.Beside(primary, source.Key), id, 10, began)
+	l.Base("x.db", source.Checksum, 10, began)
+	_, record, err := changelog.FetchBase(ctx, l.Dir, l.Keys, "tenant", source.Checksum)
+	require.NoError(t, err)
+	name, protection := source.Copies[0].Name, mirror.Protection{Recipients: []age.Recipient{key.Recipient()}}
+	require.NoError(t, m.Bucket.WriteBase(ctx, name, record, protection))
+	for revision := int64(11); revision <= 13; revision++ {
+		at := began.Add(time.Duration(revision) * time.Minute)
+		l.Add(changelog.Revision{Number: revision, Received: at, Events: []changelog.Event{changelogtest.Put("/a", "x", 11, revision-10)}})
+		segments = append(segments, l.Flush(revision, at))
+	}
+	for _, segment := range segments[:2] {
+		content, err := changelog.FetchSegment(ctx, l.Dir, l.Keys, l.Head.Identity, changelog.SegmentInfo{Name: segment})
+		require.NoError(t, err)
+		_, err = m.Bucket.WriteSegment(ctx, name, changelog.Segment{Name: segment, Content: content}, protection)
+		require.NoError(t, err)
+	}
+	return l, segments
+}
+
+func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	v, source := verifierWithMirror(t, key)
+	l, segments := writeLog(t, v, source, key)
+	var note string
+	ctx := OnLogFallback(t.Context(), func(n string) { note = n })
+	resolve := func(source location.Source, target changelog.Target) (location.LogPoint, error) {
+		note = ""
+		return v.Resolve(ctx, "tenant", source, target, func(string) *changelog.Head { return &l.Head })
+	}
+	latest := changelog.Target{Latest: true}
+
+	pinned, err := resolve(source, changelog.Target{Revision: 12})
+	require.NoError(t, err)
+	require.Empty(t, note)
+	_, err = resolve(source, changelog.Target{Revision: 14})
+	require.ErrorIs(t, err, changelog.ErrUnreachable)
+
+	outage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer outage.Close()
+	unavailable := source
+	unavailable.Endpoint = outage.URL
+	_, err = resolve(unavailable, latest)
+	require.Error(t, err, "an outage must not shorten the log")
+	require.Equal(t, fault.Transient, fault.ClassOf(err), err)
+
+	require.NoError(t, l.Dir.Delete(ctx, segments[1]))
+	point, err := resolve(source, latest)
+	require.NoError(t, err)
+	require.Equal(t, int64(12), point.Revision)
+	require.True(t, point.EndUnverified)
+	require.Equal(t, `the change log comes from BackupMirror "offsite", because the primary one is damaged (ChangeLogDamaged)`, note)
+	_, err = resolve(source, changelog.Target{Revision: 13})
+	require.Equal(t, backupsv1alpha1.ReasonChangeLogDamaged, fault.ReasonOf(err, ""), err)
+
+	source.Log = &pinned
+	var read []int64
+	require.NoError(t, v.ReadLog(ctx, "tenant", source, func(log overlay.Log) error {
+		read = nil
+		_, err := log(func(r changelog.Revision) error { read = append(read, r.Number); return nil })
+		return err
+	}))
+	require.Equal(t, []int64{11, 12}, read, "a point that was pinned before the damage")
+}
