@@ -33,6 +33,8 @@ type KeyValue struct {
 type Write struct {
 	Key, Value []byte
 	Delete     bool
+	// CreateOnly skips the transaction, with revision 0, if the key exists. It applies only to the first write of a transaction.
+	CreateOnly bool
 }
 
 // The default limits of a transaction: --max-txn-ops and --max-request-bytes.
@@ -84,6 +86,9 @@ func (r *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 		before, err := r.modRevision(ctx, writes[0].Key)
 		if err != nil {
 			return 0, r.wrap("write", notAppliedError{err})
+		}
+		if writes[0].CreateOnly && before != 0 {
+			return 0, nil
 		}
 		done, err := r.commit(ctx, writes[0], before, ops)
 		switch {

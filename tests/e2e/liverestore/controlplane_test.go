@@ -47,6 +47,7 @@ type controlPlane struct {
 	namespace string
 	server    *kube.Cluster
 	client    kubernetes.Interface
+	workloads string // the namespace of its claims and Deployments
 
 	mu        sync.Mutex
 	stoppedAt time.Time // when its API server stopped; zero while it runs
@@ -63,7 +64,7 @@ func startControlPlane(t *testing.T, namespace, dataStore string) *controlPlane 
 	t.Helper()
 	ctx := t.Context()
 	require.NoError(t, platform.Env.Namespace(ctx, namespace))
-	p := &controlPlane{t: t, namespace: namespace}
+	p := &controlPlane{t: t, namespace: namespace, workloads: "default"}
 	owner := p.owner()
 	owner.Object["spec"] = map[string]any{"replicas": int64(1)}
 	require.NoError(t, platform.Client.Create(ctx, owner))

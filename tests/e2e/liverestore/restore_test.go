@@ -49,13 +49,13 @@ func (p *controlPlane) volume(name, disk string) {
 		StorageClassName: &class, VolumeName: name, AccessModes: pv.Spec.AccessModes,
 		Resources: corev1.VolumeResourceRequirements{Requests: size},
 	}}
-	_, err = p.client.CoreV1().PersistentVolumeClaims("default").Create(ctx, claim, metav1.CreateOptions{})
+	_, err = p.client.CoreV1().PersistentVolumeClaims(p.workloads).Create(ctx, claim, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 	eventually(p.t, "the claim is bound", func() bool { return p.bound(name) })
 }
 
 func (p *controlPlane) bound(name string) bool {
-	claim, err := p.client.CoreV1().PersistentVolumeClaims("default").Get(p.t.Context(), name, metav1.GetOptions{})
+	claim, err := p.client.CoreV1().PersistentVolumeClaims(p.workloads).Get(p.t.Context(), name, metav1.GetOptions{})
 	if err != nil || claim.Status.Phase != corev1.ClaimBound {
 		return false
 	}
@@ -71,13 +71,13 @@ func (p *controlPlane) deploy(name string) {
 			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}},
 		},
 	}}
-	_, err := p.client.AppsV1().Deployments("default").Create(p.t.Context(), d, metav1.CreateOptions{})
+	_, err := p.client.AppsV1().Deployments(p.workloads).Create(p.t.Context(), d, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 	eventually(p.t, "the Deployment has its Pods", func() bool { return len(p.podsOf(name)) == 2 })
 }
 
 func (p *controlPlane) podsOf(app string) (uids []string) {
-	list, err := p.client.CoreV1().Pods("default").List(p.t.Context(), metav1.ListOptions{LabelSelector: "app=" + app})
+	list, err := p.client.CoreV1().Pods(p.workloads).List(p.t.Context(), metav1.ListOptions{LabelSelector: "app=" + app})
 	if err != nil {
 		return nil
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
-// observeScope resolves the control plane or prefix of a partial live restore.
+// observeScope resolves the control plane or prefix of a live restore that does not cover all.
 func (rc *reconcileContext) observeScope(ctx context.Context) error {
 	if rc.Request == nil || !rc.Request.Options.Live() || rc.Request.Options.AllControlPlanes() || rc.State.Request.Options != nil {
 		return nil
@@ -87,6 +87,7 @@ func (rc *reconcileContext) observeControlPlanes(ctx context.Context) error {
 	if cp.Live() {
 		stage := rc.KeySync.Progress(rc.Job.UID)
 		f.Loaded, f.Writing, f.LastError = stage.Loaded, stage.Writing, stage.LastError
+		f.Rechecking, f.Rechecked = stage.Rechecking, stage.Rechecked
 	}
 	f.FinalSafety, f.ScaledBy, f.HalfInBackup = cp.Safety != nil && cp.Safety.Final, cp.ScaledBy, cp.HalfRestored
 	names, err := rc.controlPlanesToScale(ctx)

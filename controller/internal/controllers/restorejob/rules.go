@@ -23,7 +23,7 @@ var Table = statemachine.Table[state.Observed, *reconcileContext, detail]{
 		downtimeLimitRules, abortRules, recaptureRules, recordWaitRules, resolveRules, verifyRules, reportRules, stageRules, safetyRules,
 		stageSafetyRules,
 	)},
-	{Name: "method Live", When: isLive, Rules: slices.Concat(loadRules, scaleDownRules, finalSafetyRules, writeRules)},
+	{Name: "method Live", When: isLive, Rules: slices.Concat(loadRules, scaleDownRules, finalSafetyRules, recheckRules, writeRules)},
 	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(
 		suspendRules, keepVolumesRules, halfRestoredRules, fenceRules, beginDeleteRules,
 	)},

@@ -103,6 +103,14 @@ func liveCases() []decideCase {
 		}),
 		at("BeginWrite", "scaled to zero", statemachine.Persist, actionBeginWrite.Name, backupsv1alpha1.ReasonWriting, readyToWrite(),
 			func(*state.Observed) {}),
+		at("Recheck", "a part is restored", statemachine.Do, actionRecheck.Name, "", readyToWrite(),
+			func(s *state.Observed) { s.Checkpoint.AddOnly = true }),
+		at("AwaitRecheck", "the last check is running", statemachine.Wait, "", "", readyToWrite(),
+			func(s *state.Observed) { s.Checkpoint.AddOnly, s.Live.Rechecking = true, true }),
+		at("BeginWrite", "the last check has passed", statemachine.Persist, actionBeginWrite.Name, "", readyToWrite(),
+			func(s *state.Observed) { s.Checkpoint.AddOnly, s.Live.Rechecking, s.Live.Rechecked = true, true, true }),
+		at("AwaitWrite", "a part is not checked after the intent", statemachine.Wait, "", "", writing(),
+			func(s *state.Observed) { s.Checkpoint.AddOnly = true }),
 		at("Write", "the intent is recorded", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) {
 			s.Live.Writing = false
 		}),

@@ -159,7 +159,8 @@ func needsStop(p observed.ControlPlane) bool {
 }
 
 func needsHalfRestoredAnnotation(s state.Observed, p observed.ControlPlane) bool {
-	return leavesHalfRestored(s, p) && !p.HalfRestored
+	widens := p.HalfRestoredPart != "" && p.HalfRestoredPart != s.Checkpoint.Part()
+	return leavesHalfRestored(s, p) && (!p.HalfRestored || widens)
 }
 
 func needsOwnerResume(s state.Observed, p observed.ControlPlane) bool {
@@ -242,6 +243,7 @@ func downtimeUnrecorded(s state.Observed) bool {
 func (rc *reconcileContext) scaler() kamaji.Scaler {
 	return kamaji.Scaler{
 		Client: rc.Client, Reader: rc.Reader, Job: rc.Job.UID, RestoredAll: rc.Checkpoint.Written != nil || replaced(rc.Checkpoint),
+		Part: rc.Checkpoint.Part(),
 	}
 }
 

@@ -111,7 +111,9 @@ func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
 		}
 		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
 		found.Scope = &e.Scope
-		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, reviewer.review(ctx, e.Facts, found)
+		err = reviewer.review(ctx, e.Facts, found)
+		found.Warnings = append(found.Warnings, e.Warnings...)
+		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
 	})
 }
 

@@ -33,6 +33,9 @@ var loadRules = []rule{
 			if written.ChangedSince > 0 {
 				later = fmt.Sprintf("; running controllers have changed %s again since", text.Count(written.ChangedSince, "object"))
 			}
+			if s.Checkpoint.Partial() {
+				return recordOutcome(partWrittenOutcome(s.Checkpoint, "in the Backup", later))
+			}
 			return recordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
 				"%s is as %s, except for existing Nodes: what differed below %s was written back in %dms, "+
 					"and no other key was changed%s",
@@ -104,7 +107,7 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 	ctx = actionlog.WithCause(ctx, rc.cause("writing the keys that differ"))
 	err := rc.runInBackground(ctx, stepSyncKeys, limit, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		written, err := rc.KeySync.Run(ctx, req, func() { rc.Background.Enqueue(job) })
-		return func(cp *checkpoint.Checkpoint) { cp.Written = written }, err
+		return func(cp *checkpoint.Checkpoint) { recordWritten(cp, written) }, err
 	})
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonNotRunning)
 	switch {
@@ -121,7 +124,7 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 func (rc *reconcileContext) syncRequest() keysync.Request {
 	o := keysync.Request{
 		JobUID: rc.Job.UID, Members: rc.members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source, Prefix: rc.Checkpoint.Prefix,
-		QuotaBytes:  rc.State.Cluster.QuotaBytes,
+		QuotaBytes: rc.State.Cluster.QuotaBytes, Selection: rc.Checkpoint.Selection,
 		KeepRunning: rc.Checkpoint.KeepRunning, Resumed: rc.Checkpoint.HasIntent(checkpoint.StepWrite),
 	}
 	if f := rc.Checkpoint.Findings; f != nil {
@@ -140,6 +143,9 @@ func unfinishedOutcome(s state.Observed, why string) state.Outcome {
 	}
 	if s.Safety.Verified {
 		undo = fmt.Sprintf("; with Backup %q it restores the previous state", s.Safety.Backup)
+		if s.Checkpoint.Partial() {
+			undo = fmt.Sprintf(". To go back, restore the whole control plane from Backup %q", s.Safety.Backup)
+		}
 	}
 	return state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonWriteUnfinished, Message: fmt.Sprintf(
 		"%s: %s may be half restored%s. Create another RestoreJob with the same options: it writes what is missing%s%s",

@@ -45,6 +45,20 @@ type Scaler struct {
 	Job    types.UID
 	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or half restored.
 	RestoredAll bool
+	// Part describes the selection of a partial restore. Such a job completes only what a job with the same Part left half restored.
+	Part string
+}
+
+// HalfRestoredPart returns the Part in a value of the annotation half-restored, or "" if all of the control plane is affected.
+func HalfRestoredPart(value string) string {
+	_, part, _ := strings.Cut(value, " ")
+	return part
+}
+
+// forControlPlane withdraws RestoredAll if the job has not restored all that is unfinished in a control plane.
+func (s Scaler) forControlPlane(p *ControlPlane) Scaler {
+	s.RestoredAll = s.RestoredAll && (s.Part == "" || s.Part == p.Observed.HalfRestoredPart)
+	return s
 }
 
 func (s Scaler) owns(o *unstructured.Unstructured) bool {
@@ -80,6 +94,8 @@ func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	}
 	annotations := p.object.GetAnnotations()
 	_, p.Observed.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
+	p.Observed.HalfRestoredPart = HalfRestoredPart(annotations[backupsv1alpha1.AnnotationHalfRestored])
+	s = s.forControlPlane(p)
 	_, p.Observed.Paused = annotations[kamajiPaused]
 	p.Observed.OwnPause = annotations[kamajiPaused] == ownPause
 	p.Observed.ScaledDownByJob = s.owns(p.object) || (s.RestoredAll && p.Observed.HalfRestored)
@@ -160,9 +176,14 @@ func (s Scaler) claim(p *ControlPlane) map[string]any {
 	return map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(s.Job), backupsv1alpha1.AnnotationReplicasBefore: before}
 }
 
-// MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that.
+// MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that. The value is the
+// job, followed by its Part if nothing else is unfinished.
 func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
-	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: string(s.Job)}, nil)
+	value := string(s.Job)
+	if s.Part != "" && !p.Observed.HalfRestored {
+		value += " " + s.Part
+	}
+	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: value}, nil)
 }
 
 // ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are kept.
@@ -178,7 +199,7 @@ func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	if s.RestoredAll {
+	if s.forControlPlane(p).RestoredAll {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
 	}
 	format := "scaled %s back up"

@@ -100,3 +100,32 @@ func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, p)
 }
+
+func TestWhichRestoreCompletesAHalfRestoredControlPlane(t *testing.T) {
+	for _, c := range []struct {
+		unfinished []string // the Parts of the jobs that marked it
+		part       string
+		completes  bool
+	}{
+		{[]string{""}, "", true},
+		{[]string{"shop"}, "", true},
+		{[]string{"shop"}, "shop", true},
+		{[]string{""}, "shop", false},
+		{[]string{"blog"}, "shop", false},
+		{[]string{"shop", ""}, "shop", false},
+		{[]string{"", "shop"}, "shop", false},
+	} {
+		ctx := t.Context()
+		k := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tenantControlPlane(int64(2))).Build()
+		get := func(s Scaler) *ControlPlane { p, err := s.Get(ctx, "a/kube"); require.NoError(t, err); return p }
+		for _, part := range c.unfinished {
+			failed := Scaler{Client: k, Reader: k, Job: "failed", Part: part}
+			require.NoError(t, failed.ScaleToZero(ctx, get(failed)))
+			require.NoError(t, failed.MarkHalfRestored(ctx, get(failed)))
+		}
+		s := Scaler{Client: k, Reader: k, Job: "job", Part: c.part, RestoredAll: true}
+		require.Equal(t, c.completes, get(s).Observed.ScaledDownByJob, c)
+		require.NoError(t, s.ScaleUp(ctx, get(s)))
+		require.Equal(t, !c.completes, get(s).Observed.HalfRestored, c)
+	}
+}

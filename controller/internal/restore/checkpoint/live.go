@@ -40,6 +40,9 @@ type Scope struct {
 	Unlisted int64   `json:"rest,omitempty"`
 	// Bytes is the size of the keys and values to write.
 	Bytes int64 `json:"bytes"`
+	// Needs are what a partial restore needs from outside its selection, unmet ones first. UnlistedNeeds counts all others.
+	Needs         []Need `json:"needs,omitempty"`
+	UnlistedNeeds int    `json:"moreNeeds,omitempty"`
 	// Reason and Message are set if the restore is refused.
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
@@ -64,4 +67,6 @@ type WriteResult struct {
 	Milliseconds int64 `json:"milliseconds"`
 	// ChangedSince counts the objects that running controllers have changed again.
 	ChangedSince int64 `json:"changedSince,omitempty"`
+	// Warnings are those of the last check of a partial restore. They are stored in the Findings.
+	Warnings []string `json:"-"`
 }

@@ -1,6 +1,9 @@
 package checkpoint
 
-import "strings"
+import (
+	"encoding/json"
+	"strings"
+)
 
 // Selection limits a live restore to a part of one control plane. The zero value selects everything.
 type Selection struct {
@@ -29,3 +32,44 @@ func (s Selection) Objects() string {
 	}
 	return what + " in namespaces " + strings.Join(s.OnlyNamespaces, ", ")
 }
+
+// Part encodes the selection as the options that repeat it. It is empty for a whole control plane.
+func (s Selection) Part() string {
+	if !s.Partial() {
+		return ""
+	}
+	encoded, _ := json.Marshal(s) // strings and a boolean always encode
+	return string(encoded)
+}
+
+// Need is something outside the selection that restored objects refer to.
+type Need struct {
+	Type string `json:"type"`
+	Name string `json:"name"`
+	// UID is that of an owner, and Version the one of a CRD in which the objects are stored.
+	UID     string `json:"uid,omitempty"`
+	Version string `json:"version,omitempty"`
+	State   string `json:"state"`
+	TakenBy string `json:"takenBy,omitempty"`
+	// NeededBy is the first object that refers to it, and Others counts the rest.
+	NeededBy string `json:"neededBy"`
+	Others   int    `json:"others,omitempty"`
+}
+
+// Types of a Need.
+const (
+	NeedOwner      = "Owner"
+	NeedDefinition = "CustomResourceDefinition"
+	NeedVolume     = "PersistentVolume"
+	NeedServiceIP  = "ServiceIP"
+	NeedNodePort   = "NodePort"
+)
+
+// States of a Need after the restore.
+const (
+	NeedPresent     = "Present"
+	NeedMissing     = "Missing"
+	NeedTerminating = "Terminating"
+	NeedTaken       = "Taken"
+	NeedUnknown     = "Unknown" // it is encrypted at rest
+)

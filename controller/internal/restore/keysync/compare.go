@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
 // Syncer restores one prefix.
@@ -31,6 +32,10 @@ type Syncer struct {
 	allPrefixes bool
 	// skipped are the prefixes that a restore of all prefixes leaves unchanged.
 	skipped []string
+	// filter limits a partial restore. unresolved is set in its place if the snapshot refuses the selection.
+	filter     *selection.Filter
+	unresolved *checkpoint.Refusal
+	addOnly    bool
 	// lastPrefix and lastIsNew cache the last result of isNew. Keys arrive in order, so one entry is enough.
 	lastPrefix []byte
 	lastIsNew  bool
@@ -146,7 +151,7 @@ func isNode(key []byte) bool {
 // of a missing Node, so these are only ever created.
 func (s *Syncer) kept(c keyspace.Change) bool {
 	owner, rest := s.split(c.Key)
-	return keyspace.OfServers(rest) || s.skips(owner) ||
+	return keyspace.OfServers(rest) || s.skips(owner) || s.outsideSelection(c) ||
 		(isNode(rest) && c.Verdict != keyspace.Appears) || (c.Verdict == keyspace.Vanishes && s.isNew(owner))
 }
 

@@ -40,13 +40,15 @@ type Runner struct {
 
 type task struct {
 	Progress
-	begin chan struct{}
+	begin, recheck chan struct{}
 }
 
 // Progress is the state of one job's work in this process.
 type Progress struct {
 	// Loaded is true once writing can begin, and Writing once it has begun.
 	Loaded, Writing bool
+	// Rechecking is true once Recheck was called, and Rechecked once that check has passed.
+	Rechecking, Rechecked bool
 	// LastError is the last error that was, or is being, retried.
 	LastError string
 }
@@ -58,6 +60,8 @@ type Request struct {
 	Cluster *unstructured.Unstructured
 	Source  location.Source
 	Prefix  string
+	// Selection limits the restore to a part of the keys below Prefix.
+	Selection checkpoint.Selection
 	// QuotaBytes is the cluster's backend quota.
 	QuotaBytes int64
 	// KeepRunning is true if the API servers run while the keys are written.
@@ -75,6 +79,8 @@ type Preview struct {
 	Verified verifier.Verified
 	Facts    artifact.Facts
 	Scope    checkpoint.Scope
+	// Warnings are about the result of a partial restore.
+	Warnings []string
 	// Member is the member that was queried, and Revision its revision.
 	Member   string
 	Revision int64
@@ -98,7 +104,7 @@ func (r *Runner) Preview(ctx context.Context, req Request) (preview *Preview, er
 // Run verifies and compares, waits for StartWriting, and writes. The snapshot stays open while failures of etcd are retried. It calls
 // changed whenever the job's Progress has changed.
 func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpoint.WriteResult, error) {
-	t := &task{begin: make(chan struct{})}
+	t := &task{begin: make(chan struct{}), recheck: make(chan struct{})}
 	r.setTask(req.JobUID, t)
 	defer r.setTask(req.JobUID, nil)
 	update := func(change func()) {
@@ -121,12 +127,13 @@ func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpo
 			return err
 		}
 		update(func() { t.Loaded, t.LastError = true, "" })
-		select {
-		case <-t.begin:
-		case <-ctx.Done():
-			return ctx.Err()
+		warnings, err := c.awaitStart(ctx, t, s, func() { update(func() { t.Rechecked, t.LastError = true, "" }) })
+		if err != nil {
+			return err
 		}
-		written, err = c.write(ctx, s)
+		if written, err = c.write(ctx, s); err == nil {
+			written.Warnings = warnings
+		}
 		return err
 	})
 	return written, err
@@ -193,6 +200,9 @@ func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *
 			return err
 		}
 	}
+	if err := s.limitTo(req.Selection); err != nil {
+		return err
+	}
 	return do(opened, s)
 }
 
@@ -206,15 +216,22 @@ func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *v
 	if err != nil {
 		return nil, err
 	}
+	part, err := c.inspect(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 	req := c.request
 	scope := scopeOf(found, limits{
 		prefix: req.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
-		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown,
+		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown, selection: part.Refusal,
 	})
+	scope.Needs, scope.UnlistedNeeds = part.Needs, part.UnlistedNeeds
 	if reason, message := c.health.alarm(); reason != "" {
 		scope.Reason, scope.Message = reason, message
 	}
-	return &Preview{Verified: opened.Verified, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope}, nil
+	return &Preview{
+		Verified: opened.Verified, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope, Warnings: part.Warnings,
+	}, nil
 }
 
 // write repeats the whole write after each failure: keys that are already restored no longer differ.

@@ -28,6 +28,7 @@ type limits struct {
 	size, quota int64 // of the database
 	keepRunning bool  // API servers run during the restore
 	scaledDown  []string
+	selection   *checkpoint.Refusal // of a partial restore
 }
 
 // maxChangesWhileRunning is how many objects may differ if the API servers keep running.
@@ -67,6 +68,8 @@ func refusal(diff *Diff, l limits) (reason, message string) {
 	case corrupt >= 0:
 		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; "+
 			"choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
+	case l.selection != nil:
+		return l.selection.Reason, l.selection.Message
 	case diff.Sum() > 0 && grown > l.quota/100*maxQuotaPercent:
 		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, more than %d%% of the "+
 			"quota that the members run with (%d). Beyond the quota etcd refuses the writes of all control planes. Raise the EtcdCluster's "+

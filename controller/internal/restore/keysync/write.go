@@ -19,7 +19,7 @@ const (
 func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, error) {
 	b := &batch{write: s.write, maxWrites: etcd.MaxWrites}
 	if keepRunning {
-		b.maxWrites = 1
+		b.maxWrites, b.createOnly = 1, s.addOnly
 	}
 	for _, r := range spans(s.prefix) {
 		now := s.live(ctx, r.from, r.to, nil)
@@ -49,14 +49,16 @@ func (s *Syncer) write(ctx context.Context, writes []etcd.Write) error {
 type batch struct {
 	write     func(context.Context, []etcd.Write) error
 	maxWrites int // writes in a transaction
-	writes    []etcd.Write
-	bytes     int
-	pending   []keyspace.Verdict // one for each of writes
-	done      keyspace.Counts
+	// createOnly keeps an object that a running API server has created since its key was read.
+	createOnly bool
+	writes     []etcd.Write
+	bytes      int
+	pending    []keyspace.Verdict // one for each of writes
+	done       keyspace.Counts
 }
 
 func (b *batch) add(ctx context.Context, c keyspace.Change) error {
-	write := etcd.Write{Key: c.Key, Delete: c.Verdict == keyspace.Vanishes}
+	write := etcd.Write{Key: c.Key, Delete: c.Verdict == keyspace.Vanishes, CreateOnly: b.createOnly}
 	if !write.Delete {
 		var err error
 		if write.Value, err = c.Then.Value(); err != nil {

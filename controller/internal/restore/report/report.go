@@ -1,6 +1,6 @@
 // Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text. A report is
-// bounded to fit a ConfigMap. It holds key prefixes and Node names, but no other keys and no values. The package also decides which
-// control planes a restore may touch.
+// bounded to fit a ConfigMap. It holds key prefixes, Node names and what a partial restore needs, but no other keys and no values. The
+// package also decides which control planes a restore may touch.
 package report
 
 import (

@@ -126,7 +126,7 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 			return refusal
 		}
 	}
-	return nil
+	return s.unfinishedRefusal()
 }
 
 // Review decides what the restore may touch, and what to warn about.

@@ -9,6 +9,8 @@ import (
 type Scope struct {
 	ControlPlane string `json:"controlPlane"` // empty unless a single control plane is restored
 	Prefix       string `json:"prefix"`       // of the keys
+	// Selection is absent unless only a part of the control plane is restored.
+	Selection checkpoint.Selection `json:"selection,omitzero"`
 	checkpoint.Scope
 	// WriteSeconds estimates the duration of the writes. The downtime also includes the shutdown and startup of the API servers.
 	WriteSeconds int64 `json:"writeSeconds"`
@@ -31,7 +33,7 @@ func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
 	}
 	s := *cp.Findings.Scope
 	return &Scope{
-		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Scope: s,
+		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Selection: cp.Selection, Scope: s,
 		WriteSeconds: 1 + (s.Deleted+s.Created+s.Updated)/objectsPerSecond + s.Bytes/bytesPerSecond,
 	}
 }
@@ -42,6 +44,7 @@ func (r Report) writeScope(line printer) {
 		return
 	}
 	o := checkpoint.Options{ControlPlane: s.ControlPlane, Prefix: s.Prefix}
+	s.writeSelection(line)
 	line("Scope:     %s, below %s: %s to delete, %d to create, %d to update",
 		o.Subject(), s.Prefix, text.Count(s.Deleted, "object"), s.Created, s.Updated)
 	rest := s.Unlisted
@@ -59,6 +62,7 @@ func (r Report) writeScope(line printer) {
 	if rest > 0 {
 		line("  %s", text.Count(rest, "other"))
 	}
+	s.writeNeeds(line)
 	switch {
 	case s.DowntimeSeconds > 0:
 		line("Downtime:  %s, including %dms for the snapshot and the write", seconds(s.DowntimeSeconds), s.StoppedMilliseconds)

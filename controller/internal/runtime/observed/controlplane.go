@@ -26,6 +26,8 @@ type ControlPlane struct {
 	Blocked string
 	// HalfRestored reports that it has the annotation of a control plane whose keys are only partly restored.
 	HalfRestored bool
+	// HalfRestoredPart is the selection of the unfinished restore, or empty if that covered the whole control plane.
+	HalfRestoredPart string
 }
 
 // OwnerActive reports whether an owner sets the replicas and would scale it back up.

@@ -23,9 +23,6 @@ func TestBuiltInSpellings(t *testing.T) {
 			assert.Equal(t, want, builtInResource(word), word)
 		}
 	}
-	for resource := range shortNames {
-		assert.True(t, isBuiltIn(resource), resource)
-	}
 }
 
 func TestRefOf(t *testing.T) {

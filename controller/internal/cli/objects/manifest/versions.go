@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 // Definition is the part of a stored CustomResourceDefinition that is needed to find and print its objects. It fits v1 and v1beta1.
@@ -113,14 +114,9 @@ func (o *Object) useServedVersion(d *Definition) []string {
 func (o *Object) checkBuiltInVersion() []string {
 	stored := o.GroupVersionKind()
 	stable := stored.GroupKind().WithVersion("v1")
-	if Stable(stored.Version) || !scheme.Scheme.Recognizes(stable) {
+	if resources.Stable(stored.Version) || !scheme.Scheme.Recognizes(stable) {
 		return nil
 	}
 	return []string{fmt.Sprintf("is stored as %s. If the cluster does not serve that version, convert it to %s",
 		stored.GroupVersion(), stable.GroupVersion())}
-}
-
-// Stable reports whether an API version is neither alpha nor beta.
-func Stable(version string) bool {
-	return !strings.Contains(version, "alpha") && !strings.Contains(version, "beta")
 }

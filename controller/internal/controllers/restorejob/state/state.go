@@ -224,6 +224,8 @@ type APIServers struct {
 type Live struct {
 	// Loaded reports that the snapshot is downloaded and compared, and Writing that the write has begun.
 	Loaded, Writing bool
+	// Rechecking reports that the last check of a partial restore has begun, and Rechecked that it has passed.
+	Rechecking, Rechecked bool
 	// ControlPlanes are the existing ones whose keys are restored.
 	ControlPlanes []observed.ControlPlane
 	// LastError is the etcd error that is being retried.

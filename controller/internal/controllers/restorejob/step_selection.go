@@ -1,0 +1,57 @@
+package restorejob
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+const recheckingMessage = "checking the selection against the current objects once more"
+
+// recheckRules repeat the checks of a partial restore once the control plane has stopped. They precede the intent to write, after which
+// nothing is refused.
+var recheckRules = []rule{
+	{Name: "Recheck",
+		When: func(s state.Observed) bool { return needsRecheck(s) && !s.Live.Rechecking },
+		Then: func(state.Observed) decision {
+			return do(actionRecheck, backupsv1alpha1.ReasonPreparing, recheckingMessage)
+		}},
+	{Name: "AwaitRecheck", When: needsRecheck, Then: func(s state.Observed) decision {
+		return decide.Wait(recheckWrite, backupsv1alpha1.ReasonPreparing, recheckingMessage+"%s", retryNote(s))
+	}},
+}
+
+var actionRecheck = action{Name: "Recheck", Do: func(rc *reconcileContext, _ context.Context) error {
+	rc.KeySync.Recheck(rc.Job.UID)
+	return nil
+}}
+
+func needsRecheck(s state.Observed) bool {
+	return s.Checkpoint.Partial() && !s.Checkpoint.WriteIntended && !s.Live.Rechecked
+}
+
+// recordWritten saves the result of the write, with the warnings that only the last check found.
+func recordWritten(cp *checkpoint.Checkpoint, written *checkpoint.WriteResult) {
+	if cp.Written = written; written == nil {
+		return
+	}
+	for _, warning := range written.Warnings {
+		if !slices.Contains(cp.Findings.Warnings, warning) {
+			cp.Findings.Warnings = append(cp.Findings.Warnings, warning)
+		}
+	}
+}
+
+// partWrittenOutcome describes a finished partial restore. The source says which state the objects have now.
+func partWrittenOutcome(cp *state.Checkpoint, source, later string) state.Outcome {
+	format := "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
+	if cp.AddOnly {
+		format = "the missing ones among %s of %s are back as %s: they were created in %dms, and no existing key was changed%s"
+	}
+	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
+		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), source, cp.Written.Milliseconds, later)}
+}

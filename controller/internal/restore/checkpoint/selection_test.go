@@ -1,0 +1,32 @@
+package checkpoint
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAStoredPartialRestoreKeepsItsSelection(t *testing.T) {
+	record, err := os.ReadFile("testdata/partial-record.json")
+	require.NoError(t, err)
+	cm, err := sample(t, "u1").encode("system")
+	require.NoError(t, err)
+	cm.Data[documentKey] = string(record)
+	cp, err := decode(cm)
+	require.NoError(t, err)
+	// The annotation half-restored stores this text, and a later release compares it with its own.
+	require.Equal(t, `{"onlyNamespaces":["shop"],"onlyResources":["cm","svc"],"addOnly":true}`, cp.Part())
+	require.Equal(t, []Need{
+		{Type: NeedServiceIP, Name: "10.96.0.17", State: NeedTaken, TakenBy: "Service blog/web", NeededBy: "services shop/web"},
+	}, cp.Findings.Scope.Needs)
+}
+
+func TestEarlierReleasesRefuseTheCheckpointOfAPartialRestore(t *testing.T) {
+	s, cp := newStore(), sample(t, "u1")
+	cp.AddOnly = true
+	require.NoError(t, s.Save(t.Context(), cp))
+	got, err := s.Get(t.Context(), "u1")
+	require.NoError(t, err)
+	require.NotEqual(t, 1, got.FormatVersion)
+}

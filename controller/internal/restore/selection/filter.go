@@ -1,0 +1,262 @@
+// Package selection limits a live restore to namespaces and resources of one control plane, and checks what Kubernetes would make of the
+// result: a mix of restored and current objects that the control plane never had.
+//
+//	filter, refusal, err := Resolve(options, snapshot, prefix)  // depends only on the snapshot
+//	filter.Writes(key, verdict)                                 // for each key that differs
+//	findings, err := filter.Inspect(then, now, writes)          // reads both sides once
+package selection
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// Resources that the checks read.
+const (
+	namespaces   = "namespaces"
+	volumes      = "persistentvolumes"
+	claims       = "persistentvolumeclaims"
+	services     = "services"
+	statefulSets = "statefulsets"
+	definitions  = "customresourcedefinitions.apiextensions.k8s.io"
+)
+
+// allocatorsPath holds the bitmaps of allocated Service IPs and node ports. API servers rebuild them from the Services.
+const allocatorsPath = "ranges/"
+
+// neverRestored are resources that expire, or are the state of running servers.
+var neverRestored = []string{"events", "leases"}
+
+const (
+	// maxKey bounds the part of a key that is parsed. It covers the longest group, resource, namespace and name together.
+	maxKey = 700
+	// maxNames bounds each set of resources or namespaces in a snapshot.
+	maxNames = 50_000
+)
+
+// Snapshot is the sorted keys of a snapshot.
+type Snapshot interface {
+	Range(from, to []byte) iter.Seq2[keyspace.Entry, error]
+}
+
+// ref identifies an object.
+type ref struct {
+	keyspace.Place
+	name string
+}
+
+// refOf parses a key without its control plane's prefix.
+func refOf(key []byte) ref {
+	key = key[:min(len(key), maxKey)]
+	return ref{Place: keyspace.PlaceOf(key), name: string(key[bytes.LastIndexByte(key, '/')+1:])}
+}
+
+func (r ref) isNamespace() bool { return r.Resource == namespaces && r.Namespace == "" }
+
+// home is the namespace that an object is in. A Namespace is in itself.
+func (r ref) home() string {
+	if r.isNamespace() {
+		return r.name
+	}
+	return r.Namespace
+}
+
+// path is namespace/name, or the name of a cluster-scoped object.
+func (r ref) path() string { return strings.TrimPrefix(r.Namespace+"/"+r.name, "/") }
+
+// Filter decides which differences a partial restore writes.
+type Filter struct {
+	prefix     string
+	namespaces []string
+	resources  []string
+	addOnly    bool
+	// homes are the namespaces of the selected objects. Their Namespace is created if it is missing, whatever the resources are.
+	homes map[string]bool
+}
+
+// Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
+func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+	f := &Filter{prefix: prefix, namespaces: s.OnlyNamespaces, addOnly: s.AddOnly, homes: map[string]bool{}}
+	for _, name := range f.namespaces {
+		if refusal, err := f.findNamespace(snapshot, name); refusal != nil || err != nil {
+			return nil, refusal, err
+		}
+		f.homes[name] = true
+	}
+	if len(s.OnlyResources) == 0 {
+		return f, nil, nil
+	}
+	stored, err := f.storedResources(snapshot)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, word := range s.OnlyResources {
+		resource, refusal, err := f.findResource(snapshot, stored, word)
+		if refusal != nil || err != nil {
+			return nil, refusal, err
+		}
+		f.resources = append(f.resources, resource)
+	}
+	if refusal, err := f.findHomes(snapshot); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	return f, nil, nil
+}
+
+// Writes reports whether a difference is written. The key includes the prefix.
+func (f *Filter) Writes(key []byte, v keyspace.Verdict) bool {
+	key = key[len(f.prefix):]
+	if (f.addOnly && v != keyspace.Appears) || bytes.HasPrefix(key, []byte(allocatorsPath)) {
+		return false
+	}
+	r := refOf(key)
+	return f.selects(r) || (v == keyspace.Appears && r.isNamespace() && f.homes[r.name])
+}
+
+func (f *Filter) selects(r ref) bool {
+	return f.selectsNamespace(r) && (len(f.resources) == 0 || slices.Contains(f.resources, r.Resource))
+}
+
+func (f *Filter) selectsNamespace(r ref) bool {
+	return len(f.namespaces) == 0 || slices.Contains(f.namespaces, r.home())
+}
+
+// below yields the snapshot's keys below a path, which is empty or ends with a slash.
+func (f *Filter) below(snapshot Snapshot, path string) iter.Seq2[keyspace.Entry, error] {
+	from := f.prefix + path
+	return snapshot.Range([]byte(from), []byte(strings.TrimSuffix(from, "/")+"0"))
+}
+
+func (f *Filter) findNamespace(snapshot Snapshot, name string) (*checkpoint.Refusal, error) {
+	suggestion := ""
+	for e, err := range f.below(snapshot, namespaces+"/") {
+		if err != nil {
+			return nil, err
+		}
+		r := refOf(e.Key[len(f.prefix):])
+		if r.isNamespace() && r.name == name {
+			value, err := e.Value()
+			return refuseNamespaceThen(name, decode(namespaces, value)), err
+		}
+		if spelling.Closest(name, []string{r.name}) != "" {
+			suggestion = fmt.Sprintf(" (it has %s)", printable(r.name))
+		}
+	}
+	return notFound("spec.options.onlyNamespaces: the snapshot has no namespace %s%s. If it was deleted before, restore an earlier "+
+		"time or Backup: with a change log, 'kubectl cozy-etcd history namespace/%[1]s' shows when", name, suggestion), nil
+}
+
+// usage is where a resource has objects in the snapshot.
+type usage struct{ clusterScoped, inSelectedNamespace bool }
+
+func (f *Filter) storedResources(snapshot Snapshot) (map[string]usage, error) {
+	stored := map[string]usage{}
+	for e, err := range f.below(snapshot, "") {
+		if err != nil {
+			return nil, err
+		}
+		key := e.Key[len(f.prefix):]
+		r := refOf(key)
+		u, known := stored[r.Resource]
+		if (known || len(stored) < maxNames) && !e.Leased && !keyspace.OfServers(key) && !bytes.HasPrefix(key, []byte(allocatorsPath)) {
+			stored[strings.Clone(r.Resource)] = usage{r.home() == "", u.inSelectedNamespace || f.selectsNamespace(r)}
+		}
+	}
+	return stored, nil
+}
+
+func (f *Filter) findResource(snapshot Snapshot, stored map[string]usage, word string) (string, *checkpoint.Refusal, error) {
+	found := []string{resources.BuiltIn(word)}
+	if found[0] == "" {
+		matching, err := resources.Matching(word, maps.Keys(stored), f.below(snapshot, resources.DefinitionsPath))
+		if err != nil {
+			return "", nil, err
+		}
+		found = resources.Narrow(word, matching)
+	}
+	const option = "spec.options.onlyResources: "
+	switch {
+	case len(found) == 0:
+		return "", notFound(option+"the snapshot has no type %q. %s", word, suggestResource(word, stored)), nil
+	case len(found) > 1:
+		return "", notFound(option+"the type %q is ambiguous. Write one of: %s", word, list(found)), nil
+	}
+	name := printable(found[0])
+	switch u := stored[found[0]]; {
+	case slices.Contains(neverRestored, found[0]):
+		return "", notFound(option+"a live restore never writes %s. Leave them out", name), nil
+	case u.clusterScoped && len(f.namespaces) > 0:
+		return "", notFound(option+"%s are in no namespace. Restore them separately, without spec.options.onlyNamespaces", name), nil
+	case !u.inSelectedNamespace:
+		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
+		return "", notFound(option+"the snapshot has no %s. Leave the type out, or restore another time or Backup", selected.Objects()), nil
+	}
+	return found[0], nil, nil
+}
+
+func suggestResource(word string, stored map[string]usage) string {
+	if strings.EqualFold(word, "all") {
+		return "To restore all types, leave the option out"
+	}
+	names := slices.Sorted(maps.Keys(stored))
+	typed, _, _ := strings.Cut(word, ".")
+	for _, resource := range names {
+		if plural, _, _ := strings.Cut(resource, "."); spelling.Closest(typed, []string{plural, strings.TrimSuffix(plural, "s")}) != "" {
+			return "Write " + printable(resource)
+		}
+	}
+	return "'kubectl cozy-etcd ls' lists its types"
+}
+
+func (f *Filter) findHomes(snapshot Snapshot) (*checkpoint.Refusal, error) {
+	for e, err := range f.below(snapshot, "") {
+		if err != nil {
+			return nil, err
+		}
+		if r := refOf(e.Key[len(f.prefix):]); r.Namespace != "" && !f.homes[r.Namespace] && f.selects(r) {
+			f.homes[strings.Clone(r.Namespace)] = true
+		}
+		if len(f.homes) > maxNames {
+			return tooLarge(), nil
+		}
+	}
+	return nil, nil
+}
+
+func refuse(reason, format string, args ...any) *checkpoint.Refusal {
+	return &checkpoint.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+func notFound(format string, args ...any) *checkpoint.Refusal {
+	return refuse(backupsv1alpha1.ReasonSelectionNotFound, format, args...)
+}
+
+// printable escapes and truncates text from a tenant's keys and values.
+func printable(s string) string {
+	quoted := fmt.Sprintf("%+q", s[:min(len(s), maxKey)])
+	return text.Truncate(quoted[1:len(quoted)-1], maxText+len("…"))
+}
+
+// list joins the first few names for a message.
+func list(names []string) string {
+	const limit = 5
+	listed := make([]string, min(len(names), limit))
+	for i := range listed {
+		listed[i] = printable(names[i])
+	}
+	if len(names) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(listed, ", "), len(names)-limit)
+	}
+	return strings.Join(listed, ", ")
+}

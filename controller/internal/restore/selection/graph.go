@@ -1,0 +1,169 @@
+package selection
+
+import (
+	"hash/maphash"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// side is the state of the control plane before or after the restore.
+type side int
+
+const (
+	before side = iota
+	after
+)
+
+// fate is what Kubernetes' garbage collector and finalizers do to an object. A higher value is worse.
+type fate uint8
+
+const (
+	undecided fate = iota
+	stays
+	unknown // it depends on an object that cannot be read
+	deleted
+)
+
+// maxDepth bounds a chain of owners.
+const maxDepth = 64
+
+// Estimates of the graph's memory, including the spare capacity of its map and slices.
+const (
+	nodeBytes = 80
+	edgeBytes = 40
+)
+
+// graph has the owners of all objects, on both sides. It keeps only hashes: of the UID, or of the name if the object cannot be read.
+type graph struct {
+	seed  maphash.Seed
+	index map[uint64]int
+	nodes []node
+	edges []edge
+}
+
+type node struct {
+	on                        [2]presence
+	opaque, written, selected bool
+}
+
+// presence is an object on one side.
+type presence struct {
+	firstOwner, owners int32
+	own                fate // without regard to its owners; undecided if the object does not exist
+	final              fate
+}
+
+// edge has the IDs that an owner may have: by UID, and by name in the dependent's namespace or in none.
+type edge [3]uint64
+
+func newGraph() *graph { return &graph{seed: maphash.MakeSeed(), index: map[uint64]int{}} }
+
+func (g *graph) bytes() int { return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes }
+
+func (g *graph) nameID(plural, namespace, name string) uint64 {
+	return maphash.Comparable(g.seed, [3]string{plural, namespace, name})
+}
+
+func (g *graph) id(r ref, o *object) uint64 {
+	if o.opaque {
+		return g.nameID(schema.ParseGroupResource(r.Resource).Resource, r.Namespace, r.name)
+	}
+	return maphash.String(g.seed, o.uid)
+}
+
+func (g *graph) edge(namespace string, o owner) edge {
+	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: o.Kind})
+	return edge{maphash.String(g.seed, o.UID), g.nameID(plural.Resource, namespace, o.Name), g.nameID(plural.Resource, "", o.Name)}
+}
+
+// add adds both sides of a key. They are one node unless the restore replaces the object.
+func (g *graph) add(c *change) {
+	var p presence
+	for s, o := range c.on {
+		if o == nil {
+			continue
+		}
+		if c.written || p.own == undecided {
+			p = g.presenceOf(c.ref, o)
+		}
+		if o.opaque && c.written && side(s) == after {
+			p.own = unknown
+		}
+		id := g.id(c.ref, o)
+		if _, known := g.index[id]; !known {
+			g.index[id] = len(g.nodes)
+			g.nodes = append(g.nodes, node{opaque: o.opaque, written: c.written, selected: c.selected})
+		}
+		g.nodes[g.index[id]].on[s] = p
+	}
+}
+
+//nolint:gosec // the memory budget keeps the number of edges far below MaxInt32
+func (g *graph) presenceOf(r ref, o *object) presence {
+	p := presence{firstOwner: int32(len(g.edges)), owners: int32(len(o.owners)), own: stays}
+	if o.terminating() {
+		p.own = deleted
+	}
+	for _, owner := range o.owners {
+		g.edges = append(g.edges, g.edge(r.Namespace, owner))
+	}
+	return p
+}
+
+// find returns the first of the IDs that exists on a side, or nil.
+func (g *graph) find(s side, ids ...uint64) *node {
+	for _, id := range ids {
+		if i, known := g.index[id]; known && g.nodes[i].on[s].own != undecided {
+			return &g.nodes[i]
+		}
+	}
+	return nil
+}
+
+// fateOf returns the fate of an object that was added. Call it only when the graph is complete.
+func (g *graph) fateOf(c *change, s side) fate {
+	if c.on[s] == nil {
+		return deleted
+	}
+	return g.fate(g.find(s, g.id(c.ref, c.on[s])), s, 0)
+}
+
+// fate follows the garbage collector, which deletes an object once none of its owners is left.
+func (g *graph) fate(n *node, s side, depth int) fate {
+	switch {
+	case n == nil:
+		return deleted
+	case depth > maxDepth:
+		return unknown
+	}
+	p := &n.on[s]
+	if p.final != undecided {
+		return p.final
+	}
+	p.final = p.own // objects that own each other are not collected
+	if p.owners == 0 {
+		return p.final
+	}
+	best := deleted
+	for _, e := range g.edges[p.firstOwner:][:p.owners] {
+		owner := g.find(s, e[:]...)
+		f := g.fate(owner, s, depth+1)
+		if owner != nil && owner.opaque && n.written && s == after {
+			f = max(f, unknown) // it has the owner's name, but may have another UID
+		}
+		best = min(best, f)
+	}
+	p.final = max(p.own, best)
+	return p.final
+}
+
+// orphaned counts the objects that the restore does not write, and that are collected because of it.
+func (g *graph) orphaned() (count int) {
+	for i := range g.nodes {
+		if n := &g.nodes[i]; !n.written && g.fate(n, after, 0) == deleted && g.fate(n, before, 0) != deleted {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,245 @@
+package selection
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// maxMemory bounds what one inspection keeps. That is enough for about 500,000 objects.
+const maxMemory = 64 << 20
+
+// entryBytes estimates an entry of a map or list, without its strings.
+const entryBytes = 150
+
+// Findings are what Kubernetes would make of a partial restore.
+type Findings struct {
+	// Refusal is set if the restore must not be written.
+	Refusal *checkpoint.Refusal
+	// Needs are sorted with the unmet ones first. UnlistedNeeds counts those beyond the limit.
+	Needs         []checkpoint.Need
+	UnlistedNeeds int
+	// Warnings are sentences without a period.
+	Warnings []string
+}
+
+// change is one key on both sides of the restore.
+type change struct {
+	ref
+	// on has nil where the object does not exist. Both sides are the same unless the key is written.
+	on                [2]*object
+	selected, written bool
+	// then is the object in the snapshot. It is set only for a Namespace.
+	then *object
+}
+
+// removes reports whether the restore may take an owner away from other objects.
+func (c *change) removes() bool {
+	was, is := c.on[before], c.on[after]
+	return c.written && was != nil &&
+		(is == nil || is.opaque || is.uid != was.uid || is.terminating() || !slices.Equal(is.owners, was.owners))
+}
+
+// inspection collects what the checks need, in one pass over all keys.
+type inspection struct {
+	*Filter
+	graph  *graph
+	memory int
+	// objects has the Namespaces, volumes, claims and CRDs, by resource and path.
+	objects map[string]map[string]*change
+	// filled are the namespaces in which the restore creates or updates something. reduced are those in which it removes something;
+	// "" stands for cluster-scoped objects.
+	filled, reduced map[string]bool
+	// opaque has the IDs of the unchanged objects that cannot be read, by namespace.
+	opaque map[string][]uint64
+	// scaledDown has the StatefulSets that may delete claims once they are written, by path.
+	scaledDown map[string]*object
+	needs
+}
+
+// Inspect compares all keys of the snapshot with all live keys. writes reports whether the restore would write a key if it differed.
+func (f *Filter) Inspect(then, now iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool) (Findings, error) {
+	return f.inspect(then, now, writes, maxMemory)
+}
+
+func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool, limit int) (Findings, error) {
+	in := &inspection{
+		Filter: f, graph: newGraph(), objects: map[string]map[string]*change{namespaces: {}, volumes: {}, claims: {}, definitions: {}},
+		filled: map[string]bool{}, reduced: map[string]bool{}, opaque: map[string][]uint64{}, scaledDown: map[string]*object{},
+		needs: newNeeds(),
+	}
+	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
+	for key, err := range keyspace.Compare(then, now, neverSame) {
+		if err == nil && !keyspace.OfServers(key.Key[len(f.prefix):]) {
+			err = in.read(key, writes(key))
+		}
+		if err != nil {
+			return Findings{}, err
+		}
+		if in.memory+in.graph.bytes() > limit {
+			return Findings{Refusal: tooLarge()}, nil
+		}
+	}
+	in.doubtOpaqueObjects()
+	found := in.findNeeds()
+	found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkDisks())
+	return found, nil
+}
+
+func tooLarge() *checkpoint.Refusal {
+	return refuse(backupsv1alpha1.ReasonSelectionUnchecked, "the control plane has too many objects to check a partial restore. "+
+		"Recreate single objects with 'kubectl cozy-etcd get', or restore the whole control plane")
+}
+
+// read decodes only the values that the control plane has before or after the restore, and Namespaces.
+func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
+	c := &change{ref: refOf(key.Key[len(in.prefix):])}
+	c.selected = in.selects(c.ref)
+	var then, now []byte
+	if key.Verdict != keyspace.Appears {
+		if now, err = key.Now.Value(); err != nil {
+			return err
+		}
+		c.on[before] = decode(c.Resource, now)
+	}
+	if key.Verdict != keyspace.Vanishes && (writes || c.isNamespace()) {
+		if then, err = key.Then.Value(); err != nil {
+			return err
+		}
+		c.then = decode(c.Resource, then)
+	}
+	c.written = writes && (key.Verdict != keyspace.Changes || !bytes.Equal(then, now))
+	if c.on[after] = c.on[before]; c.written {
+		c.on[after] = c.then
+	}
+	if !c.isNamespace() {
+		c.then = nil
+	}
+	in.add(c)
+	return nil
+}
+
+func (in *inspection) add(c *change) {
+	in.graph.add(c)
+	is := c.on[after]
+	if kept := in.objects[c.Resource]; kept != nil {
+		kept[c.path()] = c
+		in.memory += 2*(entryBytes+len(c.path())) + c.on[before].size() + c.then.size()
+		if c.written {
+			in.memory += is.size()
+		}
+	}
+	if c.removes() {
+		in.mark(in.reduced, c.Namespace)
+	}
+	switch {
+	case is == nil:
+		return
+	case c.written:
+		in.mark(in.filled, c.home())
+	case is.opaque:
+		if in.opaque[c.Namespace] == nil {
+			in.memory += entryBytes + maxKey // the namespace is a part of its key
+		}
+		in.opaque[c.Namespace], in.memory = append(in.opaque[c.Namespace], in.graph.id(c.ref, is)), in.memory+16
+	}
+	if c.written && c.Resource == statefulSets && (is.whenScaled == "Delete" || (is.opaque && c.on[before] != nil)) {
+		in.scaledDown[c.path()], in.memory = is, in.memory+entryBytes+len(c.path())+is.size()
+	}
+	in.collectNeeds(c)
+}
+
+func (in *inspection) mark(set map[string]bool, name string) {
+	if !set[name] {
+		set[strings.Clone(name)] = true
+		in.memory += entryBytes + len(name)
+	}
+}
+
+// doubtOpaqueObjects marks the objects whose hidden owners the restore may remove. An owner is in its dependent's namespace, or in none.
+func (in *inspection) doubtOpaqueObjects() {
+	for namespace, ids := range in.opaque {
+		if !in.reduced[namespace] && !in.reduced[""] {
+			continue
+		}
+		for _, id := range ids {
+			in.graph.find(after, id).on[after].own = unknown
+		}
+	}
+}
+
+// sorted returns the objects of a resource in the order of their paths.
+func (in *inspection) sorted(resource string) (all []*change) {
+	for _, path := range slices.Sorted(maps.Keys(in.objects[resource])) {
+		all = append(all, in.objects[resource][path])
+	}
+	return all
+}
+
+func (in *inspection) checkNamespaces() *checkpoint.Refusal {
+	for _, c := range in.sorted(namespaces) {
+		named := slices.Contains(in.namespaces, c.name)
+		if !named && !in.filled[c.name] {
+			continue
+		}
+		if refusal := cmp.Or(refuseNamespaceThen(c.name, c.then), refuseNamespaceNow(c.name, c.on[before])); refusal != nil {
+			if !named {
+				refusal.Message += ". To leave it out, list the others in spec.options.onlyNamespaces"
+			}
+			return refusal
+		}
+	}
+	return nil
+}
+
+// refuseNamespaceThen refuses a namespace whose contents Kubernetes had begun to delete in the snapshot.
+func refuseNamespaceThen(name string, o *object) *checkpoint.Refusal {
+	switch {
+	case o.unreadable():
+		return hiddenNamespace(name)
+	case !o.terminating():
+		return nil
+	}
+	// The timestamp is rounded down to a second, and comes from another clock than the times of a change log.
+	lastGood := o.deletedAt.Add(-time.Second)
+	return refuse(backupsv1alpha1.ReasonNamespaceTerminating, "namespace %s is Terminating in the snapshot: it was deleted at %s, and "+
+		"its objects may be gone already. The last good time is %s. Set spec.options.recoveryTime to that, or choose an earlier Backup",
+		printable(name), o.deletedAt.UTC().Format(time.RFC3339), lastGood.UTC().Format(time.RFC3339))
+}
+
+func refuseNamespaceNow(name string, o *object) *checkpoint.Refusal {
+	switch {
+	case o.unreadable():
+		return hiddenNamespace(name)
+	case !o.terminating():
+		return nil
+	}
+	return refuse(backupsv1alpha1.ReasonNamespaceTerminating, "namespace %s is Terminating now, since %s, so Kubernetes would delete "+
+		"what is restored into it. Wait until it is gone; its status.conditions say what it waits for",
+		printable(name), o.deletedAt.UTC().Format(time.RFC3339))
+}
+
+func hiddenNamespace(name string) *checkpoint.Refusal {
+	return refuse(backupsv1alpha1.ReasonSelectionUnchecked, "Namespace %s is encrypted at rest or unreadable, so it may be Terminating. "+
+		"Restore the whole control plane", printable(name))
+}
+
+// checkDefinitions refuses to resume the deletion of a CRD, which reaches all current objects of its type.
+func (in *inspection) checkDefinitions() *checkpoint.Refusal {
+	for _, c := range in.sorted(definitions) {
+		if c.written && c.on[after].terminating() && !c.on[before].terminating() {
+			return refuse(backupsv1alpha1.ReasonVolumeAtRisk, "CustomResourceDefinition %s is being deleted in the snapshot, so Kubernetes "+
+				"would delete all objects of that type, and the claims that they own. Restore a time or Backup before %s",
+				printable(c.name), c.on[after].deletedAt.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
+}

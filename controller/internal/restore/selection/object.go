@@ -1,0 +1,249 @@
+package selection
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+)
+
+// Bounds of one decoded object. Kubernetes' own types would take hundreds of bytes of memory for each two bytes of a crafted value.
+const (
+	maxText      = 317 // namespace/name
+	maxItems     = 1000
+	maxOwnerJSON = 256 << 10
+)
+
+// object is what the checks read of a stored object.
+type object struct {
+	// opaque is true if the value is encrypted at rest, or is not an object in protobuf or JSON. Nothing else is set then.
+	opaque bool
+
+	uid        string
+	apiVersion string // only of JSON
+	deletedAt  time.Time
+	owners     []owner
+
+	// Of a PersistentVolume. claim is namespace/name.
+	claim, claimUID, reclaimPolicy, phase string
+	// Of a PersistentVolumeClaim.
+	volumeName string
+	// Of a Service.
+	clusterIPs, nodePorts []string
+	// Of a CustomResourceDefinition.
+	versions []string
+	// Of a StatefulSet: its reclaim policy for scaled-down claims, and the first ordinal that it has no Pod for.
+	whenScaled string
+	ordinalEnd int64
+}
+
+type owner struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	UID  string `json:"uid"`
+}
+
+func (o *object) terminating() bool { return o != nil && !o.deletedAt.IsZero() }
+
+func (o *object) unreadable() bool { return o != nil && o.opaque }
+
+// size estimates the memory of an object.
+func (o *object) size() int {
+	if o == nil {
+		return 0
+	}
+	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled)
+	for _, owner := range o.owners {
+		n += 64 + len(owner.Kind) + len(owner.Name) + len(owner.UID)
+	}
+	for _, s := range slices.Concat(o.versions, o.clusterIPs, o.nodePorts) {
+		n += 32 + len(s)
+	}
+	return n
+}
+
+func decode(resource string, value []byte) *object {
+	o, valid := &object{}, false
+	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
+		valid = o.readProtobuf(resource, message(envelope).child(2))
+	} else {
+		valid = o.readJSON(resource, value)
+	}
+	if !valid || o.uid == "" || max(len(o.owners), len(o.clusterIPs), len(o.nodePorts), len(o.versions)) > maxItems {
+		return &object{opaque: true}
+	}
+	return o
+}
+
+// readProtobuf uses the field numbers of generated.proto in k8s.io/api and k8s.io/apimachinery.
+func (o *object) readProtobuf(resource string, m message) bool {
+	metadata, spec := m.child(1), m.child(2)
+	o.uid = metadata.text(5)
+	if seconds := metadata.child(9).integer(1); seconds != 0 {
+		o.deletedAt = time.Unix(seconds, 0)
+	}
+	for _, r := range metadata.children(13) {
+		o.owners = append(o.owners, owner{Kind: r.text(1), Name: r.text(3), UID: r.text(4)})
+	}
+	switch resource {
+	case volumes:
+		claim := spec.child(4)
+		o.claim, o.claimUID = claim.text(2)+"/"+claim.text(3), claim.text(4)
+		o.reclaimPolicy, o.phase = spec.text(5), m.child(3).text(1)
+	case claims:
+		o.volumeName = spec.text(3)
+	case statefulSets:
+		o.whenScaled, o.ordinalEnd = spec.child(10).text(2), spec.child(11).integer(1)+spec.integer(1)
+	case services:
+		for _, ip := range append(spec.children(18), spec.child(3)) {
+			o.addClusterIP(string(ip))
+		}
+		for _, port := range spec.children(1) {
+			o.addNodePort(port.integer(5))
+		}
+		o.addNodePort(spec.integer(12))
+	}
+	return m != nil
+}
+
+// jsonSpec has the fields of all specs that the checks read.
+type jsonSpec struct {
+	ClaimRef struct {
+		Namespace string `json:"namespace"`
+		Name      string `json:"name"`
+		UID       string `json:"uid"`
+	} `json:"claimRef"`
+	ReclaimPolicy string `json:"persistentVolumeReclaimPolicy"`
+	VolumeName    string `json:"volumeName"`
+
+	ClusterIP  string   `json:"clusterIP"`
+	ClusterIPs []string `json:"clusterIPs"`
+	Ports      []struct {
+		NodePort int32 `json:"nodePort"`
+	} `json:"ports"`
+	HealthCheckNodePort int32 `json:"healthCheckNodePort"`
+
+	Versions []struct {
+		Name string `json:"name"`
+	} `json:"versions"`
+
+	Replicas int32 `json:"replicas"`
+	Ordinals struct {
+		Start int32 `json:"start"`
+	} `json:"ordinals"`
+	ClaimRetention struct {
+		WhenScaled string `json:"whenScaled"`
+	} `json:"persistentVolumeClaimRetentionPolicy"`
+}
+
+func (o *object) readJSON(resource string, value []byte) bool {
+	var common struct {
+		APIVersion string `json:"apiVersion"`
+		Metadata   struct {
+			UID       string          `json:"uid"`
+			DeletedAt time.Time       `json:"deletionTimestamp"`
+			Owners    json.RawMessage `json:"ownerReferences"`
+		} `json:"metadata"`
+	}
+	m := &common.Metadata
+	if utiljson.Unmarshal(value, &common) != nil || len(m.Owners) > maxOwnerJSON ||
+		(len(m.Owners) > 0 && utiljson.Unmarshal(m.Owners, &o.owners) != nil) {
+		return false
+	}
+	o.apiVersion, o.uid, o.deletedAt = common.APIVersion, m.UID, m.DeletedAt
+	switch resource {
+	case volumes, claims, services, statefulSets, definitions:
+		return o.readJSONSpec(value)
+	}
+	return true
+}
+
+func (o *object) readJSONSpec(value []byte) bool {
+	var typed struct {
+		Spec   jsonSpec `json:"spec"`
+		Status struct {
+			Phase string `json:"phase"`
+		} `json:"status"`
+	}
+	s := &typed.Spec
+	if utiljson.Unmarshal(value, &typed) != nil || max(len(s.ClusterIPs), len(s.Ports), len(s.Versions)) > maxItems {
+		return false
+	}
+	o.claim, o.claimUID = s.ClaimRef.Namespace+"/"+s.ClaimRef.Name, s.ClaimRef.UID
+	o.reclaimPolicy, o.phase, o.volumeName = s.ReclaimPolicy, typed.Status.Phase, s.VolumeName
+	o.whenScaled, o.ordinalEnd = s.ClaimRetention.WhenScaled, int64(s.Ordinals.Start)+int64(s.Replicas)
+	for _, ip := range append(s.ClusterIPs, s.ClusterIP) {
+		o.addClusterIP(ip)
+	}
+	for _, port := range s.Ports {
+		o.addNodePort(int64(port.NodePort))
+	}
+	o.addNodePort(int64(s.HealthCheckNodePort))
+	for _, version := range s.Versions {
+		o.versions = append(o.versions, version.Name)
+	}
+	return true
+}
+
+func (o *object) addClusterIP(ip string) {
+	if ip != "" && ip != "None" {
+		o.clusterIPs = append(o.clusterIPs, ip)
+	}
+}
+
+func (o *object) addNodePort(port int64) {
+	if port != 0 {
+		o.nodePorts = append(o.nodePorts, strconv.FormatInt(port, 10))
+	}
+}
+
+// message is an encoded protobuf message. A field that is missing, or follows invalid bytes, has its zero value.
+type message []byte
+
+// each calls yield with the encoded value of each field of a number and type, until that returns false.
+func (m message) each(number protowire.Number, kind protowire.Type, yield func([]byte) bool) {
+	for len(m) > 0 {
+		foundNumber, foundKind, tag := protowire.ConsumeTag(m)
+		if tag < 0 || foundKind == protowire.StartGroupType { // groups nest, and Kubernetes has none
+			return
+		}
+		size := protowire.ConsumeFieldValue(foundNumber, foundKind, m[tag:])
+		if size < 0 || (foundNumber == number && foundKind == kind && !yield(m[tag:tag+size])) {
+			return
+		}
+		m = m[tag+size:]
+	}
+}
+
+// children returns the items of a repeated field. It stops at one more than maxItems.
+func (m message) children(number protowire.Number) (all []message) {
+	m.each(number, protowire.BytesType, func(encoded []byte) bool {
+		value, _ := protowire.ConsumeBytes(encoded)
+		all = append(all, value)
+		return len(all) <= maxItems
+	})
+	return all
+}
+
+func (m message) child(number protowire.Number) (value message) {
+	m.each(number, protowire.BytesType, func(encoded []byte) bool {
+		value, _ = protowire.ConsumeBytes(encoded)
+		return false
+	})
+	return value
+}
+
+func (m message) text(number protowire.Number) string { return string(m.child(number)) }
+
+func (m message) integer(number protowire.Number) int64 {
+	var value uint64
+	m.each(number, protowire.VarintType, func(encoded []byte) bool {
+		value, _ = protowire.ConsumeVarint(encoded)
+		return false
+	})
+	return int64(value) //nolint:gosec // protobuf encodes negative integers as their two's complement
+}
