@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,13 +13,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // restoration is one run of the restore command.
@@ -26,8 +30,21 @@ type restoration struct {
 	*session
 	backup          *backupsv1alpha1.Backup
 	jobOptions      restoreflags.Options
+	target          changelog.Target
+	etcd            string
 	yes, skipDryRun bool
 }
+
+const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.
+
+With --to or --to-revision, the change log is applied to the Backup, and the command picks that Backup unless you name one.
+Write a time like ` + moment.Examples + `.
+It needs a zone, which may be "local". "latest" is the end of the log.
+
+The command runs a dry run, prints its report, and asks you to type the cluster's name. Then it creates the RestoreJob and prints each
+phase with its time. Ctrl-C only detaches. The exit code is 3 if the target is unreachable, or the dry run or the restore fails.
+
+With -o, it prints the RestoreJob, or the report of --dry-run.`
 
 func restoreCommand(env *command.Env) *cobra.Command {
 	var (
@@ -35,30 +52,20 @@ func restoreCommand(env *command.Env) *cobra.Command {
 		r restoration
 	)
 	cmd := &cobra.Command{
-		Use:   "restore BACKUP",
-		Short: "Restore an etcd, or one of its control planes, from a Backup",
-		Long: `Restore an etcd, or one of its control planes, from a Backup. Everything written after the Backup is lost.
-
-The command runs a dry run, prints its report, and asks you to type the cluster's name. Then it creates the RestoreJob and prints each
-phase with its time. Ctrl-C only detaches. The exit code is 3 if the dry run or the restore fails.
-
-With -o, it prints the RestoreJob, or the report of --dry-run.`,
+		Use:   "restore (BACKUP | [BACKUP] --to TIME)",
+		Short: "Restore an etcd, a control plane or a namespace, from a Backup or to a point in time",
+		Long:  restoreHelp,
 		Example: `  kubectl cozy-etcd restore before-upgrade -n tenant-a --dry-run
   kubectl cozy-etcd restore before-upgrade -n tenant-a
   kubectl cozy-etcd restore before-upgrade -n tenant-a --control-plane tenant-a/kubernetes-prod
-  kubectl cozy-etcd restore before-upgrade -n tenant-a --yes --keep-old-volumes 72h`,
-		Args:              oneArg("the Backup to restore", "backups"),
+  kubectl cozy-etcd restore before-upgrade -n tenant-a --yes --keep-old-volumes 72h
+  kubectl cozy-etcd restore -n tenant-a --control-plane prod --only-namespace shop --to 2026-12-24T14:02:00Z
+  kubectl cozy-etcd restore -n tenant-a --to latest`,
 		ValidArgsFunction: command.FirstArg(env.CompleteNames(kinds.Backup.NewList())),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := kinds.Parse(args, kinds.Backup)
+			ref, err := r.parse(cmd, args, env.Now())
 			if err != nil {
 				return err
-			}
-			if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
-				return command.Errorf(command.ExitUsage, "%w", err)
-			}
-			if r.skipDryRun && r.jobOptions[restoreflags.DryRun] == true {
-				return command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: give one of them")
 			}
 			if r.session, err = connect(env, o); err != nil {
 				return err
@@ -68,11 +75,33 @@ With -o, it prints the RestoreJob, or the report of --dry-run.`,
 	}
 	o.addCreateFlags(cmd, kinds.RestoreJob, true)
 	restoreflags.Add(cmd.Flags())
+	env.AddEtcdFlag(cmd, &r.etcd)
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
 	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false, "Save the time of the dry run. The restore runs the same checks")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", completeControlPlanes(env)))
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("method", fixed("Replace", "Live")))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("to", fixed(moment.Latest)))
 	return cmd
+}
+
+// parse checks the flags and returns the Backup in the arguments. Its name is empty if the target has to select it.
+func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (ref kinds.Ref, err error) {
+	if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
+		return ref, command.Errorf(command.ExitUsage, "%w", err)
+	}
+	if r.target, err = resolveTarget(r.jobOptions, now); err != nil {
+		return ref, err
+	}
+	switch {
+	case r.skipDryRun && r.jobOptions[restoreflags.DryRun] == true:
+		return ref, command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: give one of them")
+	case len(args) == 1:
+		return kinds.Parse(args, kinds.Backup)
+	case len(args) == 0 && !r.target.IsZero():
+		return ref, nil
+	}
+	return ref, command.Errorf(command.ExitUsage, "give exactly one argument: the Backup to restore, or none with --to. "+
+		"'%s backups' lists the choices", command.Name)
 }
 
 // oneArg requires one argument, and names the command that lists the choices.
@@ -103,6 +132,7 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}
+	r.printTarget()
 	if r.jobOptions[restoreflags.DryRun] == true {
 		findings, err := r.dryRun(ctx)
 		if findings != nil && r.output != "" {
@@ -127,6 +157,10 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 	if err != nil {
 		return err
 	}
+	r.pinLatest(findings)
+	if job.Spec.Options, err = r.jobOptions.Raw(); err != nil {
+		return err
+	}
 	r.warn(findings)
 	if !r.yes {
 		if err := r.confirm(ctx, "the cluster's name", r.cluster()); err != nil {
@@ -137,6 +171,9 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 }
 
 func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
+	if ref.Name == "" {
+		return r.chooseBase(ctx)
+	}
 	o, err := r.get(ctx, ref)
 	if apierrors.IsNotFound(err) {
 		return command.Errorf(command.ExitNotFound, "namespace %s has no %s. List its Backups with: %s",
@@ -146,8 +183,11 @@ func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
 		return err
 	}
 	r.backup = o.(*backupsv1alpha1.Backup)
-	if app := r.backup.Spec.ApplicationRef; !backupstrategy.IsEtcdApplication(app) { // the controller would ignore the job
+	switch app := r.backup.Spec.ApplicationRef; {
+	case !backupstrategy.IsEtcdApplication(app): // the controller would ignore the job
 		return command.Errorf(command.ExitUsage, "%s is of %s %q, which is not an etcd", ref, app.Kind, app.Name)
+	case r.etcd != "" && r.etcd != app.Name:
+		return command.Errorf(command.ExitUsage, "%s is of etcd %q, and cannot be restored into --etcd %q", ref, app.Name, r.etcd)
 	}
 	return nil
 }
@@ -161,6 +201,21 @@ func (r *restoration) newJob(name string, options restoreflags.Options) (*backup
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: r.backup.Name}, Options: raw},
 	}, err
+}
+
+// selection names the selected part of a control plane, as the start of a phrase such as "configmaps in namespace shop of ".
+func (r *restoration) selection() string {
+	var parts []string
+	if resources, _ := r.jobOptions[restoreflags.OnlyResources].([]string); len(resources) > 0 {
+		parts = append(parts, strings.Join(resources, ", "))
+	}
+	if namespaces, _ := r.jobOptions[restoreflags.OnlyNamespaces].([]string); len(namespaces) > 0 {
+		parts = append(parts, text.Form(len(namespaces), "namespace ", "namespaces ")+strings.Join(namespaces, ", "))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return strings.Join(parts, " in ") + " of "
 }
 
 // warn says what the restore destroys, on stderr like the prompt. findings may be nil.
@@ -182,10 +237,16 @@ func (r *restoration) warn(findings *report.Report) {
 			downtime = " No client is stopped."
 		}
 	}
-	taken := r.backup.Spec.TakenAt.Time
-	r.Notef("\nThis restores %s from Backup %s.%s\n", target, r.backup.Name, downtime)
-	r.Notef("%s\n", terminal.Yellow(fmt.Sprintf("Everything written there since %s UTC (%s ago) is lost.",
-		taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))))
+	from := "Backup " + r.backup.Name
+	if !r.target.IsZero() {
+		from += " and its change log"
+	}
+	r.Notef("\nThis restores %s%s from %s.%s\n", r.selection(), target, from, downtime)
+	if r.jobOptions[restoreflags.AddOnly] == true {
+		r.Notef("Missing objects are created as of %s. No object is updated or deleted.\n", r.restoredState(findings))
+	} else {
+		r.Notef("%s\n", terminal.Yellow("Everything written there since "+r.restoredState(findings)+" is lost."))
+	}
 	switch {
 	case r.jobOptions[restoreflags.SafetySnapshot] == false:
 		r.Notef("%s\n", terminal.Yellow("No safety snapshot is taken, so this cannot be undone."))

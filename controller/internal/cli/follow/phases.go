@@ -52,6 +52,8 @@ var backupPhases = map[string]string{
 }
 
 var restorePhases = map[string]string{
+	backupsv1alpha1.ReasonWaitingForChangeLog:   "Waiting for the change log",
+	backupsv1alpha1.ReasonReadingChangeLog:      "Verifying the change log",
 	backupsv1alpha1.ReasonProving:               "Verifying the snapshot",
 	backupsv1alpha1.ReasonReporting:             "Verifying the snapshot",
 	backupsv1alpha1.ReasonPreparing:             "Preparing the data",

@@ -3,6 +3,7 @@ package fleettest
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,12 +12,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -112,4 +116,45 @@ func (t *Tenant) Autoscale(conditions ...string) {
 			metav1.Condition{Type: c, Status: metav1.ConditionTrue, Reason: "Why", Message: "remedy"})
 	}
 	t.Others = append(t.Others, a)
+}
+
+// Log makes the Backup the base of an open change log, and sets the Plan's condition as of an hour ago. It adds an earlier window that
+// ended an hour before that Backup. If lag is not zero, it also adds the head.
+func (t *Tenant) Log(reason string, lag time.Duration) {
+	t.Plan.Status.Conditions = []metav1.Condition{
+		{Type: backupsv1alpha1.ConditionChangeLog, Reason: reason, Message: "details", LastTransitionTime: metav1.NewTime(Now.Add(-time.Hour))},
+	}
+	earlier, taken := t.Backup.DeepCopy(), t.Backup.Spec.TakenAt.Time
+	earlier.Name, earlier.Spec.TakenAt.Time = "earlier", taken.AddDate(0, 0, -1)
+	for b, base := range map[*backupsv1alpha1.Backup]logstate.Base{
+		earlier:  {LogID: "a", Start: earlier.Spec.TakenAt.Time, End: taken.Add(-time.Hour), Cause: logstate.CauseCompacted},
+		t.Backup: {LogID: "b", Start: taken, Controller: "system"},
+	} {
+		b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
+	}
+	if t.Others = append(t.Others, earlier); lag != 0 {
+		t.Others = append(t.Others, Head("system", t.Backup.Namespace, changelog.Head{Through: Now.Add(-lag)}))
+	}
+}
+
+// Head returns the ConfigMap in a controller's namespace with the open log of a tenant's etcd.
+func Head(controller, namespace string, head changelog.Head) *corev1.ConfigMap {
+	ctx, c, cm := context.Background(), Builder().Build(), &corev1.ConfigMap{}
+	s, _, getErr := logstate.Get(ctx, c, controller, namespace, "etcd")
+	s.Assignment = &logstate.Assignment{}
+	s, saveErr := logstate.Save(ctx, c, s)
+	_, setErr := logstate.SetLogs(ctx, c, c, s, logstate.Logs{Open: &logstate.Log{Head: head}})
+	key := client.ObjectKey{Namespace: controller, Name: logstate.Name(namespace, "etcd")}
+	if err := errors.Join(getErr, saveErr, setErr, c.Get(ctx, key, cm)); err != nil {
+		panic(err)
+	}
+	return cm
+}
+
+// PublicKeys returns the ConfigMap in a controller's namespace that trusts the key of package changelogtest.
+func PublicKeys(controller string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: controller, Name: logstate.KeysConfigMap},
+		Data:       map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
+	}
 }

@@ -1,0 +1,100 @@
+package actions
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/bases"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+// resolveTarget parses --to or --to-revision. It makes the option absolute, so that the dry run and the restore get the same one.
+func resolveTarget(options restoreflags.Options, now time.Time) (target changelog.Target, err error) {
+	to, hasTime := options[restoreflags.RecoveryTime].(string)
+	revision, hasRevision := options[restoreflags.RecoveryRevision].(string)
+	switch {
+	case hasTime && hasRevision:
+		return target, command.Errorf(command.ExitUsage, "--to and --to-revision contradict each other: give one of them")
+	case hasRevision:
+		if target.Revision, err = strconv.ParseInt(revision, 10, 64); err != nil || target.Revision <= 0 {
+			return target, command.Errorf(command.ExitUsage, "--to-revision %q is not a revision: give a positive integer", revision)
+		}
+	case hasTime:
+		if target, err = moment.Parse(to, now); err != nil {
+			return target, command.Errorf(command.ExitUsage, "--to %w", err)
+		}
+		options[restoreflags.RecoveryTime] = moment.Latest
+		if !target.Latest {
+			options[restoreflags.RecoveryTime] = moment.Format(target.Time)
+		}
+	}
+	return target, nil
+}
+
+// chooseBase sets the Backup from which the change log reaches the target.
+func (r *restoration) chooseBase(ctx context.Context) error {
+	set, err := bases.Load(ctx, r.Env, r.etcd)
+	if err != nil {
+		return err
+	}
+	raw, err := r.jobOptions.Raw()
+	if err != nil {
+		return err
+	}
+	flags, _ := restoreflags.ToFlags(raw) // they were flags
+	r.backup, err = set.Choose(r.target, func(backup string) string {
+		return r.hints.Plugin(slices.Concat([]string{"restore", backup}, flags)...)
+	})
+	if err != nil {
+		return err
+	}
+	if id, earlier := set.Lineage(r.backup); earlier {
+		r.Notef("%s the target is in lineage %s, and not in that of the running cluster.\n", terminal.Yellow("Note:"), lineage.Short(id))
+	}
+	return nil
+}
+
+func (r *restoration) printTarget() {
+	target := "the end of the change log"
+	switch {
+	case r.target.IsZero():
+		return
+	case r.target.Revision > 0:
+		target = fmt.Sprint("revision ", r.target.Revision)
+	case !r.target.Latest:
+		target = moment.Describe(r.target.Time, r.Now())
+	}
+	r.say("Target: %s\nBase:   Backup %s of %s\n\n", terminal.Bold(target), r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
+}
+
+// pinLatest replaces "latest" with the revision that the dry run found, so that the restore does what the user has confirmed.
+func (r *restoration) pinLatest(findings *report.Report) {
+	if r.target.Latest && findings != nil && findings.Recovery != nil {
+		delete(r.jobOptions, restoreflags.RecoveryTime)
+		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(findings.Recovery.Revision, 10)
+	}
+}
+
+// restoredState describes the moment of the restored data. findings may be nil.
+func (r *restoration) restoredState(findings *report.Report) string {
+	switch taken := r.backup.Spec.TakenAt.Time; {
+	case r.target.IsZero():
+		return fmt.Sprintf("%s UTC (%s ago)", taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))
+	case findings != nil && findings.Recovery != nil:
+		return fmt.Sprintf("revision %d of %s", findings.Recovery.Revision, moment.Describe(findings.Recovery.Time, r.Now()))
+	case r.target.Latest:
+		return "the end of the change log"
+	case r.target.Revision > 0:
+		return fmt.Sprint("revision ", r.target.Revision)
+	}
+	return moment.Describe(r.target.Time, r.Now())
+}

@@ -1,0 +1,92 @@
+package bases
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+type backups = []*backupsv1alpha1.Backup
+
+func at(hour int) time.Time { return time.Date(2026, 12, 24, hour, 0, 0, 0, time.UTC) }
+
+func plain(name, lineage string, hour int) *backupsv1alpha1.Backup {
+	b := &backupsv1alpha1.Backup{}
+	b.Name, b.Spec.TakenAt.Time = name, at(hour)
+	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage, backupsv1alpha1.MetadataRevision: "5"}
+	return b
+}
+
+func imported(name string, hour int) *backupsv1alpha1.Backup {
+	b := plain(name, "old", hour)
+	b.Labels = map[string]string{backupsv1alpha1.LabelImported: ""}
+	return b
+}
+
+// base returns a base whose log ends at an hour, or is open if that is 0. Each hour has ten revisions.
+func base(name, lineage string, hour, end int) *backupsv1alpha1.Backup {
+	b, r := plain(name, lineage, hour), logstate.Base{LogID: lineage + at(end).String(), Revision: int64(10 * hour), Start: at(hour)}
+	if end > 0 {
+		r.End, r.EndRevision, r.Cause = at(end), int64(10*end), "Compacted"
+	}
+	b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: r.Annotation()}
+	return b
+}
+
+func cluster(uid, restored string) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: map[string]any{}}
+	u.SetUID(types.UID(uid))
+	_ = unstructured.SetNestedField(u.Object, "key", "spec", "bootstrap", "restore", "source", "s3", "key")
+	lineage.Stamp(u, restored)
+	return u
+}
+
+func TestChoose(t *testing.T) {
+	latest, hour := changelog.Target{Latest: true}, func(h int) changelog.Target { return changelog.Target{Time: at(h)} }
+	gap := backups{base("a", "old", 1, 4), base("b", "old", 2, 4), base("c", "old", 6, 0)}
+	recreated := backups{base("a", "old", 1, 4), plain("no-base", "old", 3), base("empty", "new", 6, 0)}
+	for name, c := range map[string]struct {
+		backups       backups
+		cluster       *unstructured.Unstructured
+		target        changelog.Target
+		want, refusal string
+	}{
+		"the newest base before":  {backups: gap, target: hour(3), want: "b"},
+		"a revision":              {backups: gap, target: changelog.Target{Revision: 15}, want: "a"},
+		"latest, without cluster": {backups: gap, target: latest, want: "c"},
+		"in a gap":                {backups: gap, target: hour(5), refusal: "T04:00:00Z (before a gap: Compacted) and 2026-12-24T06:00:00Z"},
+		"no log":                  {backups: backups{plain("a", "old", 1)}, target: latest, refusal: "is the base of a change log"},
+		"recreated empty":         {backups: recreated, cluster: cluster("new", ""), target: latest, refusal: "restore a"},
+		"recreated, by revision":  {backups: recreated, target: changelog.Target{Revision: 70}, refusal: "several lineages"},
+		"recreated, by time":      {backups: recreated, cluster: cluster("new", ""), target: hour(2), want: "a"},
+		"recreated, no base yet":  {backups: recreated[:2], cluster: cluster("new", ""), target: latest, want: "a"},
+		"the lost one had no log": {backups: recreated[1:], cluster: cluster("new", ""), target: latest, refusal: "without a change log"},
+		"restored since": {
+			backups: backups{base("empty", "new", 1, 2), base("a", "old", 3, 0)}, cluster: cluster("third", "old"), target: latest, want: "a",
+		},
+		"switched off":           {backups: backups{gap[0], plain("n", "old", 9)}, target: latest, refusal: "Backup n of 2026-12-24T09:00:00Z"},
+		"imported":               {backups: backups{imported("i", 1), imported("j", 3), imported("k", 5)}, target: hour(4), want: "j"},
+		"imported, latest":       {backups: backups{gap[0], imported("j", 5)}, target: latest, want: "j"},
+		"imported, by revision":  {backups: backups{imported("i", 1)}, target: changelog.Target{Revision: 5}, want: "i"},
+		"imported, too early":    {backups: backups{imported("i", 2)}, target: hour(1), refusal: "about 2026-12-24T02:00:00Z"},
+		"imported, then a log":   {backups: backups{imported("i", 1), gap[2]}, target: hour(3), want: "i"},
+		"imported, then a gap":   {backups: backups{imported("i", 0), gap[0], gap[2]}, target: hour(5), refusal: "Nearest reachable"},
+		"imported, older than c": {backups: backups{imported("i", 1), gap[2]}, target: latest, want: "c"},
+	} {
+		s := &Set{Backups: c.backups, cluster: c.cluster}
+		b, err := s.Choose(c.target, func(backup string) string { return "restore " + backup })
+		if c.refusal != "" {
+			assert.ErrorContains(t, err, c.refusal, name)
+		} else if assert.NoError(t, err, name) {
+			assert.Equal(t, c.want, b.Name, name)
+		}
+	}
+}
