@@ -88,7 +88,7 @@ func Root(env *command.Env) *cobra.Command {
 	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), check.Command(env))
 	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
 	addGroup(root, "Recover from a disaster:", recovery.Command(env))
-	addGroup(root, "Read objects in a Backup:", objects.Commands(env)...)
+	addGroup(root, "Read objects in a Backup or the change log:", objects.Commands(env)...)
 	root.AddCommand(completionCommand(env), check.VersionCommand(env))
 	return root
 }

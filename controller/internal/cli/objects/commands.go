@@ -13,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -20,7 +21,7 @@ import (
 
 // Commands returns the commands of this package.
 func Commands(env *command.Env) []*cobra.Command {
-	return []*cobra.Command{lsCommand(env), getCommand(env), diffCommand(env), inspectCommand(env), importCommand(env)}
+	return []*cobra.Command{lsCommand(env), getCommand(env), diffCommand(env), historyCommand(env), inspectCommand(env), importCommand(env)}
 }
 
 const sourceHelp = `
@@ -33,35 +34,53 @@ const namespaceHelp = `
 -n is the tenant's namespace on the management cluster, where the Backup is.
 -N is the namespace of the objects inside the control plane.`
 
-// selection has the flags that ls, get and diff share.
+// selection has the flags that ls, get, diff and history share.
 type selection struct {
 	env                     *command.Env
 	source                  source.Options
 	controlPlane, namespace string
 	output                  command.Output
+	at                      []string
+
+	verb    string      // the command's name
+	atFlags []string    // for suggested commands
+	log     *source.Log // nil unless the change log is read
 }
 
 // addFlags adds the flags and the completion of a command whose arguments are some sources and a query.
 func (s *selection) addFlags(cmd *cobra.Command, sources int) {
-	cmd.Long += sourceHelp + namespaceHelp
+	cmd.Long += sourceHelp + atHelp + namespaceHelp
+	s.verb = cmd.Name()
+	cmd.Flags().StringArrayVar(&s.at, "at", nil, "Read the state at this `time` from the change log, instead of a source")
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("at", cobra.FixedCompletions([]string{moment.Latest}, cobra.ShellCompDirectiveNoFileComp)))
+	s.addObjectFlags(cmd, sources)
+}
+
+// addObjectFlags is addFlags without --at.
+func (s *selection) addObjectFlags(cmd *cobra.Command, sources int) {
 	cmd.Flags().StringVar(&s.controlPlane, "control-plane", "",
 		"The TenantControlPlane, as `NAME` or NAMESPACE/NAME, or its key prefix in etcd. Optional if the snapshot has only one")
 	cmd.Flags().StringVarP(&s.namespace, "object-namespace", "N", "", "The `namespace` inside the control plane. Defaults to all")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", s.completeControlPlanes))
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("object-namespace", cobra.NoFileCompletions))
 	s.source.AddFlags(cmd)
+	s.source.AddLogFlags(s.env, cmd)
 	command.AddOutputFlag(cmd, &s.output)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) < sources {
+		expected := max(sources-len(s.at), 0)
+		if len(args) < expected {
 			return completeSource(s.env)(cmd, args, prefix)
 		}
-		unwanted := func(resource string) bool { return len(args) > sources || !strings.HasPrefix(resource, prefix) }
+		unwanted := func(resource string) bool { return len(args) > expected || !strings.HasPrefix(resource, prefix) }
 		return slices.DeleteFunc(catalog.BuiltInResources(), unwanted), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // completeControlPlanes completes the control planes of the first source, if that is a Backup.
 func (s *selection) completeControlPlanes(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	if len(s.at) > 0 || s.verb == "" { // there is no source
+		return s.env.CompleteControlPlanes("")(cmd, args, prefix)
+	}
 	if len(args) == 0 || source.IsFile(args[0]) {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -89,8 +108,8 @@ func completeSource(env *command.Env) cobra.CompletionFunc {
 }
 
 // query parses the arguments after the sources.
-func (s *selection) query(sources, args []string) (catalog.Query, error) {
-	onlyFiles := !slices.ContainsFunc(sources, func(arg string) bool { return !source.IsFile(arg) })
+func (s *selection) query(inputs []input, args []string) (catalog.Query, error) {
+	onlyFiles := !slices.ContainsFunc(inputs, func(in input) bool { return !in.target.IsZero() || !source.IsFile(in.arg) })
 	if n := *s.env.Flags.Namespace; onlyFiles && n != "" && s.namespace == "" {
 		return catalog.Query{}, command.Errorf(command.ExitUsage, "-n is the tenant's namespace on the management cluster, "+
 			"which does not apply to a file. For objects in a namespace of the control plane, use -N %s", terminal.ShellQuote(n))
@@ -102,29 +121,32 @@ func (s *selection) query(sources, args []string) (catalog.Query, error) {
 	return q, nil
 }
 
-// open reads and verifies a source. The caller must call done.
-func (s *selection) open(ctx context.Context, arg string, q catalog.Query) (*catalog.Catalog, func(), error) {
-	snapshot, err := s.source.Open(ctx, s.env, arg)
+// open reads and verifies an input. The caller must call done.
+func (s *selection) open(ctx context.Context, in input, q catalog.Query) (c *catalog.Catalog, done func(), err error) {
+	snapshot, err := s.snapshotOf(ctx, in)
 	if err != nil {
 		return nil, nil, err
 	}
-	var c *catalog.Catalog
-	done := func() {
-		if c != nil {
-			_ = c.Close()
-		}
+	if c, err = s.read(ctx, snapshot, in.String(), q); err != nil {
 		snapshot.Close()
+		return nil, nil, err
 	}
-	s.env.Progressf("Reading %s", arg)
+	return c, func() {
+		_ = c.Close()
+		snapshot.Close()
+	}, nil
+}
+
+func (s *selection) read(ctx context.Context, snapshot *source.Snapshot, name string, q catalog.Query) (c *catalog.Catalog, err error) {
+	s.env.Progressf("Reading %s", name)
 	err = snapshot.WhileVerifying(ctx, func() (err error) {
 		c, err = catalog.Open(ctx, snapshot.File, q, snapshot.ControlPlanes)
 		return err
 	})
-	if err != nil {
-		done()
-		return nil, nil, err
+	if err != nil && c != nil {
+		_ = c.Close()
 	}
-	return c, done, nil
+	return c, err
 }
 
 // warn prints sentences about a subject to stderr.

@@ -21,9 +21,9 @@ type diff struct {
 func diffCommand(env *command.Env) *cobra.Command {
 	d := &diff{selection: selection{env: env}}
 	cmd := &cobra.Command{
-		Use:   "diff OLD NEW [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
-		Short: "Compare the objects in two Backups or snapshot files",
-		Long: `Compare the objects in two sources.
+		Use:   "diff (OLD NEW | [OLD] --at TIME | --at TIME --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
+		Short: "Compare the objects in two Backups, snapshot files or points in time",
+		Long: `Compare the objects in two sources. A single --at without a source is compared with the end of the change log.
 
 It counts the differences by control plane, resource and namespace. With a type, -N or --names, it lists
 each object that differs. With a name, it prints a unified diff. The status and the fields that the
@@ -36,9 +36,13 @@ The exit code is 0 without differences and 3 with differences. Any other code is
   # Which objects of a namespace changed
   kubectl cozy-etcd diff monday tuesday -n tenant-a -N shop
 
+  # What changed in the last hour, and between two times
+  kubectl cozy-etcd diff --at "1h ago" -n tenant-a
+  kubectl cozy-etcd diff --at "14:00 UTC" --at "14:05 UTC" -n tenant-a -N shop
+
   # How one object changed
   kubectl cozy-etcd diff old.db new.db deploy/web -N shop`,
-		Args: needs(2, "two Backups or snapshot files"),
+		Args: d.needsSources(2, 0, "two Backups or snapshot files, or --at"),
 		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), args) },
 	}
 	d.addFlags(cmd, 2)
@@ -48,14 +52,19 @@ The exit code is 0 without differences and 3 with differences. Any other code is
 }
 
 func (d *diff) run(ctx context.Context, args []string) error {
-	d.sources = args[:2]
-	q, err := d.query(d.sources, args[2:])
+	defer d.close()
+	inputs, args, err := d.inputs(ctx, args, 2)
+	if err != nil {
+		return err
+	}
+	q, err := d.query(inputs, args)
 	if err != nil {
 		return err
 	}
 	var catalogs [2]*catalog.Catalog
-	for i, arg := range d.sources {
-		c, done, err := d.open(ctx, arg, q)
+	for i, in := range inputs {
+		d.sources = append(d.sources, in.String())
+		c, done, err := d.open(ctx, in, q)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ type get struct {
 func getCommand(env *command.Env) *cobra.Command {
 	g := &get{selection: selection{env: env, output: command.YAML}}
 	cmd := &cobra.Command{
-		Use:   "get SOURCE (TYPE[,TYPE...] [NAME...] | TYPE/NAME...)",
+		Use:   "get (SOURCE | --at TIME) (TYPE[,TYPE...] [NAME...] | TYPE/NAME...)",
 		Short: "Print objects from a Backup or snapshot file, ready for kubectl apply",
 		Long: `Print objects from a Backup or snapshot file, ready for kubectl apply.
 
@@ -35,9 +35,12 @@ Warnings about an object go to stderr.`,
   # All Deployments and Services of a namespace, from one of several control planes
   kubectl cozy-etcd get nightly -n tenant-a --control-plane prod deploy,svc -N shop
 
+  # A Deployment as it was at 14:02
+  kubectl cozy-etcd get --at 2026-12-24T14:02:00Z -n tenant-a deploy/web -N shop
+
   # A Secret with its values, from a file
   kubectl cozy-etcd get snapshot.db secret database -N shop --show-secrets`,
-		Args: needs(2, "a Backup or snapshot file, and a type such as configmap"),
+		Args: g.needsSources(1, 1, "a Backup, a snapshot file or --at, and a type such as configmap"),
 		RunE: func(cmd *cobra.Command, args []string) error { return g.run(cmd.Context(), args) },
 	}
 	g.addFlags(cmd, 1)
@@ -46,11 +49,19 @@ Warnings about an object go to stderr.`,
 }
 
 func (g *get) run(ctx context.Context, args []string) error {
-	q, err := g.query(args[:1], args[1:])
+	defer g.close()
+	inputs, args, err := g.inputs(ctx, args, 1)
 	if err != nil {
 		return err
 	}
-	c, done, err := g.open(ctx, args[0], q)
+	q, err := g.query(inputs, args)
+	if err != nil {
+		return err
+	}
+	if len(q.Terms) == 0 {
+		return command.Errorf(command.ExitUsage, "get needs a type such as configmap")
+	}
+	c, done, err := g.open(ctx, inputs[0], q)
 	if err != nil {
 		return err
 	}
@@ -62,7 +73,7 @@ func (g *get) run(ctx context.Context, args []string) error {
 	if q, err = q.Resolve(p); err != nil {
 		return err
 	}
-	entries, err := find(ctx, p, q, fmt.Sprintf("control plane %s of %s", p, args[0]))
+	entries, err := find(ctx, p, q, fmt.Sprintf("control plane %s of %s", p, inputs[0]))
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ type ls struct {
 func lsCommand(env *command.Env) *cobra.Command {
 	l := &ls{selection: selection{env: env}}
 	cmd := &cobra.Command{
-		Use:   "ls SOURCE [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
+		Use:   "ls (SOURCE | --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
 		Short: "List the objects in a Backup or snapshot file",
 		Long: `List the objects in a Backup or snapshot file.
 
@@ -34,9 +34,12 @@ It counts them by control plane, resource and namespace. With a type, -N or --na
   # All objects in one namespace, keeping the download for further commands
   kubectl cozy-etcd ls nightly -n tenant-a --control-plane prod -N shop --download-dir ~/snapshots
 
+  # What a namespace held ten minutes ago
+  kubectl cozy-etcd ls --at "10m ago" -n tenant-a -N shop
+
   # The ConfigMaps in a file
   kubectl cozy-etcd ls snapshot.db cm`,
-		Args: needs(1, "a Backup or snapshot file"),
+		Args: l.needsSources(1, 0, "a Backup or snapshot file, or --at"),
 		RunE: func(cmd *cobra.Command, args []string) error { return l.run(cmd.Context(), args) },
 	}
 	l.addFlags(cmd, 1)
@@ -60,11 +63,16 @@ type objectInfo struct {
 }
 
 func (l *ls) run(ctx context.Context, args []string) error {
-	q, err := l.query(args[:1], args[1:])
+	defer l.close()
+	inputs, args, err := l.inputs(ctx, args, 1)
 	if err != nil {
 		return err
 	}
-	c, done, err := l.open(ctx, args[0], q)
+	q, err := l.query(inputs, args)
+	if err != nil {
+		return err
+	}
+	c, done, err := l.open(ctx, inputs[0], q)
 	if err != nil {
 		return err
 	}
@@ -83,7 +91,7 @@ func (l *ls) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkNames(q, objects, args[0]); err != nil {
+	if err := checkNames(q, objects, inputs[0].String()); err != nil {
 		return err
 	}
 	return l.printObjects(objects)

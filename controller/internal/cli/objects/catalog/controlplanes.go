@@ -29,7 +29,7 @@ func (p ControlPlane) String() string { return cmp.Or(p.Name, p.Prefix) }
 
 // Select returns the control plane with this NAME, NAMESPACE/NAME or prefix. Without a selector, there must be exactly one.
 func (c *Catalog) Select(selector string) (ControlPlane, error) {
-	found := c.matching(selector)
+	found := c.Matching(selector)
 	switch {
 	case len(found) == 1:
 		return found[0], nil
@@ -52,9 +52,10 @@ func (c *Catalog) SelectAll(selector string) ([]ControlPlane, error) {
 	return []ControlPlane{p}, err
 }
 
-// matching applies the first rule that finds anything. The last one is for a file, or for a control plane that was deleted before the
-// Backup: Kamaji's default prefix was NAMESPACE_NAME with underscores for dashes, until it became the UID.
-func (c *Catalog) matching(selector string) []ControlPlane {
+// Matching returns the control planes that a selector may mean. It applies the first rule that finds anything. The last one is for a
+// file, or for a control plane that was deleted before the Backup: Kamaji's default prefix was NAMESPACE_NAME with underscores for dashes,
+// until it became the UID.
+func (c *Catalog) Matching(selector string) []ControlPlane {
 	asPrefix := strings.NewReplacer("-", "_", "/", "_").Replace(selector) + "/"
 	for _, rule := range []func(ControlPlane) bool{
 		func(p ControlPlane) bool {
@@ -89,7 +90,7 @@ func (p Pair) String() string { return cmp.Or(p.New.Name, p.Old.Name, p.New.Pref
 // Pairs matches the control planes of two snapshots by prefix. The prefixes may differ for the one that a selector names, and if each
 // snapshot has only one.
 func Pairs(before, after *Catalog, selector string) (pairs []Pair, err error) {
-	a, b := before.matching(selector), after.matching(selector)
+	a, b := before.Matching(selector), after.Matching(selector)
 	switch {
 	case len(a)+len(b) == 0, selector != "" && len(a) > 1:
 		_, err = before.Select(selector)
@@ -102,13 +103,14 @@ func Pairs(before, after *Catalog, selector string) (pairs []Pair, err error) {
 	}
 	for _, p := range slices.Concat(a, b) {
 		if !slices.ContainsFunc(pairs, func(other Pair) bool { return other.Old.Prefix == p.Prefix }) {
-			pairs = append(pairs, Pair{before.at(p.Prefix), after.at(p.Prefix)})
+			pairs = append(pairs, Pair{before.At(p.Prefix), after.At(p.Prefix)})
 		}
 	}
 	return pairs, nil
 }
 
-func (c *Catalog) at(prefix string) ControlPlane {
+// At returns the control plane at a prefix, or one without objects.
+func (c *Catalog) At(prefix string) ControlPlane {
 	if i := slices.IndexFunc(c.ControlPlanes, func(p ControlPlane) bool { return p.Prefix == prefix }); i >= 0 {
 		return c.ControlPlanes[i]
 	}

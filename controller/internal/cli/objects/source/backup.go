@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -27,12 +28,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+// checkEndpoint rejects an invalid --endpoint before any request.
+func (o Options) checkEndpoint() error {
+	if _, err := backupstrategy.CanonicalEndpoint(o.endpoint); o.endpoint != "" && err != nil {
+		return command.Errorf(command.ExitUsage, "--endpoint: %w", err)
+	}
+	return nil
+}
+
 func (o Options) openBackup(ctx context.Context, env *command.Env, name string) (*Snapshot, error) {
-	if o.endpoint != "" {
-		var err error
-		if o.endpoint, err = backupstrategy.CanonicalEndpoint(o.endpoint); err != nil {
-			return nil, command.Errorf(command.ExitUsage, "--endpoint: %w", err)
-		}
+	if err := o.checkEndpoint(); err != nil {
+		return nil, err
 	}
 	c, namespace, err := env.Connect()
 	if err != nil {
@@ -45,6 +51,11 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 	} else if err != nil {
 		return nil, fmt.Errorf("read Backup %q: %w", name, err)
 	}
+	return o.fetch(ctx, env, c, b)
+}
+
+// fetch downloads a Backup, or opens a kept download.
+func (o Options) fetch(ctx context.Context, env *command.Env, c client.Client, b *backupsv1alpha1.Backup) (_ *Snapshot, err error) {
 	s := &Snapshot{ControlPlanes: controlPlanesOf(ctx, c, b)}
 	if a := b.Status.Artifact; a != nil {
 		s.Record = artifact.Record{SizeBytes: a.SizeBytes, Checksum: a.Checksum}
@@ -121,34 +132,57 @@ func intoKeptFile(path string, download func(*os.File) error) (*os.File, error) 
 	return os.Open(path)
 }
 
-func (o Options) download(
-	ctx context.Context, env *command.Env, c client.Client, b *backupsv1alpha1.Backup, r artifact.Record, out *os.File,
-) error {
-	object, err := locate(ctx, c, b, o.endpoint)
+// bucket is the store of a Backup.
+type bucket struct {
+	changelog.Bucket
+	key                         string // of the Backup's snapshot
+	ownEndpoint, ownCredentials bool   // the user gave them
+}
+
+func (o Options) openBucket(ctx context.Context, c client.Client, b *backupsv1alpha1.Backup) (*bucket, error) {
+	endpoint, _ := backupstrategy.CanonicalEndpoint(o.endpoint) // see checkEndpoint
+	object, err := locate(ctx, c, b, endpoint)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	config := s3.Config{Endpoint: object.Endpoint, Bucket: object.Bucket, Region: object.Region, ForcePathStyle: object.ForcePathStyle}
 	config.TrustAdvice = "pass the store's CA with --ca-bundle"
 	if config.Roots, err = storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE"))); err != nil {
-		return command.Errorf(command.ExitUsage, "--ca-bundle or AWS_CA_BUNDLE: %w", err)
+		return nil, command.Errorf(command.ExitUsage, "--ca-bundle or AWS_CA_BUNDLE: %w", err)
 	}
 	if err := setCredentials(ctx, c, client.ObjectKey{Namespace: b.Namespace, Name: object.CredentialsSecretName}, &config); err != nil {
+		return nil, err
+	}
+	return &bucket{
+		Bucket: s3.New(config), key: object.Key, ownEndpoint: endpoint != "", ownCredentials: config.CredentialsFrom == fromEnvironment,
+	}, nil
+}
+
+// remedy returns a sentence to append to an error of the store, or "".
+func (b *bucket) remedy(err error) string {
+	switch {
+	case errors.Is(err, store.ErrUnavailable) && !b.ownEndpoint:
+		return ". If the endpoint is reachable only inside the cluster, forward a port to it and pass --endpoint http://127.0.0.1:PORT"
+	case (errors.Is(err, store.ErrUnauthorized) || errors.Is(err, store.ErrForbidden)) && b.ownCredentials:
+		return ". Without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the strategy's Secret is used"
+	}
+	return ""
+}
+
+func (o Options) download(
+	ctx context.Context, env *command.Env, c client.Client, b *backupsv1alpha1.Backup, r artifact.Record, out *os.File,
+) error {
+	from, err := o.openBucket(ctx, c, b)
+	if err != nil {
 		return err
 	}
-	err = artifact.Download(ctx, &progress{Reader: s3.New(config), env: env, backup: b.Name}, object.Key, r, out)
-	var remedy string
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, store.ErrUnavailable) && o.endpoint == "":
-		remedy = ". If the endpoint is reachable only inside the cluster, forward a port to it and pass --endpoint http://127.0.0.1:PORT"
-	case (errors.Is(err, store.ErrUnauthorized) || errors.Is(err, store.ErrForbidden)) && config.CredentialsFrom == fromEnvironment:
-		remedy = ". Without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the strategy's Secret is used"
+	switch err := artifact.Download(ctx, &progress{Reader: from, env: env, backup: b.Name}, from.key, r, out); {
 	case errors.Is(err, syscall.ENOSPC):
-		remedy = ". Select another directory with --download-dir"
+		return fmt.Errorf("download Backup %q: %w. Select another directory with --download-dir", b.Name, err)
+	case err != nil:
+		return fmt.Errorf("download Backup %q: %w%s", b.Name, err, from.remedy(err))
 	}
-	return fmt.Errorf("download Backup %q: %w%s", b.Name, err, remedy)
+	return nil
 }
 
 // progress shows how much of an object has been read.

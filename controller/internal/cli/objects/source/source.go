@@ -18,7 +18,12 @@ import (
 )
 
 // Options are the flags that say how a Backup is downloaded.
-type Options struct{ endpoint, caBundle, downloadDir string }
+type Options struct {
+	endpoint, caBundle, downloadDir string
+	// Etcd is the value of --etcd.
+	Etcd                string
+	controllerNamespace string
+}
 
 // AddFlags adds the flags to a command.
 func (o *Options) AddFlags(cmd *cobra.Command) {
@@ -44,8 +49,8 @@ type Snapshot struct {
 // backupPrefixes may precede the name of a Backup, as in the output of "kubectl get -o name".
 var backupPrefixes = []string{"backup/", "backups/", "backup.backups.cozystack.io/", "backups.backups.cozystack.io/"}
 
-// backupName returns the Backup that an argument names, or "" for a file: one that exists, a path, or a name that ends in ".db".
-func backupName(arg string) string {
+// BackupName returns the Backup that an argument names, or "" for a file: one that exists, a path, or a name that ends in ".db".
+func BackupName(arg string) string {
 	if info, err := os.Stat(arg); err == nil && !info.IsDir() {
 		return ""
 	}
@@ -62,11 +67,11 @@ func backupName(arg string) string {
 }
 
 // IsFile reports whether an argument names a file, and not a Backup.
-func IsFile(arg string) bool { return backupName(arg) == "" }
+func IsFile(arg string) bool { return BackupName(arg) == "" }
 
 // Open opens a file, or downloads a Backup. Only the latter needs a cluster.
 func (o Options) Open(ctx context.Context, env *command.Env, arg string) (*Snapshot, error) {
-	if name := backupName(arg); name != "" {
+	if name := BackupName(arg); name != "" {
 		return o.openBackup(ctx, env, name)
 	}
 	// Opening a pipe could block, and a snapshot is read in random order.

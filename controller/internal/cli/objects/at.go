@@ -1,0 +1,152 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+const atHelp = `
+
+--at takes the place of a source, and reads the state at that time from the change log. Write a time like
+` + moment.Examples + `, or latest.`
+
+// input is a source among the arguments, or a moment in the change log.
+type input struct {
+	// arg is the source. For a moment, it is the base if the user has named one.
+	arg    string
+	target changelog.Target
+}
+
+// String names the input in messages.
+func (in input) String() string {
+	switch {
+	case in.target.Latest:
+		return moment.Latest
+	case !in.target.IsZero():
+		return moment.Format(in.target.Time)
+	}
+	return in.arg
+}
+
+// needsSources is needs for a command whose sources --at can replace.
+func (s *selection) needsSources(sources, others int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(s.at) > 0 {
+			return needs(others, what)(cmd, args)
+		}
+		return needs(sources+others, what)(cmd, args)
+	}
+}
+
+// inputs returns a command's sources, and the arguments after them. The caller must call close.
+//
+// With --at, a source is optional. A command with one input takes it as the base. One with two compares it with the moment, and
+// compares a single moment with the end of the log.
+func (s *selection) inputs(ctx context.Context, args []string, count int) (all []input, rest []string, err error) {
+	if len(s.at) == 0 {
+		for _, arg := range args[:count] {
+			all = append(all, input{arg: arg})
+		}
+		return all, args[count:], nil
+	}
+	if all, err = s.moments(count); err != nil {
+		return nil, nil, err
+	}
+	if s.log, err = s.source.OpenLog(ctx, s.env); err != nil {
+		return nil, nil, err
+	}
+	isFile := len(args) > 0 && isSnapshotFile(args[0])
+	switch named := isFile || len(args) > 0 && s.backupNamed(args[0]) != nil; {
+	case named && len(all) < count:
+		return slices.Insert(all, 0, input{arg: args[0]}), args[1:], nil
+	case isFile:
+		return nil, nil, command.Errorf(command.ExitUsage, "%s is a file, and --at needs the change log of a Backup: leave out one", args[0])
+	case named:
+		for i := range all {
+			all[i].arg = args[0]
+		}
+		return all, args[1:], nil
+	case len(all) < count:
+		all, s.atFlags = append(all, input{target: changelog.Target{Latest: true}}), append(s.atFlags, "--at "+moment.Latest)
+	}
+	return all, args, nil
+}
+
+func (s *selection) moments(limit int) (all []input, err error) {
+	if len(s.at) > limit {
+		return nil, command.Errorf(command.ExitUsage, "--at is given %d times, and this command takes at most %d", len(s.at), limit)
+	}
+	now := s.env.Now()
+	for _, at := range s.at {
+		target, err := moment.Parse(at, now)
+		if err != nil {
+			return nil, command.Errorf(command.ExitUsage, "--at %w", err)
+		}
+		all, s.atFlags = append(all, input{target: target}), append(s.atFlags, "--at "+terminal.ShellQuote(at))
+	}
+	return all, nil
+}
+
+// isSnapshotFile is stricter than source.IsFile, which would take TYPE/NAME for a path.
+func isSnapshotFile(arg string) bool {
+	info, err := os.Stat(arg)
+	return err == nil && info.Mode().IsRegular() && strings.ContainsAny(arg, "./")
+}
+
+func (s *selection) backupNamed(arg string) *backupsv1alpha1.Backup {
+	return s.log.Backup(source.BackupName(arg))
+}
+
+func (s *selection) close() {
+	if s.log != nil {
+		s.log.Close()
+	}
+}
+
+// commandWith returns the start of the user's command with a base.
+func (s *selection) commandWith(backup string) string {
+	return fmt.Sprintf("%s %s %s %s …", command.Name, s.verb, backup, strings.Join(s.atFlags, " "))
+}
+
+// snapshotOf opens a source, or builds the snapshot of a moment.
+func (s *selection) snapshotOf(ctx context.Context, in input) (*source.Snapshot, error) {
+	if in.target.IsZero() {
+		return s.source.Open(ctx, s.env, in.arg)
+	}
+	base := s.backupNamed(in.arg)
+	if base == nil {
+		var err error
+		if base, err = s.log.Choose(in.target, s.commandWith); err != nil {
+			return nil, err
+		}
+	}
+	reader, err := s.log.From(ctx, base)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, point, err := reader.At(ctx, in.target)
+	if err != nil {
+		return nil, err
+	}
+	s.env.Notef("Reading revision %d of %s, from Backup %s and its change log.\n",
+		point.Revision, moment.Describe(point.Time, s.env.Now()), base.Name)
+	if point.Uncertain {
+		s.warn("The time", "is uncertain, because the change log was catching up then. It was rounded to the earlier revision")
+	}
+	if point.EndUnverified {
+		s.env.Notef("%s %s\n", terminal.Yellow("Warning:"), source.EndUnverified)
+	}
+	return snapshot, nil
+}

@@ -1,0 +1,237 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+func historyCommand(env *command.Env) *cobra.Command {
+	h := &history{selection: selection{env: env}}
+	var since string
+	cmd := &cobra.Command{
+		Use:   "history (TYPE/NAME | TYPE NAME)",
+		Short: "Show when an object was created, changed and deleted",
+		Long: `Show when an object was created, changed, got its deletionTimestamp (Terminating) or was removed, from the change log.
+
+Each time can be given to --to and --at, and then includes that change. "~" marks a change that may have happened earlier.
+For a deleted object, it suggests the restore to the moment before the deletion began. No value is printed.
+
+The log is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.
+A Backup is downloaded only if the log does not tell whether the object exists.` + namespaceHelp,
+		Example: `  # When was the namespace deleted?
+  kubectl cozy-etcd history namespace/shop -n tenant-a --control-plane prod
+
+  # The changes of a Deployment in the last two hours
+  kubectl cozy-etcd history deploy/web -n tenant-a -N shop --since 2h`,
+		Args: cobra.MatchAll(needs(1, "an object, such as namespace/shop"), cobra.MaximumNArgs(2)),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if cmd.Flags().Changed("since") {
+				if h.since, err = moment.ParseTime(since, env.Now()); err != nil {
+					return command.Errorf(command.ExitUsage, "--since %w", err)
+				}
+			}
+			return h.run(cmd.Context(), args)
+		},
+	}
+	h.addObjectFlags(cmd, 0)
+	cmd.Flags().StringVar(&since, "since", "", "Show only what happened after this `time`, such as 2h or 2026-12-24T14:00:00Z")
+	return cmd
+}
+
+// objectHistory is the output of "history -o json".
+type objectHistory struct {
+	ControlPlane string `json:"controlPlane"`
+	catalog.Ref
+	// From and Through bound what the change log covers.
+	From    time.Time        `json:"from"`
+	Through time.Time        `json:"through"`
+	Exists  bool             `json:"exists"`
+	Items   []timeline.Entry `json:"items"`
+	Restore *suggestion      `json:"restore,omitempty"`
+	// EndUnverified means that the head of the newest log was not read.
+	EndUnverified bool     `json:"endUnverified,omitempty"`
+	Warnings      []string `json:"warnings,omitempty"`
+}
+
+// suggestion is the restore to the moment before a deletion. It has a time, or else a revision and its base.
+type suggestion struct {
+	hint.Step
+	Time     time.Time `json:"time,omitzero"`
+	Revision int64     `json:"revision,omitempty"`
+	Backup   string    `json:"backup,omitempty"`
+}
+
+func (h *history) run(ctx context.Context, args []string) error {
+	q, err := catalog.ParseQuery(args, h.namespace)
+	switch {
+	case err != nil:
+		return command.Errorf(command.ExitUsage, "%w", err)
+	case len(q.Terms) != 1 || !q.Named():
+		return command.Errorf(command.ExitUsage, "history needs one object, as TYPE/NAME or TYPE NAME")
+	case q.Terms[0].Resource == "events" || q.Terms[0].Resource == "leases":
+		return command.Errorf(command.ExitUsage, "the change log does not record %s. Read them from a Backup with get", q.Terms[0].Resource)
+	}
+	if h.log, err = h.source.OpenLog(ctx, h.env); err != nil {
+		return err
+	}
+	defer h.close()
+	if err := h.readLogs(ctx, q); err != nil {
+		return err
+	}
+	o, err := h.find(ctx, q)
+	if err != nil {
+		return err
+	}
+	result := h.describe(o)
+	if h.output != "" {
+		err = h.env.PrintAs(h.output, result)
+	} else {
+		h.print(result)
+	}
+	for _, warning := range result.Warnings {
+		h.env.Notef("%s %s\n", terminal.Yellow("Warning:"), warning)
+	}
+	return err
+}
+
+func (h *history) describe(o catalog.Object) objectHistory {
+	found, windows := h.recorder.History(o), h.recorder.Windows
+	result := objectHistory{
+		ControlPlane: h.controlPlaneAt(o.Prefix).String(), Ref: o.Ref, Exists: found.Exists, EndUnverified: h.endUnverified,
+		From: slices.MaxFunc([]time.Time{windows[0].Start, h.since}, time.Time.Compare).UTC(), Through: windows[len(windows)-1].End.UTC(),
+		Items: []timeline.Entry{},
+	}
+	for _, e := range found.Entries {
+		if e.Time, e.NotBefore = e.Time.UTC(), e.NotBefore.UTC(); !e.Time.Before(h.since) {
+			result.Items = append(result.Items, e)
+		}
+	}
+	deletes := func(e timeline.Entry) bool { return e.Type == timeline.Removed || e.Type == timeline.Terminating }
+	switch {
+	case !slices.ContainsFunc(result.Items, deletes):
+	case found.Deletion.Before == nil:
+		result.Warnings = append(result.Warnings, "The part of the change log that was read does not show when the deletion began. "+
+			"Try an earlier --since, or look for the last complete state with ls --at.")
+	default:
+		result.Restore = h.suggest(o, found)
+	}
+	if found.Opaque {
+		result.Warnings = append(result.Warnings, "The object or its Namespace is encrypted at rest or cannot be decoded. "+
+			"Its changed fields are unknown, and a deletionTimestamp shows as Changed.")
+	}
+	if h.endUnverified {
+		result.Warnings = append(result.Warnings, source.EndUnverified)
+	}
+	return result
+}
+
+func (h *history) suggest(o catalog.Object, found timeline.History) *suggestion {
+	s, before, p := &suggestion{}, found.Deletion.Before, h.controlPlaneAt(o.Prefix)
+	args := []string{"restore"}
+	if s.Time = before.Time; s.Time.IsZero() {
+		s.Revision, s.Backup = before.Revision, h.spans[before.Window].baseOf(before.Revision)
+		args = append(args, s.Backup, "--to-revision", fmt.Sprint(s.Revision))
+	} else {
+		args = append(args, "--to", moment.Format(s.Time))
+	}
+	if p.Name != "" {
+		args = append(args, "--control-plane", p.Name)
+	} else {
+		args = append(args, "--prefix", p.Prefix)
+	}
+	var selection []string
+	s.Text, selection = whatToRestore(o, found)
+	if args = append(args, selection...); h.source.Etcd != "" {
+		args = append(args, "--etcd", h.log.Etcd)
+	}
+	s.Command = hint.NewScope(h.env.Flags, h.log.Namespace).Plugin(args...)
+	return s
+}
+
+// whatToRestore returns the narrowest restore that undoes the deletion, in words and as flags.
+func whatToRestore(o catalog.Object, found timeline.History) (text string, flags []string) {
+	switch {
+	case found.Deletion.WithNamespace:
+		return fmt.Sprintf("It was deleted with its namespace, which began at %s. To restore namespace %s as it was before:",
+			moment.Format(found.Deletion.Began.Time), o.Namespace), []string{"--only-namespace", o.Namespace}
+	case o.Resource == "namespaces":
+		return "To restore the namespace as it was before its deletion began:", []string{"--only-namespace", o.Name}
+	}
+	flags, others := []string{"--only-resource", o.Resource}, o.Resource
+	if o.Namespace != "" {
+		flags, others = append(flags, "--only-namespace", o.Namespace), others+" in its namespace"
+	}
+	if found.Exists {
+		return "It exists now. To restore it and all other " + others + " as they were before its deletion began:", flags
+	}
+	return "To recreate it, and any other missing " + others + ", as of before its deletion began:", append(flags, "--add-only")
+}
+
+func (h *history) print(r objectHistory) {
+	h.env.Printf("%v of control plane %s, from %s to %s\n\n", r.Ref, r.ControlPlane, moment.Format(r.From.Truncate(time.Second)),
+		moment.Describe(r.Through.Truncate(time.Second), h.env.Now()))
+	table := h.env.Table("TIME", "REVISION", "EVENT", "DETAILS")
+	for _, e := range r.Items {
+		revision, event := "-", any(e.Type)
+		if e.Revision > 0 {
+			revision = fmt.Sprint(e.Revision)
+		}
+		at := moment.Format(e.Time)
+		if e.Uncertain {
+			at += " ~"
+		}
+		if color := eventColors[e.Type]; color != nil {
+			event = color(string(e.Type))
+		}
+		table.Row(at, revision, event, details(e))
+	}
+	switch {
+	case len(r.Items) > 0:
+		table.Print()
+	case r.Exists:
+		h.env.Printf("It exists, and has not changed.\n")
+	default:
+		h.env.Printf("It did not exist in that time.\n")
+	}
+	if r.Restore != nil {
+		h.env.Printf("\n")
+		r.Restore.Print(h.env.Printf, "")
+	}
+}
+
+var eventColors = map[timeline.Type]func(string) terminal.Colored{
+	timeline.Created: terminal.Green, timeline.Terminating: terminal.Red, timeline.Removed: terminal.Red, timeline.Gap: terminal.Yellow,
+}
+
+func details(e timeline.Entry) string {
+	var parts []string
+	switch {
+	case e.Type == timeline.Gap:
+		return fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(e.NotBefore), cmp.Or(e.Cause, "cause unknown"))
+	case e.Type == timeline.Terminating:
+		parts = append(parts, "got its deletionTimestamp")
+	case len(e.Fields) > 0:
+		parts = append(parts, catalog.List(e.Fields))
+	}
+	switch {
+	case e.Uncertain && e.NotBefore.IsZero():
+		parts = append(parts, "at some earlier time")
+	case e.Uncertain:
+		parts = append(parts, "at some time after "+moment.Format(e.NotBefore))
+	}
+	return strings.Join(parts, "; ")
+}

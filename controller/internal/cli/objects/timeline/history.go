@@ -1,0 +1,189 @@
+package timeline
+
+import (
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
+)
+
+// Type says what happened.
+type Type string
+
+// Values of Type.
+const (
+	Exists      Type = "Exists" // it was there when the history begins
+	Created     Type = "Created"
+	Changed     Type = "Changed"
+	Terminating Type = "Terminating" // it got its deletionTimestamp
+	Removed     Type = "Removed"
+	Gap         Type = "Gap" // nothing was recorded from NotBefore until Time
+)
+
+// Entry is one line of a history.
+type Entry struct {
+	Type Type `json:"type"`
+	// Time is the first at which a restore includes the change.
+	Time time.Time `json:"time"`
+	// Uncertain means that it may have happened earlier, but not before NotBefore if that is set.
+	Uncertain bool      `json:"uncertain,omitempty"`
+	NotBefore time.Time `json:"notBefore,omitzero"`
+	Revision  int64     `json:"revision,omitempty"`
+	// Fields are the paths that have changed, if the previous value is known.
+	Fields []string `json:"fields,omitempty"`
+	Cause  string   `json:"cause,omitempty"`
+
+	alive  bool   // the object exists afterwards, and has no deletionTimestamp
+	before *Point // nil if no window has the state before
+}
+
+// Deletion describes the last deletion of an object.
+type Deletion struct {
+	// Began is the first entry of the deletion, which may be of the object's Namespace.
+	Began Entry
+	// Before is the last state before that. It is nil if it cannot be determined.
+	Before *Point
+	// WithNamespace means that the object's Namespace was being deleted.
+	WithNamespace bool
+}
+
+// History is what happened to one object.
+type History struct {
+	Entries []Entry
+	// Deletion is nil unless the object got a deletionTimestamp or was removed.
+	Deletion *Deletion
+	// Exists and Terminating are its last known state.
+	Exists, Terminating bool
+	// Opaque means that a value was encrypted or could not be decoded, so that a deletionTimestamp may have gone unnoticed.
+	Opaque bool
+}
+
+// History returns the history of an object.
+func (r *Recorder) History(o catalog.Object) History {
+	b := r.build(o)
+	h := History{Entries: b.entries, Exists: b.now.exists, Terminating: !b.now.deletion.IsZero(), Opaque: r.track(o).opaque}
+	began, found := lastDeletion(b.entries)
+	if !found {
+		return h
+	}
+	h.Deletion = &Deletion{Began: began, Before: began.before}
+	if o.Namespace == "" {
+		return h
+	}
+	namespace := catalog.Object{Prefix: o.Prefix, Ref: catalog.Ref{Place: keyspace.Place{Resource: namespaces}, Name: o.Namespace}}
+	h.Opaque = h.Opaque || r.track(namespace).opaque
+	earlier := slices.DeleteFunc(r.build(namespace).entries, func(e Entry) bool {
+		return e.Type == Gap || e.Time.After(began.Time) || e.Time.Equal(began.Time) && began.Revision > 0 && e.Revision > began.Revision
+	})
+	if first, found := lastDeletion(earlier); found && !earlier[len(earlier)-1].alive {
+		h.Deletion = &Deletion{Began: first, Before: first.before, WithNamespace: true}
+	}
+	return h
+}
+
+// lastDeletion returns the first entry of the last deletion.
+func lastDeletion(entries []Entry) (began Entry, found bool) {
+	inProgress := false
+	for _, e := range entries {
+		if e.Type == Terminating || e.Type == Removed && !inProgress {
+			began, found = e, true
+		}
+		inProgress = e.Type == Terminating || inProgress && e.Type != Removed && !e.alive
+	}
+	return began, found
+}
+
+// builder goes through the windows in order.
+type builder struct {
+	entries     []Entry
+	isNamespace bool
+	now         state
+	// known is the end of the last window in which the object's state is known, or nil.
+	known   *Point
+	knownAt time.Time
+}
+
+func (r *Recorder) build(o catalog.Object) *builder {
+	t, b := r.track(o), &builder{isNamespace: o.Resource == namespaces}
+	for i, w := range r.Windows {
+		if i > 0 {
+			b.entries = append(b.entries, Entry{Type: Gap, Time: w.Start, NotBefore: r.Windows[i-1].End, Cause: r.Windows[i-1].Cause})
+		}
+		start, known := t.inBase[i]
+		if writes := t.writes[i]; !known && len(writes) > 0 {
+			start, known = b.before(writes[0], w.Start), true
+		}
+		if !known {
+			continue
+		}
+		b.cross(start, w.Start)
+		for _, write := range t.writes[i] {
+			b.apply(write)
+		}
+		b.known, b.knownAt = &Point{Window: i, Revision: w.EndRevision}, w.End
+	}
+	return b
+}
+
+// before infers the state at the start of a window from its first write, which saves the download of the base.
+func (b *builder) before(first write, start time.Time) state {
+	switch {
+	case !first.exists:
+		return state{exists: true, deletion: b.now.deletion}
+	case first.version == 1:
+		return state{}
+	}
+	s := state{exists: true, created: first.created, version: first.version - 1}
+	if first.deletion.Before(start.Truncate(time.Second)) { // a deletionTimestamp has whole seconds
+		s.deletion = first.deletion
+	}
+	return s
+}
+
+// cross adds what must have happened while nothing was recorded.
+func (b *builder) cross(next state, at time.Time) {
+	add := func(t Type) {
+		b.entries = append(b.entries,
+			Entry{Type: t, Time: at, Uncertain: true, NotBefore: b.knownAt, before: b.known, alive: t != Removed && next.alive()})
+	}
+	differ := func(x, y int64) bool { return x != 0 && y != 0 && x != y }
+	if b.now.exists && (!next.exists || differ(b.now.created, next.created)) {
+		add(Removed)
+		b.now = state{}
+	}
+	switch {
+	case !next.exists:
+	case b.known == nil:
+		b.entries = append(b.entries, Entry{Type: Exists, Time: at, Revision: next.modified, alive: next.alive()})
+	case !b.now.exists:
+		add(Created)
+		b.known = nil // that state lacks the object
+	case differ(b.now.version, next.version), differ(b.now.modified, next.modified):
+		if next.alive() || !b.now.alive() {
+			add(Changed)
+		}
+	}
+	if !next.deletion.IsZero() && b.now.deletion.IsZero() {
+		add(Terminating)
+	}
+	b.now = next
+}
+
+func (b *builder) apply(w write) {
+	e := Entry{Time: w.received, Uncertain: !w.notBefore.IsZero(), NotBefore: w.notBefore, Revision: w.modified, before: &w.before}
+	switch e.alive = w.alive(); {
+	case !w.exists:
+		e.Type = Removed
+		if b.isNamespace { // it was empty by then
+			e.before = nil
+		}
+	case w.version == 1:
+		e.Type = Created
+	case !w.deletion.IsZero() && b.now.deletion.IsZero():
+		e.Type = Terminating
+	default:
+		e.Type, e.Fields = Changed, w.fields
+	}
+	b.entries, b.now = append(b.entries, e), w.state
+}
