@@ -17,6 +17,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -33,10 +34,23 @@ type item struct {
 	Lineage      string    `json:"lineage"`
 	// Mirror is the state of its off-site copy. It is empty unless a BackupMirror selects it.
 	Mirror string `json:"mirror,omitempty"`
+	// Base is nil unless a change log follows it.
+	Base *base `json:"base,omitempty"`
 	// CurrentLineage is nil if there is no cluster to compare with.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
 	// Retention is nil if the user may not read what it depends on.
 	Retention *expiry.Verdict `json:"retention,omitempty"`
+}
+
+// base says from when to when the change log can be restored from a Backup.
+type base struct {
+	LogID    string    `json:"logID"`
+	Revision int64     `json:"revision"`
+	Start    time.Time `json:"start"`
+	// End is zero while the log is open and current.
+	End time.Time `json:"end,omitzero"`
+	// Audit is whether the Backup plus the log equals the next base.
+	Audit string `json:"audit,omitempty"`
 }
 
 type options struct {
@@ -52,6 +66,7 @@ func Command(env *command.Env) *cobra.Command {
 		Use:   "backups",
 		Short: "List Backups with their verification, lineage and retention",
 		Long: `List Backups, newest first, with their size, verification and lineage, and what retention will do with each.
+The column CHANGE LOG marks the bases, from which a restore to a time starts.
 
 The forecast uses the controller's own rules on today's Backups. Newer Backups can displace one earlier, by maxCount or a daily, weekly or
 monthly rule.`,
@@ -125,6 +140,9 @@ func newItem(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verd
 	}
 	if b.Status.Artifact != nil {
 		found.SizeBytes = b.Status.Artifact.SizeBytes
+	}
+	if r, ok := logstate.BaseOf(b); ok {
+		found.Base = &base{LogID: r.LogID, Revision: r.Revision, Start: r.Start.UTC(), End: r.End.UTC(), Audit: r.Audit}
 	}
 	if cluster != nil {
 		found.CurrentLineage = new(found.Lineage == lineage.OfCluster(cluster))

@@ -8,6 +8,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -24,8 +25,12 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 	}
 	several := slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd })
 	mirrored := slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" })
+	logged := slices.ContainsFunc(items, func(b item) bool { return b.Base != nil })
 	table := t.Table()
-	row := func(ofNamespace, ofEtcd, mirror string, cells ...any) {
+	row := func(ofNamespace, ofEtcd, mirror string, log any, cells ...any) {
+		if logged {
+			cells = slices.Insert(cells, len(cells)-2, log)
+		}
 		if mirrored {
 			cells = slices.Insert(cells, len(cells)-2, any(mirror))
 		}
@@ -37,9 +42,9 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		}
 		table.Row(cells...)
 	}
-	row("NAMESPACE", "ETCD", "MIRROR", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
+	row("NAMESPACE", "ETCD", "MIRROR", "CHANGE LOG", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
 	for _, b := range items {
-		row(b.Namespace, b.Etcd, cmp.Or(b.Mirror, "-"), b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt),
+		row(b.Namespace, b.Etcd, cmp.Or(b.Mirror, "-"), b.changeLog(), b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt),
 			text.Size(b.SizeBytes), b.verification(), b.lineage(), b.retention(now))
 	}
 	table.Print()
@@ -55,6 +60,18 @@ func (b item) verification() any {
 		return terminal.Green(b.Verification)
 	}
 	return b.Verification
+}
+
+func (b item) changeLog() any {
+	switch {
+	case b.Base == nil:
+		return "-"
+	case b.Base.Audit == logstate.AuditMismatch:
+		return terminal.Red("base, log failed its audit")
+	case b.Base.End.IsZero():
+		return "base"
+	}
+	return "base until " + b.Base.End.Format(time.RFC3339)
 }
 
 func (b item) lineage() any {

@@ -77,6 +77,14 @@ func newInstallation(t *testing.T) *installation {
 	return i
 }
 
+// log enables the change log, and returns its writer.
+func (i *installation) log(reason string) *appsv1.Deployment {
+	writer := deployment(writerName, "etcd-controller:v1")
+	i.Log(reason, 0)
+	i.Others = append(i.Others, writer, fleettest.PublicKeys("system"))
+	return writer
+}
+
 func (i *installation) check(t *testing.T) []result {
 	i.Others = append(i.Others, i.controller, i.operator, &i.class, &i.strategy, &i.secret, &i.store)
 	for short := range policies {
@@ -149,6 +157,11 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},
 		{"Mirrors", failed, "offsite: Not Ready (Why): details", func(i in) { i.Mirror("False", "Copied") }},
 		{"Mirrors", failed, "why backup/last-night", func(i in) { i.Mirror("True", "Pending") }},
+		{"ChangeLogs", passed, "1 writer records the changes of 1 etcd", func(i in) { i.log("ChangeLogCurrent") }},
+		{"ChangeLogs", failed, "why plan/nightly", func(i in) { i.log("ChangeLogLagging") }},
+		{"ChangeLogs", failed, "changeLogWriter.enabled=true", func(i in) { i.log("ChangeLogCurrent").Namespace = "tenant" }},
+		{"ChangeLogs", failed, "no available replica", func(i in) { i.log("ChangeLogCurrent").Status.AvailableReplicas = 0 }},
+		{"ChangeLogs", failed, "has no public key", func(i in) { i.Log("ChangeLogCurrent", 0) }},
 		{"Autoscalers", passed, "1 autoscaled etcd", func(i in) { i.Autoscale("MemoryLimited") }},
 		{"Autoscalers", failed, "cannot grow the memory: remedy", func(i in) { i.Autoscale("MemoryLimited", "MemoryPressure") }},
 		{"Plans", warning, "backup --wait", func(i in) { i.Backup = nil }},

@@ -102,7 +102,7 @@ func (c *checker) run(ctx context.Context) []result {
 	}{
 		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
 		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
-		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors},
+		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors}, {"ChangeLogs", c.checkChangeLogs},
 	} {
 		r := result{Name: check.name}
 		if err := check.run(ctx, &r); !errors.Is(err, errUnused) {
@@ -146,7 +146,8 @@ func Command(env *command.Env) *cobra.Command {
 		Use:   "check",
 		Short: "Check that the installation is sound",
 		Long: `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
-DataStores, and that each etcd has a Plan. Each finding names its remedy. Nothing is changed.
+DataStores, that each etcd has a Plan, and the writer of the change log if a Plan uses it.
+Each finding names its remedy. Nothing is changed.
 
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the
 credentials and the controller's last read of it, because it is often reachable only from inside the cluster.

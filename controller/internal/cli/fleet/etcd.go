@@ -45,6 +45,8 @@ const (
 	PlanNotReady Protection = "PlanNotReady"
 	Overdue      Protection = "Overdue"      // a scheduled run left no usable Backup
 	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
+	// ChangeLogBehind means that a Plan enables the change log, but recent changes cannot be restored.
+	ChangeLogBehind Protection = "ChangeLogBehind"
 	// ProtectionUnknown means that the user may not read Backups or Plans.
 	ProtectionUnknown Protection = "Unknown"
 )
@@ -70,6 +72,8 @@ type Etcd struct {
 	// Mirror is nil unless a BackupMirror selects its Backups.
 	Mirror     *Mirror     `json:"mirror,omitempty"`
 	Autoscaler *Autoscaler `json:"autoscaler,omitempty"`
+	// ChangeLog is nil unless a Plan enables it, or bases remain.
+	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
 	// Plans has the Plans that back it up.
 	Plans []Plan `json:"-"`
 
@@ -155,8 +159,15 @@ func (e *Etcd) Advice() string {
 		return "A scheduled run left no usable Backup. See: " + e.Command("why", "plan/"+e.NextRun.Plan)
 	case MirrorBehind:
 		return "Its newest Backups have no off-site copy. See: " + e.Command("why", "backup/"+e.Mirror.newestPending.Name)
+	case ChangeLogBehind:
+		return e.ChangeLogAdvice()
 	}
 	return ""
+}
+
+// ChangeLogAdvice says what to do about a change log that is behind.
+func (e *Etcd) ChangeLogAdvice() string {
+	return "Its recent changes are not in the change log. See: " + e.Command("why", "plan/"+e.ChangeLog.Plan)
 }
 
 // grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.
@@ -172,6 +183,7 @@ func (e *Etcd) conclude(now time.Time) {
 		e.Health = Restoring
 	}
 	overdue, behind := false, e.Mirror.conclude(now)
+	logBehind := e.ChangeLog.conclude(now, e.Health != ScaledToZero && e.Health != Missing && e.Health != Restoring)
 	for _, p := range e.Plans {
 		if p.Problem != "" || e.Health == ScaledToZero {
 			continue
@@ -192,6 +204,8 @@ func (e *Etcd) conclude(now time.Time) {
 		e.Protection = Overdue
 	case behind:
 		e.Protection = MirrorBehind
+	case logBehind:
+		e.Protection = ChangeLogBehind
 	default:
 		e.Protection = Protected
 	}

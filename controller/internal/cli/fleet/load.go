@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -24,6 +25,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -101,6 +103,9 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	}
 	if clustersErr != nil && backupsErr != nil {
 		return nil, clustersErr
+	}
+	if err := readHeads(ctx, s.Reader, l.etcds); err != nil {
+		return nil, fmt.Errorf("read the heads of the change logs: %w", err)
 	}
 	perNamespace := map[string]int{}
 	for key := range l.etcds {
@@ -198,6 +203,7 @@ func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
 	}
 	e := l.etcd(p.Namespace, p.Spec.ApplicationRef.Name)
 	e.Plans = append(e.Plans, plan)
+	e.addChangeLogOf(p)
 }
 
 func (l *loader) addBackup(b *backupsv1alpha1.Backup) {
@@ -209,6 +215,9 @@ func (l *loader) addBackup(b *backupsv1alpha1.Backup) {
 	}
 	e := l.etcd(b.Namespace, b.Spec.ApplicationRef.Name)
 	e.Operations = append(e.Operations, restores...)
+	if base, ok := logstate.UsableBase(b); ok {
+		e.changeLog().bases = append(e.changeLog().bases, base)
+	}
 	found := e.current(b)
 	if b.Labels[mirrorv1alpha1.LabelMirror] != "" {
 		e.Mirror = cmp.Or(e.Mirror, &Mirror{})

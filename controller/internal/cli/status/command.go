@@ -31,7 +31,7 @@ func Command(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health and the backups of one etcd, or of all",
-		Long: `Show an etcd's members, control planes, newest Backups, next run, running operations and pending approvals.
+		Long: `Show an etcd's members, control planes, newest Backups, restorable windows, next run, running operations and pending approvals.
 
 Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
 The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
@@ -40,8 +40,8 @@ With -A, each etcd gets one line from the API server alone, and those that need 
 from the first failed readiness probes.
 
 The exit code is 3 if an etcd is unhealthy or unprotected, or if its autoscaler cannot grow what it needs. It is protected if it has a
-usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, and no BackupMirror that lags
-by more than 6 hours.`,
+usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
+by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A
   kubectl cozy-etcd status -A -o json | jq -r '.items[] | select(.protection != "Protected") | .namespace'`,

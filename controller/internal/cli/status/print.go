@@ -36,20 +36,25 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 		return terminal.Age(now, b.TakenAt)
 	}
 	table, mirrored := t.Table(), slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.Mirror != nil })
-	row := func(mirror any, cells ...any) {
+	logged := slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.ChangeLog != nil })
+	row := func(mirror, log any, cells ...any) {
+		if logged {
+			cells = slices.Insert(cells, len(cells)-2, log)
+		}
 		if mirrored {
 			cells = slices.Insert(cells, len(cells)-2, mirror)
 		}
 		table.Row(cells...)
 	}
-	row("MIRROR LAG", "NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
+	row("MIRROR LAG", "CHANGE LOG",
+		"NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
 	for _, e := range etcds {
 		next := none
 		if e.NextRun != nil {
 			next = terminal.Duration(e.NextRun.Time.Sub(now))
 		}
-		row(mirrorLag(e.Mirror, now), e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none), protection(e.Protection),
-			age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
+		row(mirrorLag(e.Mirror, now), logSummary(e.ChangeLog, now), e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none),
+			protection(e.Protection), age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
 	}
 	table.Print()
 }
@@ -125,6 +130,7 @@ func operations(e *fleet.Etcd) string {
 
 func (s *report) print(t *terminal.Terminal, now time.Time) {
 	s.printSummary(t, now)
+	printWindows(t, s.ChangeLog, now)
 	s.printMembers(t)
 	s.printControlPlanes(t)
 	printOperations(t, "OPERATION", s.Operations, now)
@@ -171,6 +177,9 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		table.Row("Verified Backup:", backup(s.NewestVerifiedBackup))
 		if s.Mirror != nil {
 			table.Row("Off-site copy:", offsiteCopy(s.Mirror, now))
+		}
+		if s.ChangeLog != nil {
+			table.Row("Change log:", logSummary(s.ChangeLog, now))
 		}
 		next := "none"
 		if r := s.NextRun; r != nil {

@@ -50,7 +50,7 @@ func lookup(reason string, tables ...map[string]advice) (advice, bool) {
 
 func jobAdviceFor(reason string) (advice, bool) { return lookup(reason, jobAdvice, storeAdvice) }
 func restoreAdviceFor(reason string) (advice, bool) {
-	return lookup(reason, restoreAdvice, jobAdvice, storeAdvice)
+	return lookup(reason, restoreAdvice, recoveryAdvice, jobAdvice, storeAdvice)
 }
 func requestAdviceFor(reason string) (advice, bool) { return lookup(reason, requestAdvice) }
 

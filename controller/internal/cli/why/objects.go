@@ -80,6 +80,7 @@ func (w *walker) plan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) 
 	f.fromReady(p.Status.Conditions)
 	f.because(w.controller(ctx, f, p, f.Reason == ""))
 	w.adviseOn(f, p.Status.Conditions, etcd, planAdvice)
+	w.changeLog(f, p)
 	if run := kinds.Condition(p.Status.Conditions, conditionLastRun); run.Reason == backupsv1alpha1.ReasonRunSkipped {
 		f.because(w.follow(ctx, operationIn(run.Message)))
 	}

@@ -136,6 +136,7 @@ func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha
 	}
 	s := w.operation(ctx, f, op)
 	w.disrupting = w.disrupting || s.Committed && !s.Ended
+	f.detail(kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionRecoveryTarget).Message)
 	if s.Ended && !s.Succeeded {
 		f.Details = append(f.Details, leftBehind(job.Status.Conditions)...)
 	}

@@ -1,0 +1,29 @@
+package backups
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+func TestBasesAreMarked(t *testing.T) {
+	table := func(backups ...*backupsv1alpha1.Backup) string {
+		var items []item
+		for _, b := range backups {
+			items = append(items, newItem(b, nil, nil))
+		}
+		var out strings.Builder
+		printTable(terminal.New(strings.NewReader(""), &out, &out), items, "a", fleettest.Now)
+		return out.String()
+	}
+	plain, logged := fleettest.NewTenant("a").Backup, fleettest.NewTenant("a")
+	logged.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
+	require.Regexp(t, `VERIFICATION +LINEAGE`, table(plain))
+	require.Regexp(t, `VERIFICATION +CHANGE LOG +LINEAGE.*\n.*Verified +- .*\n.*Verified +base  .*\n.*base until 2026-11-20T01:00:00Z`,
+		table(plain, logged.Backup, logged.Others[0].(*backupsv1alpha1.Backup)))
+}

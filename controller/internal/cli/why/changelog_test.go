@@ -1,0 +1,35 @@
+package why
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestAPlanExplainsItsChangeLog(t *testing.T) {
+	for _, c := range []struct {
+		reason string
+		age    time.Duration
+		has    string
+	}{
+		{"ChangeLogCurrent", time.Hour, "No problem found"}, {"ChangeLogOff", time.Hour, "No problem found"},
+		{"WaitingForBase", time.Second, "No problem found"}, {"WaitingForBase", time.Hour, "status --etcd=etcd"},
+		{"ChangeLogLagging", time.Second, "cozy-etcd check"}, {"ChangeLogMismatch", time.Second, "Audit"},
+	} {
+		_, text := scene{objects: []string{fmt.Sprintf(`Plan p {spec: {%s}, status: {conditions: [{type: Ready, status: "True", reason: R}, `+
+			`{type: ChangeLog, reason: %s, message: windows, lastTransitionTime: %q}]}}`, app, c.reason, now.Add(-c.age).Format(time.RFC3339)),
+		}}.explain(t, "plan/p")
+		assert.Contains(t, text, "ChangeLog ("+c.reason+"): windows")
+		assert.Contains(t, text, c.has)
+	}
+}
+
+func TestAnUnreachableTargetIsNotSuggestedAgain(t *testing.T) {
+	for reason, repeated := range map[string]bool{"RecoveryTargetUnreachable": false, "ChangeLogUntrusted": true} {
+		job := restoreJob("r", "recoveryTime: latest", status("Failed", reason, "no"))
+		e, text := scene{objects: []string{backup, job}}.explain(t, "restorejob/r")
+		assert.Equal(t, repeated, e.Remedy[len(e.Remedy)-1].Command == "kubectl cozy-etcd restore b --to=latest -n ns", text)
+	}
+}
