@@ -88,6 +88,7 @@ CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
+CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
@@ -98,7 +99,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
 	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestGettingStarted|TestAutoscaler|TestOneRestartPerMember|TestPointInTimeLatest|TestPowerCut|TestRecover|TestMirrorIncident|TestMatrix)'
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestGettingStarted|TestAutoscaler|TestOneRestartPerMember|TestPointInTime|TestPowerCut|TestRecover|TestMirrorIncident|TestMatrix)'
 
 ##@ Build
 .PHONY: build

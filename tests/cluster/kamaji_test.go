@@ -46,7 +46,10 @@ spec:
 var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}
 
 // controlPlane is a TenantControlPlane on the tenant's DataStore. As a store, it keeps ConfigMaps.
-type controlPlane struct{ *tenant }
+type controlPlane struct {
+	*tenant
+	name string
+}
 
 func (c *cluster) needKamaji(t *testing.T) {
 	t.Helper()
@@ -57,48 +60,76 @@ func (c *cluster) needKamaji(t *testing.T) {
 
 func (tn *tenant) startControlPlane() controlPlane {
 	tn.t.Helper()
+	return tn.startNamedControlPlane(controlPlaneName)
+}
+
+func (tn *tenant) startNamedControlPlane(name string) controlPlane {
+	tn.t.Helper()
 	object := &unstructured.Unstructured{}
-	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, controlPlaneName, tn.namespace,
+	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, name, tn.namespace,
 		setting("KUBERNETES_VERSION", "v1.34.3")), object))
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
 		return client.IgnoreAlreadyExists(tn.Create(ctx, object))
 	})
-	return controlPlane{tn}
+	return controlPlane{tn, name}
 }
 
-// configMaps calls a ready API server with the administrator's kubeconfig, until the call succeeds.
-func (p controlPlane) configMaps(what string, call func(context.Context, corev1client.ConfigMapInterface) error) {
+// apiServer returns a ready Pod of the control plane.
+func (p controlPlane) apiServer(ctx context.Context) (*corev1.Pod, error) {
+	pods, err := p.pods(ctx, client.MatchingLabels{"kamaji.clastix.io/name": p.name})
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(pods, ready)
+	if i < 0 {
+		return nil, errors.New("no API server is ready")
+	}
+	return &pods[i], nil
+}
+
+// connect returns a client of a ready API server, with the administrator's kubeconfig. The caller must call done.
+func (p controlPlane) connect(ctx context.Context) (core corev1client.CoreV1Interface, done func(), err error) {
+	pod, err := p.apiServer(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	secret := &corev1.Secret{}
+	if err := p.Get(ctx, p.key(p.name+"-admin-kubeconfig"), secret); err != nil {
+		return nil, nil, err
+	}
+	config, err := clientcmd.RESTConfigFromKubeConfig(secret.Data["admin.conf"])
+	if err != nil {
+		return nil, nil, err
+	}
+	config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return portforward.Dial(ctx, p.config, p.key(pod.Name), 6443)
+	}
+	httpClient, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return nil, nil, err
+	}
+	core, err = corev1client.NewForConfigAndClient(config, httpClient)
+	return core, httpClient.CloseIdleConnections, err
+}
+
+// call calls a ready API server until the call succeeds.
+func (p controlPlane) call(what string, call func(context.Context, corev1client.CoreV1Interface) error) {
 	p.t.Helper()
 	eventually(p.t, what, func(ctx context.Context) error {
-		pods, err := p.pods(ctx, apiServerLabels)
+		core, done, err := p.connect(ctx)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(pods, ready)
-		if i < 0 {
-			return errors.New("no API server is ready")
-		}
-		secret := &corev1.Secret{}
-		if err := p.Get(ctx, p.key(controlPlaneName+"-admin-kubeconfig"), secret); err != nil {
-			return err
-		}
-		config, err := clientcmd.RESTConfigFromKubeConfig(secret.Data["admin.conf"])
-		if err != nil {
-			return err
-		}
-		config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return portforward.Dial(ctx, p.config, p.key(pods[i].Name), 6443)
-		}
-		httpClient, err := rest.HTTPClientFor(config)
-		if err != nil {
-			return err
-		}
-		defer httpClient.CloseIdleConnections()
-		core, err := corev1client.NewForConfigAndClient(config, httpClient)
-		if err != nil {
-			return err
-		}
+		defer done()
+		return call(ctx, core)
+	})
+}
+
+// configMaps is call for the ConfigMaps of the default namespace.
+func (p controlPlane) configMaps(what string, call func(context.Context, corev1client.ConfigMapInterface) error) {
+	p.t.Helper()
+	p.call(what, func(ctx context.Context, core corev1client.CoreV1Interface) error {
 		return call(ctx, core.ConfigMaps(metav1.NamespaceDefault))
 	})
 }
@@ -126,22 +157,24 @@ func (p controlPlane) get(name string) (value string) {
 
 var removeFinalizers = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))
 
-// removeControlPlane removes Kamaji's finalizers after a failed test, because Kamaji cannot delete the keys in a broken etcd.
+// removeControlPlane deletes all control planes. It removes Kamaji's finalizers after a failed test, because Kamaji cannot delete the keys
+// in a broken etcd.
 func (tn *tenant) removeControlPlane() {
 	if !tn.hasKamaji() {
 		return
 	}
-	object := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(controlPlaneName)}
-	eventually(tn.t, "the control plane to be deleted", func(ctx context.Context) error {
-		if err := tn.Delete(ctx, object); err != nil {
-			return client.IgnoreNotFound(err)
+	eventually(tn.t, "the control planes to be deleted", func(ctx context.Context) error {
+		list := &kamajiv1alpha1.TenantControlPlaneList{}
+		errs := []error{tn.List(ctx, list, client.InNamespace(tn.namespace))}
+		for i := range list.Items {
+			object := &list.Items[i]
+			errs = append(errs, fmt.Errorf("%s still exists", object.Name), tn.Delete(ctx, object))
+			if tn.t.Failed() {
+				config := &corev1.Secret{ObjectMeta: tn.meta(object.Name + "-datastore-config")}
+				errs = append(errs, tn.Patch(ctx, config, removeFinalizers), tn.Patch(ctx, object, removeFinalizers))
+			}
 		}
-		if tn.t.Failed() {
-			config := &corev1.Secret{ObjectMeta: tn.meta(controlPlaneName + "-datastore-config")}
-			return errors.Join(errors.New("it still exists"), tn.Patch(ctx, config, removeFinalizers),
-				tn.Patch(ctx, object, removeFinalizers))
-		}
-		return errors.New("it still exists")
+		return errors.Join(errs...)
 	})
 }
 
