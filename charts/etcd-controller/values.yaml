@@ -92,6 +92,25 @@ extraVolumes: []
 # @schema {"items": {"type": "object", "required": ["name", "mountPath"], "properties": {"name": {"type": "string"}, "mountPath": {"type": "string"}}}}
 extraVolumeMounts: []
 
+# @section Change log writer
+# The Deployments that record etcd's changes for [point-in-time restores](../../docs/reference/change-log-writer.md). They share the controller's image, store and Pod settings, except for its resources and Pod affinities.
+changeLogWriter:
+  # Create them. A writer is idle until a Plan enables its change log.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: true
+  # Number of Deployments that divide the etcds among them. Allow one for each 1,000 etcds. Changing it causes no gap.
+  # @schema {"type": ["integer", "string", "null"], "minimum": 1, "maximum": 32, "pattern": "^([1-9]|[12][0-9]|3[0-2])$"}
+  shards: 1
+  # Requests and limits of each writer. An eighth of the memory limit is for buffers, and is also the largest revision that a log can hold.
+  # @type map
+  # @schema {"properties": {"requests": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "limits": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "claims": {"type": ["array", "null"]}}, "additionalProperties": false}
+  resources:
+    requests:
+      cpu: 10m
+      memory: 64Mi
+    limits:
+      memory: 256Mi
+
 # @section Store
 # The S3 stores that strategies name. A BackupMirror has its own CA bundle.
 store:

@@ -70,6 +70,11 @@ imagePullSecrets: []
 # @optional
 quotaBackendBytes: ""
 
+# How much history etcd keeps, at least 1m. A change log has a gap if its writer is down for longer. More history makes the database
+# larger, and a change restarts the members.
+# @type duration
+autoCompactionRetention: 5m
+
 # DNS domain of the Kubernetes cluster, for the names in the certificates. Empty means `_cluster.cluster-domain`, else cluster.local.
 # @schema {"maxLength": 200}
 clusterDomain: ""

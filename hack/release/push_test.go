@@ -132,7 +132,7 @@ func TestPrintedCommandsInstallThePushedImage(t *testing.T) {
 			continue
 		}
 		assert.Equal(t, c.Metadata.Version, c.AppVersion())
-		assert.Equal(t, []string{image, image}, images(t, command[1], c), "the Deployment and the hook of %s", c.Name())
+		assert.Equal(t, []string{image, image, image}, images(t, command[1], c), "the Deployments and the hook of %s", c.Name())
 	}
 }
 

@@ -70,7 +70,7 @@ func TestChartVersions(t *testing.T) {
 			require.NoError(t, err)
 			for _, object := range objects {
 				require.Empty(t, validation.IsValidLabelValue(object.GetLabels()["helm.sh/chart"]), object.GetName())
-				if object.GetKind() == "Deployment" {
+				if object.GetKind() == "Deployment" && object.GetName() == "etcd-controller" {
 					d := &appsv1.Deployment{}
 					require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, d))
 					require.Equal(t, pod, d.Spec.Template)

@@ -27,7 +27,7 @@ topologySpreadConstraints:
 options:
   quotaBackendBytes: {{ include "etcd.quotaBackendBytes" . }}
   autoCompactionMode: periodic
-  autoCompactionRetention: 5m
+  autoCompactionRetention: {{ .Values.autoCompactionRetention | default "5m" }}
   snapshotCount: 10000
 additionalMetadata:
   labels:

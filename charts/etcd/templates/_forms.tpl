@@ -1,5 +1,6 @@
 {{/* etcd.forms: the pattern and description of string values. They are not in the schema, whose errors show only the pattern. */}}
 {{- define "etcd.forms" -}}
+autoCompactionRetention: ["^([1-9][0-9]{0,3}h([0-9]{1,4}m)?([0-9]{1,4}s)?|[1-9][0-9]{0,4}m([0-9]{1,4}s)?|([6-9][0-9]|[1-9][0-9]{2,5})s)?$", "a duration of at least one minute"]
 certificates.privateKey.algorithm: ["^(RSA|ECDSA)$", "a supported key algorithm (RSA, ECDSA)"]
 changes: ["^(Manual|Automatic|Off|false)?$", "a valid policy (Manual, Automatic, Off)"]
 dataStore.name: ["^([a-z0-9]+((-+|[.])[a-z0-9]+)*)?$", "a valid object name (lowercase letters and digits, separated by - or .)"]

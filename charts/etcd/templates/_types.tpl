@@ -6,6 +6,7 @@ name a remedy; a test compares the two.
 _cluster: [map, null, "{cluster-domain: cozy.local}"]
 affinity: [map, null, "{}"]
 allowDowntime: [boolean, null, true or false]
+autoCompactionRetention: [duration, null, 30m]
 autoscaling: [map, null, "{enabled: true}"]
 autoscaling.compute: [map, null, "{maxMemory: 4Gi}"]
 autoscaling.compute.cooldown: [duration, null, 10m]

@@ -34,13 +34,16 @@ func run() error {
 	if len(os.Args) > 1 && os.Args[1] == volumereader.Command {
 		return volumereader.Run(ctrl.SetupSignalHandler(), os.Args[2:])
 	}
+	if len(os.Args) > 1 && os.Args[1] == writerCommand {
+		return runWriter(os.Args[2:])
+	}
 	var o options
 	o.register(flag.CommandLine)
 	printVersion := flag.Bool("version", false, "print the version and exit")
 	// The stack of a logged error shows only the work queue. --zap-stacktrace-level overrides this.
 	logOptions := zap.Options{StacktraceLevel: zapcore.PanicLevel}
 	logOptions.BindFlags(flag.CommandLine)
-	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]",
+	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]\n       etcd-controller write-change-log [flags]",
 		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
 	flag.Parse()
 	if *printVersion {

@@ -20,7 +20,7 @@ func TestCheckOfTheChart(t *testing.T) {
 	require.NoError(t, err)
 	var deployment *unstructured.Unstructured
 	for _, o := range objects {
-		if o.GetKind() == "Deployment" {
+		if o.GetKind() == "Deployment" && o.GetName() == "etcd-controller" {
 			deployment = o
 		}
 	}

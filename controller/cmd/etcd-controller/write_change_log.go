@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"go.uber.org/zap/zapcore"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	"sigs.k8s.io/controller-runtime/pkg/log/zap"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
+)
+
+const (
+	writerCommand = "write-change-log"
+	// defaultBufferBytes applies without a memory limit.
+	defaultBufferBytes = 64 << 20
+)
+
+// writerOptions are the flags of the subcommand that writes change logs.
+type writerOptions struct {
+	writer         logwriter.Writer
+	metricsAddress string
+	healthAddress  string
+}
+
+func (o *writerOptions) register(fs *flag.FlagSet) {
+	fs.StringVar(&o.writer.Namespace, "namespace", os.Getenv("POD_NAMESPACE"),
+		"`namespace` of the controller, which holds the state of change logs and their signing key (default: $POD_NAMESPACE)")
+	fs.IntVar(&o.writer.Shards, "shards", 1, "`number` of writers that divide the etcds among them")
+	fs.IntVar(&o.writer.Shard, "shard", 0, "`number` of this writer, from 0")
+	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name (default: none)", func(file string) (err error) {
+		o.writer.Roots, err = storeca.ReadRoots(file)
+		return err
+	})
+	fs.StringVar(&o.metricsAddress, "metrics-bind-address", ":8080", "`address` of the process's Prometheus metrics; 0 disables them")
+	fs.StringVar(&o.healthAddress, "health-probe-bind-address", ":8081", "`address` of /healthz and /readyz")
+	fs.Var(&o.writer.Resolve, "etcd-resolve", "connect to HOST:PORT for etcd hosts that match PATTERN, given as `PATTERN=HOST:PORT`; "+
+		"repeatable; for port-forwards and tests")
+}
+
+func (o *writerOptions) validate() error {
+	var errs []error
+	if o.writer.Namespace == "" {
+		errs = append(errs, errors.New("--namespace is empty and POD_NAMESPACE is not set: set the namespace that the controller runs in"))
+	}
+	if o.writer.Shards < 1 {
+		errs = append(errs, fmt.Errorf("--shards %d: must be at least 1", o.writer.Shards))
+	} else if o.writer.Shard < 0 || o.writer.Shard >= o.writer.Shards {
+		errs = append(errs, fmt.Errorf("--shard %d: must be between 0 and %d, or raise --shards", o.writer.Shard, o.writer.Shards-1))
+	}
+	return errors.Join(errs...)
+}
+
+func runWriter(args []string) error {
+	var o writerOptions
+	o.register(flag.CommandLine)
+	logOptions := zap.Options{StacktraceLevel: zapcore.PanicLevel}
+	logOptions.BindFlags(flag.CommandLine)
+	flag.Usage = usage("etcd-controller "+writerCommand+" [flags]", "Writes the change logs of the etcds whose Plans enable one.")
+	if err := flag.CommandLine.Parse(args); err != nil {
+		return err
+	}
+	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
+		return err
+	}
+	logger := zap.New(zap.UseFlagOptions(&logOptions))
+	ctrl.SetLogger(logger)
+	klog.SetLogger(logger)
+	config, err := ctrl.GetConfig()
+	if err != nil {
+		return fmt.Errorf("no API server: %w (set --kubeconfig or run in a cluster)", err)
+	}
+	bypassProxyInCluster(config)
+	o.writer.BufferBytes = divideWriterMemory()
+	logger.Info("Starting the writer of change logs", "version", version.String(), "shard", o.writer.Shard, "shards", o.writer.Shards)
+	mgr, err := o.newManager(config)
+	if err != nil {
+		return fmt.Errorf("set up the writer: %w", err)
+	}
+	return mgr.Start(ctrl.SetupSignalHandler())
+}
+
+// divideWriterMemory reads the container's limit from GOMEMLIMIT, which the chart sets, and returns the part for buffers. It lowers the Go
+// runtime's limit, which does not count the program itself.
+func divideWriterMemory() (bufferBytes int64) {
+	container := debug.SetMemoryLimit(-1)
+	if container == math.MaxInt64 {
+		return defaultBufferBytes
+	}
+	debug.SetMemoryLimit(container / 4 * 3)
+	return container / 8
+}
+
+// newManager elects no leader: during a rolling update two writers overlap, which is harmless and leaves no time without a watch.
+func (o *writerOptions) newManager(config *rest.Config) (ctrl.Manager, error) {
+	config.UserAgent, config.QPS = "etcd-change-log-writer", -1
+	watches := &watchHealth{gracePeriod: watchGracePeriod}
+	mgr, err := ctrl.NewManager(config, ctrl.Options{
+		Scheme:                  api.NewScheme(),
+		Metrics:                 metricsserver.Options{BindAddress: o.metricsAddress},
+		HealthProbeBindAddress:  o.healthAddress,
+		GracefulShutdownTimeout: new(40 * time.Second),
+		BaseContext:             func() context.Context { return ctrl.LoggerInto(context.Background(), ctrl.Log) },
+		Cache: cache.Options{
+			DefaultNamespaces:        map[string]cache.Config{o.writer.Namespace: {}},
+			DefaultLabelSelector:     labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
+			DefaultTransform:         cache.TransformStripManagedFields(),
+			DefaultWatchErrorHandler: watches.failed,
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	o.writer.States = mgr.GetCache()
+	uncached := client.Options{Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), HTTPClient: mgr.GetHTTPClient()}
+	o.writer.Client, err = client.New(config, uncached)
+	return mgr, errors.Join(err, mgr.Add(&o.writer), mgr.AddHealthzCheck("ping", healthz.Ping),
+		mgr.AddReadyzCheck("watches", watches.check), mgr.AddReadyzCheck("states", o.writer.Check))
+}
