@@ -45,6 +45,8 @@ func TestFlagsAreDocumented(t *testing.T) {
 	importer := prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/command.go", flag))
 	importer = append(importer, prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/source.go", flag))...)
 	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/cli.md"))
+	writer := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/write_change_log.go", flag))
+	assert.ElementsMatch(t, writer, firstColumn(t, "Writer flag", "reference/cli.md"))
 }
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {

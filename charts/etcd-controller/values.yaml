@@ -101,7 +101,7 @@ changeLogWriter:
   # Number of Deployments that divide the etcds among them. Allow one for each 1,000 etcds. Changing it causes no gap.
   # @schema {"type": ["integer", "string", "null"], "minimum": 1, "maximum": 32, "pattern": "^([1-9]|[12][0-9]|3[0-2])$"}
   shards: 1
-  # Requests and limits of each writer. An eighth of the memory limit is for buffers, and is also the largest revision that a log can hold.
+  # Requests and limits of each writer. A quarter of the memory limit is for buffers, and an eighth is the largest revision that a log can hold.
   # @type map
   # @schema {"properties": {"requests": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "limits": {"type": ["object", "null"], "additionalProperties": {"type": ["string", "number"], "minimum": 0, "pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}}, "claims": {"type": ["array", "null"]}}, "additionalProperties": false}
   resources:

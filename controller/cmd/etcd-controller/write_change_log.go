@@ -31,7 +31,7 @@ import (
 const (
 	writerCommand = "write-change-log"
 	// defaultBufferBytes applies without a memory limit.
-	defaultBufferBytes = 64 << 20
+	defaultBufferBytes = 128 << 20
 )
 
 // writerOptions are the flags of the subcommand that writes change logs.
@@ -106,7 +106,7 @@ func divideWriterMemory() (bufferBytes int64) {
 		return defaultBufferBytes
 	}
 	debug.SetMemoryLimit(container / 4 * 3)
-	return container / 8
+	return container / 4
 }
 
 // newManager elects no leader: during a rolling update two writers overlap, which is harmless and leaves no time without a watch.

@@ -35,12 +35,12 @@ type Budget struct {
 	backlog, large chan struct{}
 }
 
-// NewBudget allows about limit bytes in all buffers together, and in addition one revision of up to that size.
+// NewBudget allows about limit bytes in all buffers together, and in addition one revision of up to half that size.
 func NewBudget(limit int64) *Budget {
 	return &Budget{limit: limit, backlog: make(chan struct{}, backlogSlots), large: make(chan struct{}, 1)}
 }
 
-func (b *Budget) maxRevision() int64 { return min(b.limit, changelog.MaxRevisionBytes) }
+func (b *Budget) maxRevision() int64 { return min(b.limit/2, changelog.MaxRevisionBytes) }
 
 // admit waits until there is memory for a backlog. After an outage all etcds have one. The caller ends its turn when its first message
 // is counted.

@@ -98,7 +98,7 @@ func TestTheLogSurvivesRestartsOfTheWriterTheMemberAndTheStore(t *testing.T) {
 	down.Store(true)
 	r.put("/a/4", "while the store is down")
 	problem := r.await("the problem is reported", func(logs logstate.Logs) bool { return strings.Contains(logs.Problem, "store") })
-	assert.Contains(t, problem.Problem, "the store is unavailable")
+	assert.Equal(t, "store a segment: PUT changelog/"+before.ID()+"/…: the store is unavailable", problem.Problem)
 	r.compact(problem.Open.Head.Revision + 1)
 	r.etcd.restart()
 	last := r.put("/a/5", "the store is still down")
@@ -231,7 +231,7 @@ func TestABacklogKeepsItsRevisionsWhole(t *testing.T) {
 		require.NoError(t, err)
 		last = response.Header.Revision
 	}
-	r.budget = NewBudget(2 << 20) // flushes after each revision
+	r.budget = NewBudget(3 << 20) // flushes after each revision
 	r.start()
 	var sizes []int
 	r.read(r.awaitHead(last), func(revision changelog.Revision) { sizes = append(sizes, len(revision.Events)) })
@@ -241,7 +241,7 @@ func TestABacklogKeepsItsRevisionsWhole(t *testing.T) {
 func TestAStalledStoreDelaysNoOtherEtcd(t *testing.T) {
 	s := startServer(t)
 	stalled, other := newRig(t, s, often), newRig(t, s, often)
-	budget := NewBudget(1 << 20)
+	budget := NewBudget(2 << 20)
 	stalled.budget, other.budget = budget, budget
 	var blocked atomic.Bool
 	release := make(chan struct{})
@@ -261,7 +261,7 @@ func TestAStalledStoreDelaysNoOtherEtcd(t *testing.T) {
 	}
 	other.requireComplete(last)
 	stopOther()
-	assert.Less(t, budget.used.Load(), int64(1<<20), "the stalled capture holds one revision and one message, not all 4 MiB")
+	assert.Less(t, budget.used.Load(), int64(2<<20), "the stalled capture holds one revision and two messages, not all 4 MiB")
 
 	close(release)
 	stalled.want = other.want

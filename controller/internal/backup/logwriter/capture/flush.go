@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -53,7 +54,8 @@ func (c *Capture) storeSegment(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
 		if err := c.store.Directory.Put(ctx, segment.Name, segment.Content); err != nil {
-			return err
+			// The name is long, and differs with each attempt.
+			return errors.New(strings.ReplaceAll(err.Error(), segment.Name, head.LogID+"/…"))
 		}
 	}
 	c.log.stored.Head, c.log.builder = head, changelog.NewBuilder(head)

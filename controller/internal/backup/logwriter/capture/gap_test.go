@@ -115,7 +115,7 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 
 func TestALargeRevisionIsRecordedAndAHugeOneIsAGap(t *testing.T) {
 	r := newRig(t, startServer(t), often)
-	r.budget = NewBudget(4 << 20)
+	r.budget = NewBudget(8 << 20)
 	stop := r.start()
 	large := r.deleteMany(3)
 	r.read(r.awaitHead(large), func(revision changelog.Revision) {
