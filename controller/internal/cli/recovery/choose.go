@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -25,6 +26,22 @@ func jobsOfEtcd(application string) string { return jobPrefix + digest(applicati
 
 func jobsOfSnapshot(i *importer.Item) string {
 	return jobsOfEtcd(i.Application) + digest(i.Key)[:8] + "-"
+}
+
+// jobsOfTarget returns the prefix of the jobs for a value of --to. Its text counts, so only the first run resolves "10m ago".
+func jobsOfTarget(i *importer.Item, to string) string {
+	if to == toSnapshot {
+		return jobsOfSnapshot(i)
+	}
+	return jobsOfSnapshot(i) + digest(to)[:4] + "-"
+}
+
+// continues reports whether an earlier run's job does what the flags ask for. Without --to and --backup, they accept any target.
+func continues(job string, i *importer.Item, to string, named bool) bool {
+	if to == "" && !named {
+		return strings.HasPrefix(job, jobsOfSnapshot(i))
+	}
+	return strings.TrimRight(job, "0123456789") == jobsOfTarget(i, cmp.Or(to, toSnapshot))
 }
 
 func digest(s string) string {

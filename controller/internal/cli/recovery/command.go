@@ -2,6 +2,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -18,9 +20,13 @@ import (
 // options are the command's flags.
 type options struct {
 	importer.Source
-	all                           bool
-	exclude, lineages             []string
-	backup                        string
+	all                 bool
+	exclude, lineages   []string
+	backup              string
+	to, signingKeysFile string
+	// target is zero if no change log is to be used.
+	target                        changelog.Target
+	signingKeys                   changelog.Keys
 	credentials                   string
 	chart, chartVersion           string
 	apply, showSecrets            bool
@@ -38,6 +44,7 @@ The command shows a plan and asks for confirmation. For each etcd it then create
 the keys, installs the etcd with its previous values, and restores the data. Last, it prints the control planes' manifests to stdout.
 You can interrupt it and run it again. The exit code is 3 if an etcd was not recovered; the others are not affected.
 
+An etcd with a change log is recovered to the end of that log, unless --to says otherwise. If the log cannot be used, it is refused.
 An etcd that Flux installed gets its HelmRelease back, from a mirror. Otherwise --chart installs it, with the helm program.
 A bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with --credentials.
 For a restore from a mirror, the private key is stored in the controller's namespace, and deleted afterwards.`
@@ -60,6 +67,9 @@ func Command(env *command.Env) *cobra.Command {
   kubectl cozy-etcd recover -n tenant-a --mirror offsite --identity key.txt --apply \
     --credentials default/etcd-backup-credentials --chart oci://REGISTRY/charts/etcd
 
+  # Recover from a bucket to a time, with the public signing keys of the lost cluster
+  kubectl cozy-etcd recover -n tenant-a --class etcd-s3 --identity key.txt --signing-keys keys.pem --to 2026-12-24T14:02:00Z
+
   # Rehearse in a second cluster, without writing to production's bucket
   kubectl cozy-etcd recover -n tenant-a --class etcd-s3 --identity key.txt --rehearse --staging-class scratch`,
 		Args:              cobra.NoArgs,
@@ -67,6 +77,9 @@ func Command(env *command.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.restore, err = restoreflags.FromFlags(restore); err != nil {
 				return command.Errorf(command.ExitUsage, "%w", err)
+			}
+			if cmd.Flags().Changed("to") && o.to == "" {
+				return command.Errorf(command.ExitUsage, "--to is empty: give a value, or leave the flag out")
 			}
 			return o.run(cmd.Context(), env)
 		},
@@ -90,6 +103,10 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.exclude, "exclude", nil, "With -A: leave out these `namespaces`, such as those of deleted tenants")
 	f.StringSliceVar(&o.lineages, "lineage", nil, "For etcds with several lineages: the `IDs` of those to recover, or \"newest\"")
 	f.StringVar(&o.backup, "backup", "", "With -n: recover the Backup with this `name` instead of the newest")
+	f.StringVar(&o.to, "to", "",
+		"The `time` to recover, \"latest\", or \"snapshot\" for no change log (default: latest; snapshot with --backup or without a log)")
+	f.StringVar(&o.signingKeysFile, "signing-keys", "",
+		"A PEM `file` with the public keys that signed the change logs. The controller trusts them from then on. A mirror has its own")
 	f.StringVar(&o.credentials, "credentials", "",
 		"A Secret, as `namespace/name`, with the S3 credentials of the store that stages restores. It is copied to namespaces that lack them")
 	f.StringVar(&o.chart, "chart", "", "The tenant `chart` for etcds that are not installed, as helm accepts it")
@@ -137,7 +154,7 @@ func (o *options) run(ctx context.Context, env *command.Env) error {
 	if problem := o.problem(*env.Flags.Namespace); problem != "" {
 		return command.Errorf(command.ExitUsage, "%s", problem)
 	}
-	if err := o.Load(); err != nil {
+	if err := cmp.Or(o.Load(), o.loadTarget(env.Now())); err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
 	s, err := connect(ctx, env, o)

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -44,6 +45,8 @@ type fixture struct {
 	// keys is the number of keys of each namespace's etcd, and failing the namespace in which restores fail.
 	keys    map[string]int64
 	failing string
+	// signingKeys are those of the mirror.
+	signingKeys changelog.Keys
 }
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -147,10 +150,11 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	o.Mirror, o.Class, o.ControllerNamespace, o.credentials = "offsite", "primary", "system", "default/keys"
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
 	o.parallel, o.timeout = 1, time.Minute
+	require.NoError(f.t, o.loadTarget(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Destination.Bucket = "offsite"
 	return &session{
-		Env: env, options: &o, client: f, staging: class("primary"),
+		Env: env, options: &o, client: f, staging: class("primary"), keys: f.signingKeys,
 		source:      &importer.Inventory{Mirror: &importer.Mirror{Mirror: opened, Identities: o.Identities}, Destinations: class("primary")},
 		stagingKeys: importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}},
 		countKeys:   func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil },

@@ -107,7 +107,7 @@ func isRestored(cluster *unstructured.Unstructured) bool {
 }
 
 func errRestoreRunning(s *session, t *tenant, job string) error {
-	return fmt.Errorf("RestoreJob %s is restoring another snapshot. Wait for it with: %s",
+	return fmt.Errorf("RestoreJob %s is restoring another snapshot or time. Wait for it with: %s",
 		job, s.hints(t).Plugin("follow", "restorejob/"+job))
 }
 

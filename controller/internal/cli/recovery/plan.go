@@ -27,7 +27,10 @@ type tenant struct {
 	items []*importer.Item
 	observed
 
-	item          *importer.Item
+	item *importer.Item
+	// position is nil if no change log is used, and withoutLog says why if one was looked for.
+	position      *position
+	withoutLog    string
 	document      sealing.Secrets
 	installer     installer
 	controlPlanes []*controlPlane
@@ -100,7 +103,7 @@ func (s *session) checkLineages(items []*importer.Item) error {
 
 func (s *session) planTenant(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
-		s.observe, s.chooseSnapshot, s.readDocument, s.planControlPlanes, s.planInstall, s.checkCredentials,
+		s.observe, s.chooseSnapshot, s.choosePosition, s.redirect, s.readDocument, s.planControlPlanes, s.planInstall, s.checkCredentials,
 	} {
 		if err := step(ctx, t); err != nil {
 			return err
@@ -117,29 +120,34 @@ func (s *session) chooseSnapshot(ctx context.Context, t *tenant) (err error) {
 	if t.job != nil {
 		c.earlierJob = t.job.Name
 		// The earlier run's snapshot need not be the newest any more.
-		whole := *s.source
-		whole.Newest, whole.Namespace = 0, t.name.Namespace
-		if t.items, err = whole.Find(ctx); err != nil {
+		if t.items, err = s.allSnapshots(ctx, t); err != nil {
 			return err
 		}
-		t.items = slices.DeleteFunc(t.items, func(i *importer.Item) bool { return i.Application != t.name.Name })
 	}
 	if t.item, err = c.choose(t.items); err != nil {
 		return err
 	}
-	if t.job != nil && !strings.HasPrefix(t.job.Name, jobsOfSnapshot(t.item)) {
+	if t.job != nil && !continues(t.job.Name, t.item, s.to, s.backup != "") {
 		if !t.restored {
 			return errRestoreRunning(s, t, t.job.Name)
 		}
-		t.job, t.restored = nil, false
+		t.job, t.restored, c.earlierJob = nil, false, ""
+		if t.item, err = c.choose(t.items); err != nil {
+			return err
+		}
 	}
 	if refused := refusedAfter(t.items, t.item.TakenAt); refused != "" {
 		t.warnf("this is not the newest snapshot: %s", refused)
 	}
-	if s.rehearse {
-		return s.redirect(t)
-	}
 	return nil
+}
+
+// allSnapshots lists the snapshots of an etcd, oldest first.
+func (s *session) allSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
+	whole := *s.source
+	whole.Newest, whole.Namespace = 0, t.name.Namespace
+	items, err := whole.Find(ctx)
+	return slices.DeleteFunc(items, func(i *importer.Item) bool { return i.Application != t.name.Name }), err
 }
 
 func (s *session) readDocument(ctx context.Context, t *tenant) (err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,24 +33,35 @@ func (s *session) printPlan(tenants []*tenant) {
 	if !s.trusted() {
 		s.Notef("Tenants can write the source, and forge the namespaces, data, keys and values below. Check that you expect each snapshot.\n")
 	}
+	if len(s.signingKeys) > 0 {
+		s.Notef("From now on, the controller trusts change logs that are signed with key %s.\n",
+			strings.Join(slices.Sorted(maps.Keys(s.signingKeys)), " or "))
+	}
 	for _, t := range tenants {
-		s.Notef("\n%s\n", t.name)
-		line := func(label string, value any) { s.Notef("  %-15s %s\n", label+":", value) }
-		if t.item != nil {
-			line("Snapshot", describeSnapshot(t.item)+", "+terminal.Age(s.Now(), t.item.TakenAt)+" old")
+		s.printTenant(t)
+	}
+}
+
+func (s *session) printTenant(t *tenant) {
+	s.Notef("\n%s\n", t.name)
+	line := func(label string, value any) { s.Notef("  %-15s %s\n", label+":", value) }
+	if t.item != nil {
+		line("Snapshot", describeSnapshot(t.item)+", "+terminal.Age(s.Now(), t.item.TakenAt)+" old")
+	}
+	if t.err == nil {
+		if !t.resumed() {
+			line("Recovers to", s.describeTarget(t))
 		}
-		if t.err == nil {
-			line("Etcd", s.describeSteps(t))
-			for _, p := range t.controlPlanes {
-				line("Control plane", p.name.String()+": "+s.describeControlPlane(p))
-			}
+		line("Etcd", s.describeSteps(t))
+		for _, p := range t.controlPlanes {
+			line("Control plane", p.name.String()+": "+s.describeControlPlane(p))
 		}
-		for _, warning := range t.warnings {
-			line("Warning", terminal.Yellow(warning))
-		}
-		if t.err != nil {
-			line("Refused", terminal.Red(command.Explain(t.err)))
-		}
+	}
+	for _, warning := range t.warnings {
+		line("Warning", terminal.Yellow(warning))
+	}
+	if t.err != nil {
+		line("Refused", terminal.Red(command.Explain(t.err)))
 	}
 }
 
@@ -228,7 +240,7 @@ func (s *session) printResult(tenants []*tenant) error {
 		case t.err != nil:
 			s.say(t, "%s: %s", terminal.Red("not recovered"), command.Explain(t.err))
 		default:
-			s.say(t, "%s from Backup %s", terminal.Green("recovered"), t.item.Backup)
+			s.say(t, "%s from Backup %s%s", terminal.Green("recovered"), t.item.Backup, t.position.summary())
 		}
 		for _, p := range t.controlPlanes {
 			if p.refusal != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -37,8 +38,11 @@ func (s *session) prepareRehearsal(ctx context.Context) (err error) {
 	return err
 }
 
-// redirect gives the snapshot's Backup the staging class. Only bucket names are compared, because one store can have several endpoints.
-func (s *session) redirect(t *tenant) error {
+// redirect gives the Backup of a rehearsal the staging class. Only bucket names are compared, because one store can have several endpoints.
+func (s *session) redirect(_ context.Context, t *tenant) error {
+	if !s.rehearse {
+		return nil
+	}
 	source := t.item.Object().Bucket
 	if s.Mirror != "" {
 		source = s.source.Mirror.Destination.Bucket
@@ -59,7 +63,7 @@ func stagedIn(b *backupsv1alpha1.Backup, item *importer.Item) bool {
 	return err == nil && object.Bucket == item.Object().Bucket
 }
 
-// copyToStaging copies a snapshot out of the source bucket, because a restore writes beside the object that it reads.
+// copyToStaging copies a snapshot and its change log out of the source bucket, because a restore writes beside the object that it reads.
 func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
 	to, keys := t.item.Object(), s.stagingKeys
 	destination, err := s.staging.For(t.name.Namespace, t.name.Name)
@@ -70,6 +74,40 @@ func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
 		return err
 	}
 	staging := s.Store(destination, s.stagingEndpoint, keys)
+	if err := s.copySnapshot(ctx, t, staging); err != nil || !t.position.changed() {
+		return err
+	}
+	s.say(t, "copying the change log up to revision %d", t.position.Recorded)
+	return s.copyLog(ctx, t, changelog.Beside(staging, to.Key))
+}
+
+// copyLog copies the verified segments that the restore needs, and then the base record.
+func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
+	from, p := s.source.ChangeLog(t.item), t.position
+	for info, err := range changelog.Segments(ctx, from, s.keys, p.LogID) {
+		if err != nil {
+			return err
+		}
+		if info.To <= p.base.Revision || info.From > p.Recorded {
+			continue
+		}
+		content, err := changelog.FetchSegment(ctx, from, s.keys, p.base.Identity, info)
+		if err == nil {
+			err = to.Put(ctx, info.Name, content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, record, err := changelog.FetchBase(ctx, from, s.keys, t.item.Namespace, p.base.Checksum)
+	if err != nil {
+		return err
+	}
+	return to.Put(ctx, record.Name, record.Content)
+}
+
+func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Store) error {
+	to := t.item.Object()
 	switch info, err := staging.Head(ctx, to.Key); {
 	case err == nil && info.Size == to.SizeBytes: // the restore verifies its checksum
 		return nil

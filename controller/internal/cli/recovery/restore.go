@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,6 +104,13 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.RestoreJob, error) {
 	options := restoreflags.Options{"method": "Replace"}
 	maps.Copy(options, s.restore)
+	to := cmp.Or(s.to, toSnapshot)
+	if t.position != nil {
+		to = cmp.Or(s.to, toLatest)
+	}
+	if t.position.changed() { // the revision that the plan has shown, wherever the controller reads the log
+		options[restoreflags.RecoveryRevision] = t.position.Recorded
+	}
 	raw, err := options.Raw()
 	if err != nil {
 		return nil, err
@@ -118,7 +126,7 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 		}
 	}
 	for attempt := 1; job.Name == "" || slices.Contains(used, job.Name); attempt++ {
-		job.Name = jobsOfSnapshot(t.item) + strconv.Itoa(attempt)
+		job.Name = jobsOfTarget(t.item, to) + strconv.Itoa(attempt)
 	}
 	if err := s.client.Create(ctx, job); err != nil {
 		return nil, fmt.Errorf("create %s: %w", kinds.RefOf(job), err)

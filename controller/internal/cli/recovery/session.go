@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -34,6 +35,8 @@ type session struct {
 	countKeys   func(context.Context, client.ObjectKey) (int64, error)
 	// sharedBucket is set if the mirror is in the bucket of a class.
 	sharedBucket bool
+	// keys verify the change logs of the source.
+	keys changelog.Keys
 }
 
 // trusted reports whether tenants cannot write the source.
@@ -82,6 +85,9 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 		if err := s.prepareRehearsal(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if err := s.loadKeys(ctx); err != nil {
+		return nil, err
 	}
 	return s, check.RestoreDriver(ctx, c, &backupsv1alpha1.Backup{}, env.Now())
 }
@@ -204,7 +210,7 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 // recover runs the steps of one etcd. The keys come first, so that a control plane that is created meanwhile does not make new ones.
 func (s *session) recover(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
-		s.createNamespace, s.importBackup, s.restoreKeys, s.install, s.restoreData, s.createControlPlanes,
+		s.createNamespace, s.importBackup, s.trustKeys, s.restoreKeys, s.install, s.restoreData, s.createControlPlanes,
 	} {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -1,0 +1,206 @@
+package recovery
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+// logged is tenant a of a fixture, with a change log that is in its bucket and in the mirror. Revision 10+N is written N hours after noon.
+type logged struct {
+	*fixture
+	log     *changelogtest.Log
+	primary *storetest.Memory
+	copy    mirror.Name // of the last base
+}
+
+func newLogged(t *testing.T) *logged {
+	t.Helper()
+	l := &logged{fixture: newFixture(t), primary: storetest.NewMemory()}
+	l.installed("a")
+	l.log = changelogtest.New(t, changelog.In(l.primary, "a/etcd"), changelog.Identity{Namespace: "a", Application: "etcd"}, 10, noon)
+	l.signingKeys = l.log.Keys
+	return l
+}
+
+func (l *logged) hours() int { return int(l.log.Head.Revision - 10) }
+
+func (l *logged) protection() mirror.Protection {
+	return mirror.Protection{Recipients: []age.Recipient{l.identity.Recipient()}}
+}
+
+// snapshot stores a Backup of the current revision in the mirror and the bucket.
+func (l *logged) snapshot(name string, isBase bool) {
+	ctx, content, at := l.t.Context(), []byte("snapshot of "+name), noon.Add(time.Duration(l.hours())*time.Hour)
+	checksum := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+	l.store("a", name, "l1", l.hours(), none, func(m *backupstrategy.Manifest) {
+		m.ControlPlanes = []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStoreSchema: "kube"}}
+		m.Etcd.Revision = fmt.Sprint(l.log.Head.Revision)
+	})
+	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+	b.Spec.ApplicationRef.Kind, b.Spec.ApplicationRef.Name, b.Spec.TakenAt = "Etcd", "etcd", metav1.NewTime(at)
+	b.Status.Artifact = &backupsv1alpha1.BackupArtifact{SizeBytes: int64(len(content)), Checksum: checksum}
+	key := "a/etcd/" + name + "-1.db"
+	manifest, err := backupstrategy.NewManifest(b, key, nil).Encode()
+	require.NoError(l.t, err)
+	require.NoError(l.t, l.primary.Put(ctx, key, storetest.Content(content)))
+	require.NoError(l.t, l.primary.Put(ctx, key+backupstrategy.ManifestSuffix, storetest.Content(manifest)))
+	if !isBase {
+		return
+	}
+	l.log.Base(name+"-1.db", checksum, l.log.Head.Revision, at)
+	_, record, err := changelog.FetchBase(ctx, l.log.Dir, l.log.Keys, "a", checksum)
+	require.NoError(l.t, err)
+	l.copy, err = mirror.NewName(mirror.Origin{Namespace: "a", Application: "etcd", Lineage: "l1", UID: name, Checksum: checksum, Created: at})
+	require.NoError(l.t, err)
+	require.NoError(l.t, l.bucket.WriteBase(ctx, l.copy, record, l.protection()))
+}
+
+// write records one revision, and returns the key of its segment in the mirror.
+func (l *logged) write(events ...changelog.Event) string {
+	revision, at := l.log.Head.Revision+1, noon.Add(time.Duration(l.hours()+1)*time.Hour)
+	l.log.Add(changelog.Revision{Number: revision, Received: at, Events: append(events, changelogtest.Put("/z", "v", 11, revision-10))})
+	name := l.log.Flush(revision, at)
+	content, err := changelog.FetchSegment(l.t.Context(), l.log.Dir, l.log.Keys, l.log.Head.Identity, changelog.SegmentInfo{Name: name})
+	require.NoError(l.t, err)
+	entry, err := l.bucket.WriteSegment(l.t.Context(), l.copy, changelog.Segment{Name: name, Content: content}, l.protection())
+	require.NoError(l.t, err)
+	return entry.Key
+}
+
+func (l *logged) plan(code int, o options) string {
+	l.t.Helper()
+	o.dryRun = true
+	return l.run(code, o, "").stderr.String()
+}
+
+func (l *logged) jobOptions() (all []string) {
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	require.NoError(l.t, l.List(l.t.Context(), jobs))
+	for _, j := range jobs.Items {
+		all = append(all, string(j.Spec.Options.Raw))
+	}
+	return all
+}
+
+func TestChoiceOfTheTarget(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("unlogged", false)
+	require.Contains(t, l.plan(0, options{}), "the snapshot; it has no change log")
+	require.Regexp(t, "no change log.*--to snapshot", l.plan(command.ExitFailed, options{to: "latest"}))
+
+	l.log.Flush(11, noon)
+	l.snapshot("first", true)
+	l.write()
+	l.write()
+	l.snapshot("second", true)
+	l.write()
+	require.Regexp(t, `(?s)Backup second of.*revision 14, from.*the end of the log is unverified`, l.plan(0, options{}))
+	require.Regexp(t, `(?s)Backup first of.*revision 12, from`, l.plan(0, options{to: "2026-03-01T14:30:00Z"}))
+	require.Regexp(t, `(?s)Backup second of.*without any change log`, l.plan(0, options{to: "snapshot"}))
+	require.Regexp(t, `(?s)Backup first of.*without any change log`, l.plan(0, options{backup: "first"}))
+	require.Regexp(t, `(?s)Backup first of.*revision 14, from`, l.plan(0, options{backup: "first", to: "latest"}))
+	require.Contains(t, l.plan(command.ExitFailed, options{to: "2026-03-01T12:30:00Z"}), "earliest reachable time")
+	require.Contains(t, l.plan(command.ExitFailed, options{to: "2026-03-01T20:00:00Z"}), "last reachable time")
+
+	l.snapshot("manual", false)
+	require.Regexp(t, `(?s)Backup manual of.*its change log ends before it`, l.plan(0, options{}))
+	middle := l.write()
+	l.write()
+	require.Regexp(t, `(?s)Backup second of.*revision 16, from`, l.plan(0, options{}), "the newest snapshot is no base")
+
+	require.NoError(t, l.bucket.Store.Delete(t.Context(), middle))
+	require.Regexp(t, "Refused:.*revisions 15 to 15 .* are missing.*--to snapshot", l.plan(command.ExitFailed, options{}))
+}
+
+func TestAMirrorThatIsBehindTheHeadIsReadToItsEnd(t *testing.T) {
+	l, ctx := newLogged(t), t.Context()
+	l.snapshot("base", true)
+	l.write()
+	last := l.write()
+	state, _, err := logstate.Get(ctx, l, "system", "a", "etcd")
+	require.NoError(t, err)
+	state, err = logstate.Save(ctx, l, state)
+	require.NoError(t, err)
+	_, err = logstate.SetLogs(ctx, l, l, state, logstate.Logs{Open: &logstate.Log{Head: l.log.Head}})
+	require.NoError(t, err)
+	require.NotContains(t, l.plan(0, options{}), "unverified")
+	require.NoError(t, l.bucket.Store.Delete(ctx, last))
+	require.Regexp(t, `(?s)revision 11, from.*unverified: it went on until 2026-03-01T14:00:00Z`, l.plan(0, options{}))
+}
+
+func TestTheDeletionOfAControlPlaneIsNotRecoveredByDefault(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("base", true)
+	l.write()
+	l.write(changelogtest.Delete("/kube/namespaces/kube-system"))
+	require.Regexp(t, "Refused:.*control plane a/kube.*--to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, options{}))
+	require.Regexp(t, "Warning:.*control plane a/kube", l.plan(0, options{to: "latest"}))
+	require.NotContains(t, l.plan(0, options{to: "2026-03-01T13:59:59Z"}), "Warning")
+}
+
+func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
+	l, ctx := newLogged(t), t.Context()
+	l.snapshot("base", true)
+	l.write()
+	run := func(o options) (string, error) {
+		out := &outcome{}
+		o.yes = true
+		s := l.session(o, "", out)
+		s.Mirror, s.source = "", &importer.Inventory{Bucket: l.primary, Destinations: class("primary")}
+		require.NoError(t, s.loadKeys(ctx))
+		err := s.run(ctx)
+		require.Empty(t, s.source.Skipped, "the log's objects are ignored")
+		return out.stderr.String(), err
+	}
+	log, err := run(options{})
+	require.Error(t, err)
+	require.Regexp(t, "Refused:.*unknown key.*--signing-keys FILE.*--to snapshot", log)
+	require.Empty(t, l.jobOptions())
+
+	file := filepath.Join(t.TempDir(), "keys.pem")
+	require.NoError(t, os.WriteFile(file, l.log.Keys.PEM(), 0o600))
+	l.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: system, name: offsite-identity}}`) // or the fake's restore fails
+	log, err = run(options{signingKeysFile: file})
+	require.NoError(t, err, log)
+	require.Contains(t, log, "and its change log, as of 2026-03-01T13:00:00Z. The end of the log is unverified")
+	require.Equal(t, []string{`{"method":"Replace","recoveryRevision":11}`}, l.jobOptions())
+	trusted, err := logstate.TrustedKeys(ctx, l, "system")
+	require.NoError(t, err)
+	require.Equal(t, l.log.Keys, trusted)
+}
+
+func TestARepeatedRunContinuesOnlyTheSameTarget(t *testing.T) {
+	item := &importer.Item{Application: "etcd", Key: "k"}
+	for _, c := range []struct {
+		earlier, to string
+		named, want bool
+	}{
+		{"10m ago", "10m ago", false, true},
+		{"latest", "", false, true},
+		{"snapshot", "", true, true},
+		{"latest", "", true, false},
+		{"latest", "snapshot", false, false},
+		{"snapshot", "latest", false, false},
+		{"10m ago", "20m ago", false, false},
+	} {
+		require.Equal(t, c.want, continues(jobsOfTarget(item, c.earlier)+"12", item, c.to, c.named), "%+v", c)
+	}
+}
