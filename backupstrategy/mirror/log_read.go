@@ -188,8 +188,8 @@ func (b Bucket) Keys(ctx context.Context) (changelog.Keys, error) {
 	return all, nil
 }
 
-// CheckLog downloads the change log that follows a copy, if any, and compares each object with the checksum recorded at its upload. It needs
-// no private key. The error wraps ErrDamaged if an object differs, or if revisions are missing before the last one.
+// CheckLog downloads the change log that follows a copy, if any, and compares each object with the checksum recorded at its upload. It
+// needs no private key. The error wraps ErrDamaged if an object differs, or if revisions are missing before the last one.
 func (b Bucket) CheckLog(ctx context.Context, n Name) error {
 	bases, err := b.listBases(ctx, b.basesOf(n))
 	if err != nil || len(bases) == 0 {

@@ -175,7 +175,8 @@ func TestExpiredLogs(t *testing.T) {
 	one, other := mirror.Log{Namespace: "a", ID: "1"}, mirror.Log{Namespace: "b", ID: "1"}
 	base := func(l mirror.Log, revision int64, age time.Duration) mirror.BaseEntry {
 		at := created.Add(-age)
-		return mirror.BaseEntry{Copy: mirror.Name{Namespace: l.Namespace, Time: at}, Log: l, Revision: revision, Key: fmt.Sprint(revision), Written: at}
+		name := mirror.Name{Namespace: l.Namespace, Time: at}
+		return mirror.BaseEntry{Copy: name, Log: l, Revision: revision, Key: fmt.Sprint(revision), Written: at}
 	}
 	first, second, recent := base(one, 10, 50*day), base(one, 20, 40*day), base(one, 30, day)
 	backdated := first

@@ -53,8 +53,8 @@
   labels: {severity: warning}
   annotations:
     summary: >-
-      A Backup of etcd {{ $labels.namespace }}/{{ $labels.application }} has waited more than 6 hours for its copy in BackupMirror
-      {{ $labels.mirror }}
+      A Backup or the change log of etcd {{ $labels.namespace }}/{{ $labels.application }} has waited more than 6 hours for its copy in
+      BackupMirror {{ $labels.mirror }}
 - alert: EtcdMirrorUnhealthy # Pruned is False by design with credentials that cannot delete
   expr: min by (mirror, condition) (cozy_etcd_mirror_condition{condition!="Pruned"}) == 0
   for: 30m

@@ -148,7 +148,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, mirror: m, namespace: a, application: etcd}
             exp_annotations:
-              summary: A Backup of etcd a/etcd has waited more than 6 hours for its copy in BackupMirror m
+              summary: A Backup or the change log of etcd a/etcd has waited more than 6 hours for its copy in BackupMirror m
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmirrorlagging
       - {alertname: EtcdMirrorLagging, eval_time: 40m}
 

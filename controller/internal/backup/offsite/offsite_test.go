@@ -40,6 +40,19 @@ func TestStoredRecordsAreRead(t *testing.T) {
 	require.Empty(t, RecordsOf(b))
 }
 
+func TestStoredRecordOfAChangeLogIsRead(t *testing.T) {
+	raw, err := os.ReadFile("testdata/copies-with-log.json")
+	require.NoError(t, err)
+	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "tenant-a", Annotations: map[string]string{mirrorv1alpha1.AnnotationCopies: string(raw)},
+	}}
+	require.Equal(t, time.Date(2026, 11, 27, 4, 0, 0, 0, time.UTC), HoldUntil(b))
+	SetRecords(b, RecordsOf(b), func(string) bool { return true })
+	require.JSONEq(t, string(raw), b.Annotations[mirrorv1alpha1.AnnotationCopies])
+	require.Equal(t, mirrorv1alpha1.StateCopied, b.Labels[mirrorv1alpha1.LabelMirror], "the snapshot can be restored")
+	require.Contains(t, b.Status.Conditions[0].Message, "change log has waited since 2026-11-20T04:00:00Z")
+}
+
 func TestSettings(t *testing.T) {
 	type spec = mirrorv1alpha1.BackupMirrorSpec
 	key, err := age.GenerateX25519Identity()

@@ -51,7 +51,8 @@ func newLogFixture(t *testing.T) *logFixture {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	f := &logFixture{t: t, now: time.Now().UTC().Truncate(time.Second), primary: storetest.NewMemory(), offsite: storetest.NewMemory(), key: key}
+	f := &logFixture{t: t, primary: storetest.NewMemory(), offsite: storetest.NewMemory(), key: key}
+	f.now = time.Now().UTC().Truncate(time.Second)
 	f.primary.Fail = func(string, string) error { f.requests++; return nil }
 	f.offsite.Fail = func(verb, _ string) error {
 		if f.requests++; f.outage {
@@ -275,7 +276,8 @@ func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 
 func TestNextBatch(t *testing.T) {
 	stored := []changelog.SegmentInfo{
-		{From: 1, To: 4, Size: 1}, {From: 1, To: 9, Size: 2}, {From: 5, To: 9, Size: 1}, {From: 10, To: 11, Size: 9}, {From: 13, To: 13, Size: 1},
+		{From: 1, To: 4, Size: 1}, {From: 1, To: 9, Size: 2}, {From: 5, To: 9, Size: 1},
+		{From: 10, To: 11, Size: 9}, {From: 13, To: 13, Size: 1},
 	}
 	require.Equal(t, stored[1:2], nextBatch(stored, 4, 5), "overlapping segments are skipped")
 	require.Equal(t, stored[3:4], nextBatch(stored, 9, 5), "one segment may exceed the limit")
