@@ -2,10 +2,13 @@ package replay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,9 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -30,14 +36,25 @@ import (
 const (
 	expiredCopy = "gone/etcd/lineage/20200101T000000Z-0123456789abcdef"
 	newestCopy  = "gone/etcd/lineage/20200102T000000Z-0123456789abcdef"
+	anyID       = "00000000000000aa"
 )
 
-// mirroring creates a BackupMirror, which copies an existing Backup and deletes an expired copy. Each run has its own store.
+// The change log of those copies. Only the first record and the first segment expire.
+var oldLog = []string{
+	fmt.Sprintf("~changelog/bases/%s/%s-00000000-%[2]s-%019d.1.h.%[2]s.s.base.age", expiredCopy, anyID, 10),
+	fmt.Sprintf("~changelog/segments/gone/etcd/%s/%019d-%019d.1.h.%[1]s.s.seg.age", anyID, 11, 20),
+	fmt.Sprintf("~changelog/bases/%s/%s-00000000-%[2]s-%019d.1.h.%[2]s.s.base.age", newestCopy, anyID, 20),
+	fmt.Sprintf("~changelog/segments/gone/etcd/%s/%019d-%019d.1.h.%[1]s.s.seg.age", anyID, 21, 30),
+}
+
+// mirroring creates a BackupMirror, which copies an existing Backup with its change log, and deletes an expired copy with its own. Each
+// run has its own store.
 type mirroring struct {
 	server   *envs3.Server
 	endpoint string
 	key      *age.X25519Identity
 	previous string // the namespace of the previous run
+	log      *changelogtest.Log
 }
 
 func (m *mirroring) prepare(ctx context.Context, s *session) {
@@ -53,12 +70,15 @@ func (m *mirroring) prepare(ctx context.Context, s *session) {
 	require.NoError(s.t, err)
 	s.t.Cleanup(front.Close)
 	m.server, m.endpoint = server, front.URL
+	old := slices.Clone(oldLog)
 	for _, name := range []string{expiredCopy, newestCopy} {
-		for _, key := range []string{name + mirror.DataSuffix, name + mirror.ManifestSuffix} {
-			require.NoError(s.t, server.Put(ctx, key, []byte("old"), nil))
-			require.NoError(s.t, os.Chtimes(filepath.Join(dir, "s3-data", server.Bucket, key), time.Time{}, time.Now().Add(-48*time.Hour)))
-		}
+		old = append(old, name+mirror.DataSuffix, name+mirror.ManifestSuffix)
 	}
+	for _, key := range old {
+		require.NoError(s.t, server.Put(ctx, key, []byte("old"), nil))
+		require.NoError(s.t, os.Chtimes(filepath.Join(dir, "s3-data", server.Bucket, key), time.Time{}, time.Now().Add(-48*time.Hour)))
+	}
+	m.writeLog(ctx, s)
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "offsite"},
 		StringData: map[string]string{etcdv1alpha2.AccessKeyIDKey: server.AccessKey, etcdv1alpha2.SecretAccessKeyKey: server.SecretKey},
@@ -71,6 +91,67 @@ func (m *mirroring) prepare(ctx context.Context, s *session) {
 	remove() // the undisturbed run cleans up only after all the others
 	s.t.Cleanup(remove)
 	require.NoError(s.t, s.tenant.Client.Create(ctx, secret))
+}
+
+// writeLog makes the Backup the base of a log with two segments, in place of the writer. The log has ended, and its head is lost.
+func (m *mirroring) writeLog(ctx context.Context, s *session) {
+	b := &backupsv1alpha1.Backup{}
+	require.NoError(s.t, s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b))
+	key, _ := platform.S3.Key(b.Status.Artifact.URI)
+	id := changelog.Identity{Namespace: s.tenant.Namespace, Application: harness.ReleaseName, LogID: anyID}
+	m.log = changelogtest.New(s.t, changelog.Beside(storeOf(platform.S3), key), id, 100, b.Spec.TakenAt.Time)
+	m.log.Base(path.Base(key), b.Status.Artifact.Checksum, 100, b.Spec.TakenAt.Time)
+	for _, n := range []int64{101, 102} {
+		m.log.Add(changelog.Revision{Number: n, Received: time.Now(), Events: []changelog.Event{changelogtest.Put("/k", "v", 101, n-100)}})
+		m.log.Flush(n, time.Now())
+	}
+	require.NoError(s.t, client.IgnoreAlreadyExists(s.tenant.Client.Create(ctx, signingKey())))
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationChangeLog, `{"logID":"`+anyID+`","revision":100}`)
+	require.NoError(s.t, s.tenant.Client.Patch(ctx, b, client.RawPatch(types.MergePatchType, []byte(patch))))
+}
+
+func signingKey() *corev1.Secret {
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
+		Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
+	}
+}
+
+func storeOf(server *envs3.Server) *s3.Store {
+	return s3.New(s3.Config{
+		Endpoint: server.Endpoint, Bucket: server.Bucket, ForcePathStyle: true, AccessKeyID: server.AccessKey, SecretAccessKey: server.SecretKey,
+	})
+}
+
+// awaitLog requires exactly what the two remaining copies need of their logs. It then removes the primary log, whose names differ between
+// runs, and the signing key, which other scenarios would see.
+func (m *mirroring) awaitLog(ctx context.Context, s *session, bucket mirror.Bucket, name mirror.Name) error {
+	b := &backupsv1alpha1.Backup{}
+	var keys []string
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
+		if err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b); err != nil {
+			return false, err
+		}
+		keys, err = m.server.List(ctx, "~changelog/")
+		return strings.Contains(b.Annotations[mirrorv1alpha1.AnnotationCopies], `"log":{"state":"Copied"}`) &&
+			!slices.Contains(keys, oldLog[0]), err
+	})
+	if err != nil || len(keys) != 5 || !slices.Contains(keys, oldLog[2]) || !slices.Contains(keys, oldLog[3]) {
+		return fmt.Errorf("the mirror has %q, and the Backup has %v: %w", keys, b.Annotations, err)
+	}
+	archive := bucket.ChangeLog(name, []age.Identity{m.key})
+	trusted, err := bucket.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	base, err := changelog.FindBase(ctx, archive, trusted, b.Namespace, b.Status.Artifact.Checksum)
+	if err == nil {
+		_, err = changelog.Read(ctx, archive, trusted, b.Namespace, base, &m.log.Head, changelog.Target{Latest: true}, nil)
+	}
+	for entry, listErr := range m.log.Dir.List(ctx, "") {
+		err = errors.Join(err, listErr, m.log.Dir.Delete(ctx, entry.Name))
+	}
+	return errors.Join(err, s.tenant.Client.Delete(ctx, signingKey()))
 }
 
 func (m *mirroring) create(ctx context.Context, s *session) error {
@@ -92,10 +173,7 @@ func (m *mirroring) create(ctx context.Context, s *session) error {
 
 // await requires exactly the newest old copy and one intact new one.
 func (m *mirroring) await(ctx context.Context, s *session) error {
-	bucket := mirror.Bucket{Store: s3.New(s3.Config{
-		Endpoint: m.server.Endpoint, Bucket: m.server.Bucket, ForcePathStyle: true,
-		AccessKeyID: m.server.AccessKey, SecretAccessKey: m.server.SecretKey,
-	})}
+	bucket := mirror.Bucket{Store: storeOf(m.server)}
 	b, status := &backupsv1alpha1.Backup{}, &mirrorv1alpha1.BackupMirror{}
 	var entries []mirror.Entry
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
@@ -120,7 +198,7 @@ func (m *mirroring) await(ctx context.Context, s *session) error {
 	if err != nil || manifest.Snapshot.Checksum != b.Status.Artifact.Checksum || manifest.Data != stored.Data {
 		return fmt.Errorf("the manifest describes %+v in %+v: %w", manifest.Snapshot, manifest.Data, err)
 	}
-	return bucket.Check(ctx, stored)
+	return errors.Join(bucket.Check(ctx, stored), m.awaitLog(ctx, s, bucket, stored.Name))
 }
 
 // Copying leaves exactly one intact copy, and the mirror's retention deletes exactly the expired one.
@@ -132,5 +210,7 @@ func TestMirrorDisturbedAtEachWrite(t *testing.T) {
 	replay(t, d, 1)
 	require.Subset(t, outcomes[d.key()].writes, []string{
 		"PUT s3 copy", "PUT s3 manifest of a copy", "DELETE s3 manifest of a copy", "DELETE s3 copy",
+		"PUT s3 public key", "PUT s3 copy of a base record", "PUT s3 copy of a segment",
+		"DELETE s3 copy of a segment", "DELETE s3 copy of a base record",
 	})
 }
