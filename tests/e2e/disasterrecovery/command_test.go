@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
@@ -17,6 +17,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -46,24 +47,35 @@ func TestRecoverCommand(t *testing.T) {
 	p := startPlatform(t, "recover", startBucket(t))
 	require.NoError(t, p.CredentialsSecret(t.Context(), metav1.NamespaceDefault, "primary"))
 	r := recoverer{p, stage.Plugin(t, p)}
-	t.Run("from a mirror", func(t *testing.T) {
-		t.Parallel()
-		r.recoverFromMirror(t)
-	})
-	t.Run("rehearsal from a bucket", func(t *testing.T) {
-		t.Parallel()
-		r.rehearseFromBucket(t)
-	})
+	writer, err := p.StartWriter(t.Context())
+	require.NoError(t, err)
+	t.Cleanup(writer.Kill)
+	mirrored, rehearsed := &tenant{name: "tenant-a", schema: "1f0c_kube"}, &tenant{name: "tenant-b"}
+	offsite := stage.StartOffsite(t, p, mirrored.name)
+	require.True(t, t.Run("before the disaster", func(t *testing.T) {
+		t.Run("with a mirror", func(t *testing.T) {
+			t.Parallel()
+			require.NoError(t, mirrored.populate(t.Context(), p))
+			writeAfterLastBackup(t, mirrored.on(p))
+			awaitAnnotation(t, mirrored.on(p), mirrorv1alpha1.AnnotationCopies, `"log":{"state":"Copied"}`)
+		})
+		t.Run("with a bucket", func(t *testing.T) {
+			t.Parallel()
+			require.NoError(t, rehearsed.install(t.Context(), p))
+			require.NoError(t, harness.Write(t.Context(), stage.Login(t, rehearsed.on(p)), "/registry", "good", 10))
+			writeAfterLastBackup(t, rehearsed.on(p))
+		})
+	}))
+	signingKeys := forgetChangeLogs(t, p)
+	// The rehearsal comes second, because it makes the cluster trust the old key.
+	t.Run("from a mirror", func(t *testing.T) { r.recoverFromMirror(t, mirrored, offsite) })
+	t.Run("rehearsal from a bucket", func(t *testing.T) { r.rehearseFromBucket(t, rehearsed.on(p), signingKeys) })
 }
 
-// The namespace and the tenant's objects in the primary bucket are gone. Afterwards, a token from before reads an object from before.
-func (r recoverer) recoverFromMirror(t *testing.T) {
-	ctx, one := t.Context(), &tenant{name: "tenant-a", schema: "1f0c_kube"}
-	offsite := stage.StartOffsite(t, r.Platform, one.name)
-	require.NoError(t, one.populate(ctx, r.Platform))
-	_, err := one.on(r.Platform).Backup(ctx, "last")
-	require.NoError(t, err)
-	stage.AwaitCopy(t, one.on(r.Platform), "last")
+// The namespace and the tenant's objects in the primary bucket are gone. Afterwards, a token from before reads an object from before, and
+// the keys that were written after the last Backup are back.
+func (r recoverer) recoverFromMirror(t *testing.T, one *tenant, offsite *stage.Offsite) {
+	ctx := t.Context()
 	stage.Destroy(t, one.on(r.Platform))
 	require.NoError(t, os.RemoveAll(filepath.Join(r.Dir, "tenant-"+one.schema)), "the API server's keys")
 
@@ -75,7 +87,11 @@ func (r recoverer) recoverFromMirror(t *testing.T) {
 	require.Error(t, r.Client.Get(ctx, client.ObjectKey{Name: one.name}, &corev1.Namespace{}), "nothing was changed so far")
 
 	args = append(args, "--credentials=default/primary")
-	manifests, _ := r.run(t, 0, "recover\n", args...)
+	manifests, log := r.run(t, 0, "recover\n", args...)
+	require.Contains(t, log, "The end of the log is unverified")
+	later, err := stage.Login(t, one.on(r.Platform)).Get(ctx, "/later/", clientv3.WithPrefix())
+	require.NoError(t, err)
+	require.Len(t, later.Kvs, 5)
 	require.Contains(t, manifests, "dataStoreSchema: 1f0c_kube")
 	require.NoError(t, r.Client.Get(ctx, client.ObjectKey{Namespace: one.name, Name: "kube"}, &kamajiv1alpha1.TenantControlPlane{}))
 	privateKey := client.ObjectKey{Namespace: harness.SystemNamespace, Name: offsite.Name + "-identity"}
@@ -95,7 +111,7 @@ func (r recoverer) recoverFromMirror(t *testing.T) {
 }
 
 // The source bucket is reached through a proxy that records each request.
-func (r recoverer) rehearseFromBucket(t *testing.T) {
+func (r recoverer) rehearseFromBucket(t *testing.T, tenant *harness.Tenant, signingKeys string) {
 	ctx := t.Context()
 	source, err := s3.StartProxy(r.S3.Endpoint)
 	require.NoError(t, err)
@@ -103,24 +119,21 @@ func (r recoverer) rehearseFromBucket(t *testing.T) {
 	require.NoError(t, r.S3.CreateBucket(ctx, "scratch"))
 	r.copyClass(t, "production", "endpoint", source.Endpoint)
 	r.copyClass(t, "scratch", "bucket", "scratch")
-	tenant, err := r.InstallTenant(ctx, "tenant-b", time.Hour, harness.Quick(1))
-	require.NoError(t, err)
-	_, err = tenant.AwaitWhole(ctx, 1, stepTimeout)
-	require.NoError(t, err)
 	etcd := stage.Login(t, tenant)
-	require.NoError(t, harness.Write(ctx, etcd, "/registry", "good", 10))
 	want, err := harness.ReadKeys(ctx, etcd)
 	require.NoError(t, err)
-	stage.Backup(t, tenant, "last")
 	require.NoError(t, harness.Write(ctx, etcd, "/registry", "bad", 10))
 	before, err := r.S3.List(ctx, "example/tenant-b/")
 	require.NoError(t, err)
 
 	args := []string{"-n", tenant.Namespace, "--class=production", "--rehearse"}
-	_, log := r.run(t, 3, "", append(args, "--staging-class=etcd-s3", "--yes", "--overwrite")...)
+	_, log := r.run(t, 3, "", append(args, "--staging-class=scratch", "--yes", "--overwrite")...)
+	require.Regexp(t, "--signing-keys FILE.*--to snapshot", log)
+	args = append(args, "--signing-keys="+signingKeys)
+	_, log = r.run(t, 3, "", append(args, "--staging-class=etcd-s3", "--yes", "--overwrite")...)
 	require.Contains(t, log, "could write to the source")
 	_, log = r.run(t, 3, "", append(args, "--staging-class=scratch", "--yes")...)
-	require.Contains(t, log, "it has 10 keys")
+	require.Contains(t, log, "it has 15 keys")
 	r.run(t, 0, "recover\ntenant-b/etcd\n", append(args, "--staging-class=scratch")...)
 
 	got, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
