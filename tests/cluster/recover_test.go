@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
@@ -24,14 +25,14 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
 )
 
 // TestRecover deletes a tenant's namespace and all that the primary bucket has of it, and recovers it from a mirror with one command.
-// The credentials of the old kubeconfig must then read the old object from a real control plane.
+// The credentials of the old kubeconfig must then read the old objects from a real control plane, also one that was written after the
+// last Backup.
 func TestRecover(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
@@ -50,12 +51,20 @@ func TestRecover(t *testing.T) {
 	plane.put("note", "before the disaster")
 	old := &corev1.Secret{}
 	require.NoError(t, tn.Get(t.Context(), tn.key(controlPlaneName+"-admin-kubeconfig"), old))
-	job := tn.backUp()
-	tn.mustSucceed(job)
-	backup := &backupsv1alpha1.Backup{}
-	eventually(t, "the copy", func(ctx context.Context) error {
-		err := tn.Get(ctx, tn.key(job.name), backup)
-		return errors.Join(err, unless(backup.Labels[mirrorv1alpha1.LabelMirror] == mirrorv1alpha1.StateCopied, "%v", backup.Status.Conditions))
+	backup := tn.startChangeLog()
+	plane.put("late", "after the last Backup")
+	run := func(ctx context.Context, flags ...string) (string, error) {
+		output, err := exec.CommandContext(ctx, plugin, append([]string{
+			"recover", "--kubeconfig=" + explicitKubeconfig(t), "-n", tn.namespace, "--mirror=" + tn.namespace, "--identity=" + identity,
+			"--class=" + setting("BACKUP_CLASS", "etcd-s3"), "--credentials=" + setting("CREDENTIALS", ""), "--chart=" + chart,
+			"--timeout=" + patience.String(),
+		}, flags...)...).CombinedOutput()
+		return string(output), err
+	}
+	written := time.Now().Add(2 * time.Second).UTC().Format(time.RFC3339)
+	eventually(t, "the mirror's change log to reach "+written, func(ctx context.Context) error {
+		output, err := run(ctx, "--dry-run", "--to="+written)
+		return unless(err == nil, "%v: %s", err, output)
 	})
 
 	tn.deleteNamespace()
@@ -65,16 +74,15 @@ func TestRecover(t *testing.T) {
 	require.GreaterOrEqual(t, tn.emptyOwnPrefix(primary, tn.credentials(), path.Dir(object.Key)+"/"), 2, "the snapshot and its manifest")
 
 	for _, want := range []string{"created control plane", "already restored"} {
-		output, err := exec.CommandContext(t.Context(), plugin, "recover", "--kubeconfig="+explicitKubeconfig(t), "-n", tn.namespace,
-			"--mirror="+tn.namespace, "--identity="+identity, "--class="+setting("BACKUP_CLASS", "etcd-s3"),
-			"--credentials="+setting("CREDENTIALS", ""), "--chart="+chart, "--timeout="+patience.String(), "--apply", "--yes").CombinedOutput()
+		output, err := run(t.Context(), "--apply", "--yes")
 		t.Logf("%s", output)
 		require.NoError(t, err)
-		require.Contains(t, string(output), want)
+		require.Contains(t, output, want)
 	}
 	tn.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}},
 		fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))
 	require.Equal(t, "before the disaster", plane.getWith(old.Data["admin.conf"], "note"))
+	require.Equal(t, "after the last Backup", plane.getWith(old.Data["admin.conf"], "late"))
 	plane.put("note", "after the disaster")
 }
 
