@@ -71,7 +71,7 @@ func newLogFixture(t *testing.T) *logFixture {
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
 	}}
-	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(&mirrorv1alpha1.BackupMirror{}).
 		WithObjects(strategy, class, &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}).Build()
 	f.restart(c)
 	return f
@@ -272,6 +272,26 @@ func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 	require.Equal(t, mirrorv1alpha1.StateLimited, offsite.RecordOf(f.current(b), "m").Log.State)
 	require.Equal(t, "12-12 11-11", f.after(day+2*time.Hour))
 	require.Zero(t, f.laggingSince())
+}
+
+func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
+	f, ctx := newLogFixture(t), t.Context()
+	name := offsite.RecordOf(f.base("b"), "m").Stored.Name
+	f.write(1, "")
+	f.after(0)
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &offsite.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
+	check := func(newest bool) []string {
+		require.NoError(t, c.checkLog(ctx, target{mirror.Entry{Name: name}, name.String(), newest}))
+		require.NoError(t, f.Get(ctx, client.ObjectKeyFromObject(m), m))
+		return m.Status.DamagedCopies
+	}
+	require.Empty(t, check(true))
+	for s := range c.open.Bucket.ListSegments(ctx, mirror.Log{Namespace: "a"}) {
+		require.NoError(t, f.offsite.Put(ctx, s.Key, storetest.Content([]byte("rot"))))
+	}
+	require.Equal(t, []string{name.String() + "/changelog"}, check(true))
+	require.Empty(t, check(false))
 }
 
 func TestNextBatch(t *testing.T) {
