@@ -84,6 +84,9 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 // advance copies a base's record and the segments that are due. It reports whether the mirror has all that is stored of the part.
 func (c *logCopier) advance(ctx context.Context, id mirror.Log, b base, s *baseState, p part) (complete bool, err error) {
 	now := c.Now()
+	if latest := now.Add(p.interval); s.due.After(latest) {
+		s.due = latest
+	}
 	if s.verified != nil && s.name == b.record.Stored.Name && s.verified.LogID == id.ID {
 		if complete = c.reach(id, s.verified.Revision) >= p.goal; complete && !now.Before(s.due) {
 			s.due = now.Add(p.interval)

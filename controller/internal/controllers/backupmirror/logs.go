@@ -28,6 +28,8 @@ const (
 	// An open log is copied after flushesPerCopy flush intervals, and after maxLogInterval at the latest.
 	flushesPerCopy = 5
 	maxLogInterval = 5 * time.Minute
+	// endingInterval applies while the writer has yet to end a log that is switched off, which need not change its bases again.
+	endingInterval = 3 * time.Second
 	// holdSteps is how often in one primaryRetentionWait the hold of a base moves on. Each step is a write to the Backup.
 	holdSteps = 8
 	// logSlice is how long one namespace keeps a worker before the others get their turn, and logTimeout bounds the last request of it.
@@ -72,6 +74,9 @@ func partOf(state logstate.State, logID string, next int64) part {
 	p := part{goal: cmp.Or(next, unknownEnd), final: true, interval: maxLogInterval}
 	if a := state.Assignment; a != nil && a.FlushInterval.Duration > 0 {
 		p.interval = min(p.interval, flushesPerCopy*a.FlushInterval.Duration)
+	}
+	if state.Outdated() != "" {
+		p.interval = endingInterval
 	}
 	if l, found := state.Log(logID); found {
 		p.goal, p.final = min(p.goal, l.Head.Stored), l.Cause != "" || next > 0 && l.Head.Revision >= next
@@ -224,7 +229,7 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 		s.retry = s.retry.after(err, c.Now(), refresh)
 	default:
 		log.FromContext(ctx).Error(err, "cannot copy a change log yet", "backup", client.ObjectKeyFromObject(b.backup), "mirror", c.mirror.Name)
-		if s.retry = s.retry.after(err, c.Now(), p.interval); errors.As(err, new(storeError)) {
+		if s.retry = s.retry.after(err, c.Now(), max(p.interval, refresh)); errors.As(err, new(storeError)) {
 			c.lane.logsResult(err, c.Now())
 			c.reconciles.send(c.mirror.Name)
 		}
