@@ -77,7 +77,7 @@ func (tn *tenant) planWithChangeLog() {
 		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
 	}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), plan))
-	tn.t.Cleanup(func() { require.NoError(tn.t, tn.Delete(context.Background(), plan)) })
+	tn.t.Cleanup(func() { require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), plan))) })
 }
 
 func (tn *tenant) awaitBaseOtherThan(previous string) (name string) {

@@ -25,6 +25,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
@@ -51,7 +52,9 @@ func TestRecover(t *testing.T) {
 	plane.put("note", "before the disaster")
 	old := &corev1.Secret{}
 	require.NoError(t, tn.Get(t.Context(), tn.key(controlPlaneName+"-admin-kubeconfig"), old))
-	backup := tn.startChangeLog()
+	tn.planWithChangeLog()
+	backup := &backupsv1alpha1.Backup{}
+	require.NoError(t, tn.Get(t.Context(), tn.key(tn.awaitBaseOtherThan("")), backup))
 	plane.put("late", "after the last Backup")
 	run := func(ctx context.Context, flags ...string) (string, error) {
 		output, err := exec.CommandContext(ctx, plugin, append([]string{
