@@ -43,7 +43,7 @@ func TestPointInTimeNamespace(t *testing.T) {
 	if setting("CREDENTIALS", "") == "" {
 		t.Skip("needs CREDENTIALS")
 	}
-	tn := c.install(t, nil)
+	tn := c.install(t, map[string]any{"replicas": 1})
 	plugin := tn.newPlugin()
 	prod, neighbour := tn.startNamedControlPlane("prod"), tn.startNamedControlPlane("neighbour")
 	prod.set("shop", "settings", "in the base")
