@@ -29,7 +29,7 @@ type ChangeLog struct {
 	Windows []Window `json:"windows"`
 	// Through is the time up to which the open log is stored. A tenant knows it only while the log lags.
 	Through time.Time `json:"through,omitzero"`
-	// Behind means that the log is enabled, and does not keep up.
+	// Behind means that the log is enabled, but cannot be relied on.
 	Behind bool `json:"behind"`
 
 	bases  []logstate.Base

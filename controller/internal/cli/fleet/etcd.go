@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 )
@@ -45,7 +46,7 @@ const (
 	PlanNotReady Protection = "PlanNotReady"
 	Overdue      Protection = "Overdue"      // a scheduled run left no usable Backup
 	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
-	// ChangeLogBehind means that a Plan enables the change log, but recent changes cannot be restored.
+	// ChangeLogBehind means that a Plan enables the change log, but it lags, lacks a base, is misconfigured or failed its audit.
 	ChangeLogBehind Protection = "ChangeLogBehind"
 	// ProtectionUnknown means that the user may not read Backups or Plans.
 	ProtectionUnknown Protection = "Unknown"
@@ -167,7 +168,11 @@ func (e *Etcd) Advice() string {
 
 // ChangeLogAdvice says what to do about a change log that is behind.
 func (e *Etcd) ChangeLogAdvice() string {
-	return "Its recent changes are not in the change log. See: " + e.Command("why", "plan/"+e.ChangeLog.Plan)
+	problem := "lags"
+	if reason := e.ChangeLog.Reason; reason != backupsv1alpha1.ReasonChangeLogCurrent && reason != backupsv1alpha1.ReasonChangeLogLagging {
+		problem = "reports " + reason
+	}
+	return "Its change log " + problem + ". See: " + e.Command("why", "plan/"+e.ChangeLog.Plan)
 }
 
 // grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.

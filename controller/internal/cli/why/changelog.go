@@ -31,7 +31,7 @@ var recoveryAdvice = map[string]advice{
 		text: "Correct --only-namespace or --only-resource. 'ls' and 'history' show what existed when", noRetry: true,
 	},
 	backupsv1alpha1.ReasonSelectionUnchecked: {
-		text: "Narrow the selection as the message says, or restore the whole control plane", noRetry: true,
+		text: "Narrow the selection, or restore the whole control plane", noRetry: true,
 	},
 	backupsv1alpha1.ReasonNamespaceTerminating: {
 		text: "If the namespace is Terminating now, wait until it is removed. Otherwise restore to a time before its deletion began, " +
@@ -47,7 +47,7 @@ var recoveryAdvice = map[string]advice{
 var checkWriter = advice{text: "Fix the cause in the message. If it names none, an administrator must check the writer", command: check}
 
 var changeLogAdvice = map[string]advice{
-	backupsv1alpha1.ReasonChangeLogInvalid:  {text: "Correct the changeLog setting that the message names. Until then, no change is recorded"},
+	backupsv1alpha1.ReasonChangeLogInvalid:  {text: "Correct the setting, class or strategy that the message names"},
 	backupsv1alpha1.ReasonChangeLogLagging:  checkWriter,
 	backupsv1alpha1.ReasonChangeLogStarting: checkWriter,
 	backupsv1alpha1.ReasonWaitingForBase: {
