@@ -46,12 +46,12 @@ func recordWritten(cp *checkpoint.Checkpoint, written *checkpoint.WriteResult) {
 	}
 }
 
-// partWrittenOutcome describes a finished partial restore. The source says which state the objects have now.
-func partWrittenOutcome(cp *state.Checkpoint, source, later string) state.Outcome {
+// partWrittenOutcome describes a finished partial restore.
+func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	format := "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
 	if cp.AddOnly {
 		format = "the missing ones among %s of %s are back as %s: they were created in %dms, and no existing key was changed%s"
 	}
 	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
-		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), source, cp.Written.Milliseconds, later)}
+		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, later)}
 }

@@ -34,7 +34,7 @@ var loadRules = []rule{
 				later = fmt.Sprintf("; running controllers have changed %s again since", text.Count(written.ChangedSince, "object"))
 			}
 			if s.Checkpoint.Partial() {
-				return recordOutcome(partWrittenOutcome(s.Checkpoint, "in the Backup", later))
+				return recordOutcome(partWrittenOutcome(s.Checkpoint, later))
 			}
 			return recordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
 				"%s is as %s, except for existing Nodes: what differed below %s was written back in %dms, "+
