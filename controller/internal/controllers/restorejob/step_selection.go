@@ -50,7 +50,7 @@ func recordWritten(cp *checkpoint.Checkpoint, written *checkpoint.WriteResult) {
 func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	format := "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
 	if cp.AddOnly {
-		format = "the missing ones among %s of %s are back as %s: they were created in %dms, and no existing key was changed%s"
+		format = "%s of %s: what was missing is back as %s. It was written in %dms, and no existing key was changed%s"
 	}
 	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
 		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, later)}

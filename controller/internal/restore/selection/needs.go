@@ -209,8 +209,8 @@ var consequences = []struct{ kind, format string }{
 		"or lack the stored version: %s. Restore or install the CRDs first"},
 	{checkpoint.NeedVolume, "restored claims are Lost or will be, because their PersistentVolumes are gone, being deleted or bound to " +
 		"another claim: %s. A restore does not bring back the data on a disk"},
-	{checkpoint.NeedServiceIP, "other Services now have the cluster IPs %s. Recreate the restored Services, which then get new ones"},
-	{checkpoint.NeedNodePort, "other Services now have the node ports %s. Recreate the restored Services with other ports"},
+	{checkpoint.NeedServiceIP, "other Services now have these cluster IPs: %s. Recreate the restored Services, which then get new ones"},
+	{checkpoint.NeedNodePort, "other Services now have these node ports: %s. Recreate the restored Services with other ports"},
 }
 
 func needWarnings(all []checkpoint.Need) (warnings []string) {

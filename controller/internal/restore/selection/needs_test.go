@@ -47,10 +47,10 @@ func TestNeedsFromOutsideTheSelection(t *testing.T) {
 		{"free addresses", "shop", objects{web, service("shop/h", "None", 0, 0)}, objects{service("blog/h", "None", 0, 0)}, "", ""},
 		{"addresses of a Service that is deleted", "shop", objects{web}, objects{service("shop/new", "10.0.0.1", 30001, 0)}, "", ""},
 		{"a taken IP", "shop", objects{web}, objects{service("blog/new", "10.0.0.1", 0, 0)},
-			"Taken ServiceIP 10.0.0.1 Service blog/new for services shop/web", "cluster IPs 10.0.0.1 for services shop/web"},
+			"Taken ServiceIP 10.0.0.1 Service blog/new for services shop/web", "cluster IPs: 10.0.0.1 for services shop/web"},
 		{"taken ports", "shop - add", objects{web}, objects{service("shop/new", "10.0.0.2", 30002, 30001)},
 			"Taken NodePort 30001 Service shop/new for services shop/web; Taken NodePort 30002 Service shop/new for services shop/web",
-			"node ports 30001 .*30002"},
+			"node ports: 30001 .*30002"},
 		{"dependents outside", "shop cm", objects{a}, objects{b, data.ownedBy(b)}, "", "garbage-collect 1 more object whose owners"},
 		{"a Namespace without its objects", "- ns", nil, objects{blog, configMap("blog/a", "")}, "", "not their objects.*: blog"},
 	} {
