@@ -148,7 +148,7 @@ func (h *history) find(ctx context.Context, q catalog.Query) (catalog.Object, er
 		case len(found) > 1:
 			return catalog.Object{}, h.ambiguous(q, found)
 		case len(found) == 1 && h.settled(found[0], window):
-			return found[0], nil
+			return found[0], h.traceDeletion(ctx, found[0], window, q)
 		case window < 0:
 			return catalog.Object{}, notFound(q, catalog.Term{Resource: cmp.Or(q.Terms[0].Resource, q.Terms[0].Type), Name: q.Terms[0].Name},
 				"the change log or its bases since "+moment.Format(h.recorder.Windows[0].Start))
@@ -160,13 +160,35 @@ func (h *history) find(ctx context.Context, q catalog.Query) (catalog.Object, er
 	}
 }
 
-// settled reports whether the bases after a window complete the object's history. It records in which of them the object is missing.
-func (h *history) settled(o catalog.Object, window int) bool {
-	for i, objects := range h.inBase {
+// traceDeletion reads further bases, from a window backwards, while the state before a deletion is unknown: it may have begun in a gap.
+func (h *history) traceDeletion(ctx context.Context, o catalog.Object, window int, q catalog.Query) error {
+	for ; window >= 0; window-- {
+		if found := h.recorder.History(o); found.Deletion == nil || found.Deletion.Before != nil || found.Opaque {
+			break
+		}
+		if h.recorder.Knows(o, window) {
+			continue
+		}
+		if _, err := h.readBase(ctx, window, q); err != nil {
+			return err
+		}
+		h.recordAbsence(o)
+	}
+	return nil
+}
+
+// recordAbsence records which of the bases that were read lack an object.
+func (h *history) recordAbsence(o catalog.Object) {
+	for window, objects := range h.inBase {
 		if !objects[o] {
-			h.recorder.InBase(i, o, 0, nil)
+			h.recorder.InBase(window, o, 0, nil)
 		}
 	}
+}
+
+// settled reports whether the bases after a window complete the object's history.
+func (h *history) settled(o catalog.Object, window int) bool {
+	h.recordAbsence(o)
 	last, exists := h.recorder.LastWrite(o)
 	objects, read := h.inBase[window+1]
 	return window <= last || read && objects[o] == (exists || last < 0)

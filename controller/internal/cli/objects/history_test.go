@@ -279,7 +279,10 @@ func TestHistoryAcrossGaps(t *testing.T) {
 	// The Namespace is empty just before its removal, so that moment must not be suggested.
 	f.gap(terminatingShop("14:12:00"))
 	f.write(write{shopKey, ""})
-	r := f.run(0, "history ns/shop")
+	assert.Contains(t, f.run(0, "history ns/shop").stdout,
+		"restore at-10 --to-revision 11 --control-plane tenant-a/prod --only-namespace shop")
+	assert.EqualValues(t, 1, f.downloads.Load())
+	r := f.run(0, "history ns/shop --since 2020-12-24T14:12:30Z")
 	assert.NotContains(t, r.stdout, "restore")
 	assert.Contains(t, r.stderr, "does not show when the deletion began")
 }

@@ -98,6 +98,7 @@ func lastDeletion(entries []Entry) (began Entry, found bool) {
 type builder struct {
 	entries     []Entry
 	isNamespace bool
+	opaque      bool
 	now         state
 	// known is the end of the last window in which the object's state is known, or nil.
 	known   *Point
@@ -105,7 +106,8 @@ type builder struct {
 }
 
 func (r *Recorder) build(o catalog.Object) *builder {
-	t, b := r.track(o), &builder{isNamespace: o.Resource == namespaces}
+	t := r.track(o)
+	b := &builder{isNamespace: o.Resource == namespaces, opaque: t.opaque}
 	for i, w := range r.Windows {
 		if i > 0 {
 			b.entries = append(b.entries, Entry{Type: Gap, Time: w.Start, NotBefore: r.Windows[i-1].End, Cause: r.Windows[i-1].Cause})
@@ -175,8 +177,11 @@ func (b *builder) apply(w write) {
 	switch e.alive = w.alive(); {
 	case !w.exists:
 		e.Type = Removed
-		if b.isNamespace { // it was empty by then
+		switch { // a Namespace is empty by now, unless it is known not to be Terminating
+		case b.isNamespace && b.opaque:
 			e.before = nil
+		case b.isNamespace && b.now.modified == 0:
+			e.before = b.known
 		}
 	case w.version == 1:
 		e.Type = Created

@@ -157,6 +157,12 @@ func (r *Recorder) LastWrite(o catalog.Object) (window int, exists bool) {
 	return window, t.writes[window][len(t.writes[window])-1].exists
 }
 
+// Knows reports whether an object's state in a window is known, from its writes or the base.
+func (r *Recorder) Knows(o catalog.Object, window int) bool {
+	_, inBase := r.track(o).inBase[window]
+	return inBase || len(r.track(o).writes[window]) > 0
+}
+
 func (r *Recorder) track(o catalog.Object) *track {
 	if r.tracks[o] == nil {
 		r.tracks[o] = &track{writes: map[int][]write{}, inBase: map[int]state{}}

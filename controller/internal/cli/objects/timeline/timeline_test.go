@@ -75,6 +75,21 @@ func TestTheMomentBeforeADeletion(t *testing.T) {
 	}
 }
 
+func TestTheMomentBeforeTheRemovalOfANamespaceIsNotSuggested(t *testing.T) {
+	for name, events := range map[string][]changelog.Event{
+		"its deletion began earlier": {changelogtest.Delete(namespace)},
+		"it is encrypted":            {changelogtest.Put(namespace, "k8s:enc:aescbc:v1:key:x", 5, 2), changelogtest.Delete(namespace)},
+	} {
+		r := NewRecorder(allNamespaces)
+		r.Begin(start)
+		for i, e := range events {
+			r.Add(changelog.Revision{Number: int64(11 + i), Received: start.Add(time.Duration(i+1) * time.Minute), Events: []changelog.Event{e}})
+		}
+		o, _ := allNamespaces.Selects([]byte(namespace))
+		assert.Nil(t, r.History(o).Deletion.Before, name)
+	}
+}
+
 func summary(h History) string {
 	var types []string
 	for _, e := range h.Entries {
