@@ -146,12 +146,20 @@ func (g *loggedPlatform) startWriter(b *testing.B) *harness.Controller {
 	w, err := g.StartWriter(b.Context(), g.resolve)
 	require.NoError(b, err)
 	b.Cleanup(w.Kill)
-	g.awaitHeads(b, w)
+	g.awaitHeads(b, w, 0)
 	return w
 }
 
+// stopWriter checks that the writer has kept up: only the last few revisions may have been on their way.
+func (g *loggedPlatform) stopWriter(b *testing.B, w *harness.Controller) {
+	b.Helper()
+	w.Stop(time.Minute)
+	require.NoError(b, w.Err(), w.LogTail(4096))
+	g.awaitHeads(b, w, 10)
+}
+
 // awaitHeads fails if a log has ended, so that a writer cannot save memory by giving up.
-func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller) {
+func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller, behind int64) {
 	b.Helper()
 	current, err := g.etcd.Get(b.Context(), "x")
 	require.NoError(b, err)
@@ -163,7 +171,7 @@ func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller) {
 				Open  struct{ Head changelog.Head }
 				Ended []any
 			}
-			if json.Unmarshal([]byte(state.Data["logs"]), &logs) == nil && logs.Open.Head.Revision >= current.Header.Revision {
+			if json.Unmarshal([]byte(state.Data["logs"]), &logs) == nil && logs.Open.Head.Revision >= current.Header.Revision-behind {
 				reached++
 			}
 			require.Empty(b, logs.Ended)

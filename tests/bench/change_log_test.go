@@ -15,7 +15,7 @@ import (
 )
 
 // BenchmarkWatchedEtcds runs the writer, with the chart's memory limit, on many etcds at three events a second each. BENCH_RECORDED of
-// the three are objects, and the others Leases. It then kills the writer, and measures the next one while all etcds have a backlog.
+// the three are objects, and the others Leases. It then stops the writer, and measures the next one while all etcds have a backlog.
 func BenchmarkWatchedEtcds(b *testing.B) {
 	seconds, recorded := envInt(b, "BENCH_WATCH_SECONDS", 120), envInt(b, "BENCH_RECORDED", 3)
 	g := newLoggedPlatform(b, envInt(b, "BENCH_ETCDS", 1_000), time.Minute)
@@ -39,10 +39,10 @@ func BenchmarkWatchedEtcds(b *testing.B) {
 	elapsed := time.Since(began)
 	report(b, 100*(cpuSeconds(b, w)-cpu)/elapsed.Seconds(), "percent-of-a-core", "under 50 for 1,000")
 	report(b, float64(sum(b, w.Metrics, patches)-moves)/elapsed.Minutes()/float64(g.applications), "flushes/etcd/min", "none")
-	g.awaitHeads(b, w)
 	report(b, peak(b, w), "peak-MiB", "under 256 for 1,000")
+	report(b, float64(sum(b, w.Metrics, `go_(?:gc_heap_live|memstats_stack_inuse)_bytes`)>>20), "heap-and-stacks-MiB", "none")
+	g.stopWriter(b, w)
 
-	w.Kill()
 	for i := range 3 * seconds {
 		write(i)
 	}
@@ -91,8 +91,7 @@ func BenchmarkWatchedWrites(b *testing.B) {
 		}
 		w := g.startWriter(b)
 		watched = append(watched, round()...)
-		w.Stop(time.Minute)
-		g.awaitHeads(b, w)
+		g.stopWriter(b, w)
 	}
 	p99 := func(all ...[]time.Duration) float64 {
 		sorted := slices.Sorted(slices.Values(slices.Concat(all...)))
