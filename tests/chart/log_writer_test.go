@@ -57,6 +57,9 @@ func TestTheWriterHasItsDefaultsWithoutValues(t *testing.T) {
 	for _, values := range []string{"changeLogWriter: null", "changeLogWriter: {enabled: null, shards: null, resources: null}"} {
 		assert.Equal(t, want, writers(t, values), values)
 	}
+	pinned := "image: {digest: 'sha256:" + strings.Repeat("a", 64) + "'}\n"
+	assert.Len(t, writers(t, pinned), 1)
+	assert.Empty(t, writers(t, pinned+"changeLogWriter: null"), "the image is the older release's too")
 }
 
 func TestTheWriterCanBeSwitchedOff(t *testing.T) {
@@ -81,7 +84,8 @@ affinity:
 	require.Len(t, pod.Volumes, 1)
 	require.Len(t, container.VolumeMounts, 1)
 	assert.Equal(t, "etcd-controller-ca", pod.Volumes[0].ConfigMap.Name)
-	assert.Equal(t, []string{"--zap-log-level=debug", "--store-ca-bundle=" + container.VolumeMounts[0].MountPath + "/ca.crt"}, container.Args[3:])
+	bundle := container.VolumeMounts[0].MountPath + "/ca.crt"
+	assert.Equal(t, []string{"--zap-log-level=debug", "--store-ca-bundle=" + bundle}, container.Args[3:])
 	assert.NotEmpty(t, template.Annotations["checksum/store-ca"])
 	assert.Equal(t, "http://proxy:3128", container.Env[2].Value)
 	assert.Equal(t, "1Gi", container.Resources.Limits.Memory().String())
@@ -107,7 +111,7 @@ func TestCompactionRetention(t *testing.T) {
 	for value, want := range map[string]string{"30m": "30m", "1 day": "24h", "90s": "90s", "null": "5m", `""`: "5m"} {
 		rendered, err := Render(Request{Values: "autoCompactionRetention: " + value})
 		require.NoError(t, err, value)
-		assert.True(t, strings.Contains(rendered.Manifest, "autoCompactionRetention: "+want+"\n"), value)
+		assert.Contains(t, rendered.Manifest, "autoCompactionRetention: "+want+"\n", value)
 	}
 	for _, value := range []string{"30s", "0m", "5", "soon"} {
 		_, err := Render(Request{Values: "autoCompactionRetention: " + value})

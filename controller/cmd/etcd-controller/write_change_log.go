@@ -30,6 +30,8 @@ import (
 
 const (
 	writerCommand = "write-change-log"
+	// programBytes is for the resident part of the binary.
+	programBytes = 48 << 20
 	// defaultBufferBytes applies without a memory limit.
 	defaultBufferBytes = 128 << 20
 )
@@ -46,14 +48,16 @@ func (o *writerOptions) register(fs *flag.FlagSet) {
 		"`namespace` of the controller, which holds the state of change logs and their signing key (default: $POD_NAMESPACE)")
 	fs.IntVar(&o.writer.Shards, "shards", 1, "`number` of writers that divide the etcds among them")
 	fs.IntVar(&o.writer.Shard, "shard", 0, "`number` of this writer, from 0")
-	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name (default: none)", func(file string) (err error) {
-		o.writer.Roots, err = storeca.ReadRoots(file)
-		return err
-	})
+	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name (default: none)", o.loadStoreCA)
 	fs.StringVar(&o.metricsAddress, "metrics-bind-address", ":8080", "`address` of the process's Prometheus metrics; 0 disables them")
 	fs.StringVar(&o.healthAddress, "health-probe-bind-address", ":8081", "`address` of /healthz and /readyz")
 	fs.Var(&o.writer.Resolve, "etcd-resolve", "connect to HOST:PORT for etcd hosts that match PATTERN, given as `PATTERN=HOST:PORT`; "+
 		"repeatable; for port-forwards and tests")
+}
+
+func (o *writerOptions) loadStoreCA(file string) (err error) {
+	o.writer.Roots, err = storeca.ReadRoots(file)
+	return err
 }
 
 func (o *writerOptions) validate() error {
@@ -105,7 +109,7 @@ func divideWriterMemory() (bufferBytes int64) {
 	if container == math.MaxInt64 {
 		return defaultBufferBytes
 	}
-	debug.SetMemoryLimit(container / 4 * 3)
+	debug.SetMemoryLimit(max(container-programBytes, container/2))
 	return container / 4
 }
 
