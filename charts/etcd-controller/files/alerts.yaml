@@ -69,6 +69,32 @@
   annotations:
     summary: "A run of Plan {{ $labels.namespace }}/{{ $labels.plan }} created no BackupJob in the last day: {{ $labels.reason }}"
 
+# Change log
+- alert: EtcdChangeLogLagging
+  expr: max by (namespace, application) (cozy_etcd_change_log_status{reason="ChangeLogLagging"}) == 1
+  for: 2m
+  labels: {severity: warning}
+  annotations:
+    summary: The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} is behind, so its latest writes cannot be restored
+- alert: EtcdChangeLogNotReady
+  expr: max by (namespace, application) (cozy_etcd_change_log_status{reason=~"ChangeLogStarting|WaitingForBase|ChangeLogInvalid"}) == 1
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} has not started, has no base, or has invalid settings
+- alert: EtcdChangeLogGap # the other causes follow from what a user did
+  expr: |
+    time() - max by (namespace, application, cause) (
+      cozy_etcd_change_log_last_gap_timestamp_seconds{cause!~"SwitchedOff|DestinationChanged|ClusterChanged|AuthChanged"}) < 3600
+  labels: {severity: warning}
+  annotations:
+    summary: "The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} had a gap in the last hour: {{ $labels.cause }}"
+- alert: EtcdChangeLogMismatch
+  expr: max by (namespace, application) (cozy_etcd_change_log_audit_failed) == 1
+  labels: {severity: warning}
+  annotations:
+    summary: The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} failed its audit, so one window cannot be restored
+
 # Restores
 - alert: EtcdRestoreFailed
   expr: |

@@ -66,10 +66,11 @@ func setupPlans(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) rec
 func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	live, events := mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
 	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
+	objects := &verifier.Verifier{Reader: live, Credentials: copier(mgr, o), Roots: o.storeCA.Roots()}
 	deleter := &backupdeletion.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
 		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live},
-		Objects: &verifier.Verifier{Reader: live, Credentials: copier(mgr, o), Roots: o.storeCA.Roots()},
+		Objects: objects, ChangeLogs: objects, Namespace: o.namespace,
 	}
 	return errors.Join(add(mgr, "retention", marker), add(mgr, "the deletion of Backups", deleter))
 }
@@ -85,7 +86,7 @@ func setupVerification(mgr ctrl.Manager, o options, v *verifier.Verifier, wrap f
 		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},
 		Events:      mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Concurrency: o.concurrency, Wrap: wrap,
 	}
-	if err := setupMirrors(mgr, o, v, r); err != nil {
+	if err := errors.Join(setupMirrors(mgr, o, v, r), setupChangeLogs(mgr, o, v, r)); err != nil {
 		return err
 	}
 	return add(mgr, "the verification of Backups", r)

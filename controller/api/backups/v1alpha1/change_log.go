@@ -21,3 +21,6 @@ const (
 
 // ReasonChangeLogGap is the reason of the event on a Plan when a change log has ended and the next one gets its first base.
 const ReasonChangeLogGap = "ChangeLogGap"
+
+// ReasonAuditSkipped is the reason of the event on a base whose change log could not be compared with the next base.
+const ReasonAuditSkipped = "AuditSkipped"

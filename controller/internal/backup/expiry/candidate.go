@@ -37,6 +37,7 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 	}
 	if b.Spec.PlanRef != nil {
 		c.Plan, c.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, c.TakenAt)
+		c.ExtraBase = IsBaseName(b.Name)
 	}
 	return c, b.DeletionTimestamp.IsZero()
 }

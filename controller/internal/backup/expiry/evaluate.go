@@ -21,6 +21,7 @@ type Candidate struct {
 	TakenAt   time.Time
 	Plan      string    // the Plan that it refers to, if any
 	Manual    bool      // it names the Plan, but is not one of its scheduled runs
+	ExtraBase bool      // it was taken for a change log without a base; it expires with the scheduled runs, but displaces none
 	Usable    bool      // it can be restored, as far as is known
 	Good      bool      // it can replace older Backups
 	FailedAt  time.Time // when its verification failed; zero if it has not
@@ -114,8 +115,7 @@ func (w *walk) byRules(c Candidate) Verdict {
 	own, policy := c.Plan == w.plan && !c.Manual, w.policy
 	newerGood := w.newerGood
 	if own && c.Good {
-		w.newerGood++
-		if rule := w.periods.keep(c.TakenAt); rule != "" {
+		if rule := w.count(c); rule != "" {
 			return Verdict{Reason: rule}
 		}
 	}
@@ -132,6 +132,15 @@ func (w *walk) byRules(c Candidate) Verdict {
 		return Verdict{Reason: "within maxCount"}
 	}
 	return w.expires(c, 0, "not a daily, weekly or monthly one")
+}
+
+// count counts one of the Plan's good Backups, and returns the period that keeps it, if any.
+func (w *walk) count(c Candidate) string {
+	if c.ExtraBase {
+		return w.periods.cover(c.TakenAt)
+	}
+	w.newerGood++
+	return w.periods.keep(c.TakenAt)
 }
 
 func (w *walk) expires(c Candidate, age time.Duration, rule string) Verdict {
@@ -158,6 +167,19 @@ func periodsOf(policy backupstrategy.Retention) periods {
 		}},
 		{name: "monthly", left: policy.Monthly, unit: func(t time.Time) string { return t.Format("2006-01") }},
 	}
+}
+
+// cover returns the shortest period of the policy if that has not reached its oldest unit before this time. It uses up no unit.
+func (p periods) cover(takenAt time.Time) string {
+	for _, each := range p {
+		switch {
+		case each.left > 0, each.last == each.unit(takenAt.UTC()):
+			return "base within " + each.name
+		case each.last != "":
+			return ""
+		}
+	}
+	return ""
 }
 
 // keep returns the longest period that keeps a Backup, if any. It must be called from the newest Backup to the oldest.

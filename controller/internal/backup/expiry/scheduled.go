@@ -13,13 +13,35 @@ const (
 	latestStart   = 31 * 24 * time.Hour
 )
 
-// scheduled reports whether a Backup comes from a scheduled run of a Plan. Any BackupJob may set planRef, so the name decides.
-// This controller and Cozystack's both name a run <plan>-<scheduled Unix time in minutes>, and the run that replaces
+// baseSuffix ends the name of a run that takes the first base of a change log.
+const baseSuffix = "-base"
+
+// NextBaseName returns the name for such a run. It differs from that of the previous one, also within the same minute.
+func NextBaseName(plan, previous string, now time.Time) string {
+	minutes := now.Unix() / 60
+	if last, ok := minutesOf(previous, plan); ok && scheduled(previous, plan, now) {
+		minutes = max(minutes, last+1)
+	}
+	return plan + "-" + strconv.FormatInt(minutes, 10) + baseSuffix
+}
+
+// IsBaseName reports whether a BackupJob or Backup is named like such a run.
+func IsBaseName(name string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(name, "-again"), baseSuffix)
+}
+
+func minutesOf(name, plan string) (int64, bool) {
+	number, found := strings.CutPrefix(strings.TrimSuffix(strings.TrimSuffix(name, "-again"), baseSuffix), plan+"-")
+	minutes, err := strconv.ParseInt(number, 10, 32)
+	return minutes, found && err == nil
+}
+
+// scheduled reports whether a Backup comes from a scheduled run of a Plan, or from one for a base. Any BackupJob may set planRef, so
+// the name decides. This controller and Cozystack's both name a run <plan>-<scheduled Unix time in minutes>, and the run that replaces
 // a damaged Backup adds "-again". Unlike the job's owner reference, the name also survives in manifests and old Backups.
 func scheduled(backup, plan string, takenAt time.Time) bool {
-	number, found := strings.CutPrefix(strings.TrimSuffix(backup, "-again"), plan+"-")
-	minutes, err := strconv.ParseInt(number, 10, 32)
-	if !found || err != nil {
+	minutes, ok := minutesOf(backup, plan)
+	if !ok {
 		return false
 	}
 	delay := takenAt.Sub(time.Unix(minutes*60, 0))

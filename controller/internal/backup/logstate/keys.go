@@ -61,7 +61,8 @@ func createKey(ctx context.Context, c client.Client, namespace string) error {
 	if err != nil {
 		return err
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: KeySecret}, Data: map[string][]byte{keyPrivate: private}}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: KeySecret}}
+	secret.Data = map[string][]byte{keyPrivate: private}
 	if err := c.Create(ctx, secret); client.IgnoreAlreadyExists(err) != nil {
 		return fmt.Errorf("create Secret %s/%s: %w", namespace, KeySecret, err)
 	}

@@ -130,6 +130,8 @@ type Mismatch struct {
 	Since time.Time `json:"since"`
 	// Finding holds counts and key names, and never a value.
 	Finding string `json:"finding"`
+	// Damaged means that the log could not be read. A restore detects that by itself, and may succeed from a mirror.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 // All returns the ended logs and the open one, oldest first.
@@ -182,10 +184,10 @@ func (s State) End(cause string) Logs {
 	return logs
 }
 
-// Audited returns an ErrMismatch if the revisions after a base, up to the target, include some that failed their audit.
+// Audited returns an ErrMismatch if the revisions after a base, up to the target, include some whose audit found different keys.
 func (s State) Audited(logID string, base, target int64) error {
 	for _, m := range s.Ledger.Mismatches {
-		if m.LogID == logID && max(base, m.From) < min(target, m.To) {
+		if m.LogID == logID && !m.Damaged && max(base, m.From) < min(target, m.To) {
 			return fmt.Errorf("%w between revisions %d and %d: %s. Choose a target before %s, or a later Backup as the base",
 				ErrMismatch, m.From, m.To, m.Finding, formatTime(m.Since))
 		}

@@ -66,7 +66,7 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Ob
 	return s, p, err
 }
 
-// neededBy returns a restore that may still read the object, or a cluster that bootstraps from it.
+// neededBy returns a restore or an audit that may still read the object, or a cluster that bootstraps from it.
 func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
 	var jobs backupsv1alpha1.RestoreJobList
 	if err := p.Reader.List(ctx, &jobs, client.InNamespace(p.backup.Namespace)); err != nil {
@@ -80,7 +80,7 @@ func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
 	if p.cluster != nil && p.source.Key != "" && clusterspec.PendingBootstrapKey(p.cluster) == p.source.Key {
 		return fmt.Sprintf("EtcdCluster %q", p.cluster.GetName()), nil
 	}
-	return "", nil
+	return p.neededByLog(ctx)
 }
 
 // checkSuccessor returns why retention's mark is no longer valid. The newer Backup may since have been deleted or found broken.

@@ -43,8 +43,11 @@ type Reconciler struct {
 	Metadata client.Reader
 	Sources  Sources
 	Objects  Objects
-	Events   events.EventRecorder
-	Now      func() time.Time
+	// ChangeLogs, if set, has the base records. Their keys and state are in Namespace, which is the controller's.
+	ChangeLogs ChangeLogs
+	Namespace  string
+	Events     events.EventRecorder
+	Now        func() time.Time
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 

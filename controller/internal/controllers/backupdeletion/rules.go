@@ -70,8 +70,8 @@ var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{{Name: "al
 // storeTimeout bounds one attempt to delete from the store.
 const storeTimeout = time.Minute
 
-// deleteAll deletes the object, the job and the Backup. Each step is idempotent. The Backup is last, because only it records what to
-// delete.
+// deleteAll deletes the object, its part of the change log, the job and the Backup. Each step is idempotent. The Backup is last, because
+// only it records what to delete.
 func (p *reconcileContext) deleteAll(ctx context.Context) error {
 	storeCtx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -84,6 +84,9 @@ func (p *reconcileContext) deleteAll(ctx context.Context) error {
 	}
 	actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(p.source.Bucket, p.source.Key), "removed the object of a Backup",
 		"bucket", p.source.Bucket, "key", p.source.Key)
+	if err := p.removeBase(ctx); err != nil {
+		return err
+	}
 	return p.deleteBackup(ctx)
 }
 

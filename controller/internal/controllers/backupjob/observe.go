@@ -18,6 +18,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
@@ -251,8 +252,9 @@ func ignoreNotFound(err error, format string, args ...any) error {
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch
 
 // observeWindow finds the start time of a Plan's run within schedule.window, whichever controller created the job.
+// The first base of a change log does not wait for it.
 func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	if !o.state.Job.FromPlan || !backupsv1alpha1.PossibleName(job.Spec.PlanRef.Name) {
+	if !o.state.Job.FromPlan || !backupsv1alpha1.PossibleName(job.Spec.PlanRef.Name) || expiry.IsBaseName(job.Name) {
 		return nil
 	}
 	plan := &backupsv1alpha1.Plan{}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
@@ -169,6 +170,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 			s.JobExists = true
 		case j.Name == s.Job:
 			s.NameTaken = true
+		case expiry.IsBaseName(j.Name): // it replaces no run, which waits for the lock instead
 		case j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == plan.Name && !j.Status.Phase.Terminal() && j.DeletionTimestamp.IsZero():
 			s.Active = fmt.Sprintf("BackupJob %q", j.Name)
 		}

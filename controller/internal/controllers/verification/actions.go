@@ -13,6 +13,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -37,6 +38,8 @@ type reconcileContext struct {
 	updates   []conditionUpdate
 	level     string // the new value of LabelProof; empty leaves it unchanged
 	dataBytes string // the new value of AnnotationDataBytes; empty leaves it unchanged
+	// candidate is the new value of AnnotationChangeLog; nil leaves it unchanged.
+	candidate *logstate.Base
 	// scheduled means that next is set. A zero next means no further verification.
 	scheduled bool
 	next      time.Time
@@ -75,7 +78,10 @@ func (p *reconcileContext) checkStored(ctx context.Context) error {
 		return err
 	}
 	p.level = backupsv1alpha1.ProofStored
-	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) {
+	if _, recorded := logstate.BaseOf(p.backup); !recorded && p.MayBeBase != nil && p.MayBeBase(ctx, p.backup) {
+		p.candidate = &logstate.Base{}
+	}
+	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) || p.candidate != nil {
 		p.schedule(p.Now())
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
@@ -22,6 +23,8 @@ type Observed struct {
 	Ready        bool   // its phase is Ready
 	Level        string // the value of LabelProof
 	AwaitsCopy   bool   // a mirror selects it, and has no copy yet
+	// AwaitsRevision means that it may become the base of a change log, and its snapshot has not been read yet.
+	AwaitsRevision bool
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
 	LocationProblem *Problem
 
@@ -59,7 +62,7 @@ func (s Observed) needsTestRestore() bool {
 
 func (s Observed) needsVerification() bool {
 	unverified := s.Level == backupsv1alpha1.ProofStored
-	return s.Requested || s.AwaitsCopy && unverified || s.VerifyEnabled && s.Sampled && (unverified || s.VerifyEvery > 0)
+	return s.Requested || s.AwaitsRevision || s.AwaitsCopy && unverified || s.VerifyEnabled && s.Sampled && (unverified || s.VerifyEvery > 0)
 }
 
 // mayDownload reports whether the worker has picked the Backup.
@@ -77,7 +80,7 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	s := Observed{
 		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef),
 		Deleting: !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
-		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b),
+		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b), AwaitsRevision: awaitsRevision(b),
 	}
 	if !s.EtcdStrategy || s.Deleting || !s.usable() || !wanted {
 		return s, p, nil
@@ -118,6 +121,11 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 
 func awaitsCopy(b *backupsv1alpha1.Backup) bool {
 	return offsite.Waiting(b.Labels[mirrorv1alpha1.LabelMirror])
+}
+
+func awaitsRevision(b *backupsv1alpha1.Backup) bool {
+	c, ok := logstate.CandidateOf(b)
+	return ok && c.Revision == 0
 }
 
 // findSource locates the object through the strategy. A terminal error is returned as a Problem.

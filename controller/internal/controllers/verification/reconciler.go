@@ -69,8 +69,10 @@ type Reconciler struct {
 	Verifier    Verifier
 	TestRestore verifier.TestRestore
 	Mirrors     Mirrors // nil if BackupMirrors are not served
-	Events      events.EventRecorder
-	Now         func() time.Time
+	// MayBeBase, if set, reports whether a change log needs the revision of a new Backup. It is then verified whatever its parameters.
+	MayBeBase func(context.Context, *backupsv1alpha1.Backup) bool
+	Events    events.EventRecorder
+	Now       func() time.Time
 	// Concurrency applies to the first check of new Backups. Snapshots are downloaded one at a time.
 	Concurrency int
 	// Wrap, if set, wraps each reconciler.

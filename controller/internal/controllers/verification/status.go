@@ -89,6 +89,9 @@ func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d 
 	if p.dataBytes != "" {
 		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationDataBytes, p.dataBytes)
 	}
+	if p.candidate != nil {
+		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, p.candidate.Annotation())
+	}
 	if p.abandoned {
 		delete(b.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
 	}

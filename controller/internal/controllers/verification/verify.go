@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -64,6 +65,9 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key")))
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
 	p.level, p.dataBytes = backupsv1alpha1.ProofVerified, datasize.Annotation(facts)
+	if awaitsRevision(p.backup) { // a compaction can remove the deletions at the end of the history
+		p.candidate = &logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision)}
+	}
 	p.condition = backupsv1alpha1.ConditionRestorable
 	switch {
 	case !withTestRestore:

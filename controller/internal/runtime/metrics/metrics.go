@@ -88,6 +88,34 @@ var (
 	MirrorCondition = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "mirror_condition", Help: "1 if the condition of a BackupMirror is True, otherwise 0.",
 	}, []string{"mirror", "condition"})
+	// ChangeLogStatus is 1 for the reason that describes an etcd's change log.
+	ChangeLogStatus = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_status", Help: "1 for the current reason of the ChangeLog condition.",
+	}, []string{"namespace", "application", "reason"})
+	// ChangeLogComplete is the time up to which the change log is stored; its age is the lag.
+	ChangeLogComplete = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_complete_timestamp_seconds", Help: "Up to when the change log is stored.",
+	}, []string{"namespace", "application"})
+	// ChangeLogOldest is the start of the oldest window.
+	ChangeLogOldest = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_oldest_timestamp_seconds", Help: "The earliest time that can be restored.",
+	}, []string{"namespace", "application"})
+	// ChangeLogWindows is the number of restorable windows.
+	ChangeLogWindows = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_windows", Help: "Restorable windows. Gaps separate them.",
+	}, []string{"namespace", "application"})
+	// ChangeLogLastGap is when the open log started, if another one ended before it.
+	ChangeLogLastGap = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_last_gap_timestamp_seconds", Help: "When recording resumed after the last gap.",
+	}, []string{"namespace", "application", "cause"})
+	// ChangeLogAuditFailed is 1 until a later audit passes.
+	ChangeLogAuditFailed = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "change_log_audit_failed", Help: "1 if the last audit of the change log failed.",
+	}, []string{"namespace", "application"})
+	// ChangeLogAudits counts audits by result.
+	ChangeLogAudits = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: namespace, Name: "change_log_audits_total", Help: "Audits of change logs, by result.",
+	}, []string{"result"})
 	// StagedSnapshots is the number of staged snapshots that restores have left in S3.
 	StagedSnapshots = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_copies_left",
@@ -98,7 +126,8 @@ var (
 func init() {
 	ctrlmetrics.Registry.MustRegister(BackupJobs, BackupSeconds, LastBackup, PlanRunsSkipped, RestoreJobs, RestoreSeconds,
 		OrphanedCheckpoints, StagedSnapshots, BackupVerifications, DamagedBackups, UnmanagedBackups, LastBackupSize, PreviousBackupSize,
-		MirrorLag, MirrorPending, MirrorCondition)
+		MirrorLag, MirrorPending, MirrorCondition, ChangeLogStatus, ChangeLogComplete, ChangeLogOldest, ChangeLogWindows, ChangeLogLastGap,
+		ChangeLogAuditFailed, ChangeLogAudits)
 }
 
 // ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.

@@ -1,0 +1,104 @@
+package changelogs
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
+
+func TestSeveralPlansGiveOneLog(t *testing.T) {
+	plan := func(name, bucket string, flush time.Duration) planSettings {
+		return planSettings{
+			plan: &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}}, destination: logstate.Destination{Bucket: bucket},
+			ChangeLog: backupstrategy.ChangeLog{Enabled: flush > 0, FlushInterval: flush},
+		}
+	}
+	running := &logstate.Assignment{Destination: logstate.Destination{Bucket: "x"}}
+	e := &etcd{
+		cluster: &unstructured.Unstructured{}, state: logstate.State{Assignment: running},
+		plans: []planSettings{plan("a", "y", time.Second), plan("b", "x", 0), plan("c", "x", time.Hour), plan("d", "x", time.Minute)},
+	}
+	combine(e.plans, e.state)
+	s := e.desired()
+	assert.Equal(t, []string{"c", "d"}, s.Ledger.Plans)
+	assert.Equal(t, "x", s.Assignment.Destination.Bucket, "a new Plan does not move the log")
+	assert.Equal(t, time.Minute, s.Assignment.FlushInterval.Duration)
+	assert.Contains(t, e.plans[2].problem, `Plan "c" stores it in another destination`)
+}
+
+func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
+	logAt := func(id string, start, revision int64, from, to time.Duration, cause string) logstate.Log {
+		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: logstate.Destination{Bucket: "b", Prefix: "p/"}, Head: changelog.Head{
+			Identity: changelog.Identity{LogID: id, ClusterID: "a1"}, Start: start, Revision: revision,
+			Started: noon.Add(from), Through: noon.Add(to),
+		}}
+	}
+	open := logAt("new", 20, 30, 0, time.Hour, "")
+	s := logstate.State{
+		Assignment: &logstate.Assignment{ClusterUID: "u", Destination: open.Destination},
+		Logs:       logstate.Logs{Open: &open, Ended: []logstate.Log{logAt("old", 10, 20, -time.Hour, 0, logstate.CauseAuthChanged)}},
+	}
+	for name, c := range map[string]struct {
+		revision     int64
+		taken        time.Duration
+		id, uid, key string
+		want         string
+	}{
+		"within the open log":              {25, time.Minute, "a1", "u", "p/x.db", "new"},
+		"ahead of the open log":            {99, time.Minute, "0a1", "u", "p/x.db", "new"},
+		"within the ended log":             {15, -time.Minute, "a1", "u", "p/x.db", "old"},
+		"idle, before the users changed":   {20, -time.Minute, "a1", "u", "p/x.db", "old"},
+		"idle, after the users changed":    {20, time.Minute, "a1", "u", "p/x.db", "new"},
+		"from a member that is behind":     {15, time.Minute, "a1", "u", "p/x.db", ""},
+		"before both logs":                 {5, -time.Minute, "a1", "u", "p/x.db", ""},
+		"of another etcd cluster":          {25, time.Minute, "a2", "u", "p/x.db", ""},
+		"without a cluster ID":             {25, time.Minute, "", "u", "p/x.db", ""},
+		"of another EtcdCluster":           {25, time.Minute, "a1", "v", "p/x.db", ""},
+		"stored in a previous destination": {25, time.Minute, "a1", "u", "q/x.db", ""},
+	} {
+		b := &backupsv1alpha1.Backup{}
+		b.Spec.TakenAt = metav1.NewTime(noon.Add(c.taken))
+		b.CreationTimestamp, b.Spec.DriverMetadata = b.Spec.TakenAt, backupstrategy.Facts{ClusterID: c.id, ClusterUID: c.uid}.Metadata()
+		l, _ := logOf(s, b, location.Source{Bucket: "b", Key: c.key}, c.revision)
+		assert.Equal(t, c.want, l.ID(), name)
+	}
+}
+
+func TestAGapEveryMinuteRequestsFewBases(t *testing.T) {
+	var requests []logstate.Request
+	perDay := make([]int, 3)
+	for minute := range len(perDay) * 24 * 60 {
+		now, id := noon.Add(time.Duration(minute)*time.Minute), fmt.Sprint(minute)
+		if !now.Before(nextRequest(requests, id, now)) {
+			requests = append(recent(requests, now), logstate.Request{LogID: id, At: now})
+			perDay[minute/(24*60)]++
+		}
+		if minute == freeRequests {
+			assert.Len(t, requests, freeRequests, "the first ones are immediate")
+		}
+	}
+	for _, n := range perDay {
+		assert.InDelta(t, 10, n, 4, perDay)
+	}
+}
+
+func TestWindowOfALogWithoutAHead(t *testing.T) {
+	b := logstate.Base{LogID: "gone", Revision: 5, Start: noon}
+	lost := withEnd(b, logstate.State{}, false)
+	assert.Equal(t, logstate.CauseHeadLost, lost.Cause)
+	assert.Equal(t, noon, lost.End)
+	b.End, b.Cause = noon.Add(time.Hour), logstate.CauseCompacted
+	assert.Equal(t, b, withEnd(b, logstate.State{}, false), "the end that was recorded earlier stays")
+}

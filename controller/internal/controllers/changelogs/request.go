@@ -1,0 +1,122 @@
+package changelogs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+// The backoff of new bases, which counts the requests of the last day.
+const (
+	requestMemory = 24 * time.Hour
+	freeRequests  = 3
+	firstPause    = 5 * time.Minute
+	longestPause  = 6 * time.Hour
+	// retryPause is the shortest time between two requests for the same log.
+	retryPause = time.Minute
+)
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/finalizers,verbs=update
+
+// requestBase creates a BackupJob for an open log that has no base and none on its way. The request is saved first, so that a kill
+// neither loses nor repeats it.
+func (r *Reconciler) requestBase(ctx context.Context, e *etcd) error {
+	l := e.openLog()
+	if l == nil || len(e.plans) == 0 || !e.plans[0].Enabled || e.lagging() || e.scaledToZero() || e.hasBase(l.ID()) {
+		return nil
+	}
+	var jobs backupsv1alpha1.BackupJobList
+	if err := r.List(ctx, &jobs, client.InNamespace(e.key.Namespace)); err != nil {
+		return fmt.Errorf("list BackupJobs: %w", err)
+	}
+	if e.baseExpected(l, jobs.Items) {
+		return nil
+	}
+	plan, requests := e.plans[0].plan, e.state.Ledger.Requests
+	var last logstate.Request
+	if len(requests) > 0 {
+		last = requests[len(requests)-1]
+	}
+	if e.now.Before(nextRequest(requests, l.ID(), e.now)) {
+		created := slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return j.Name == last.Job })
+		if created || last.LogID != l.ID() || e.now.Sub(last.At) >= retryPause {
+			return nil
+		}
+		return r.createJob(ctx, plan, last.Job)
+	}
+	s, request := e.state, logstate.Request{LogID: l.ID(), Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC()}
+	s.Ledger.Requests = append(recent(requests, e.now), request)
+	if err := r.save(ctx, e, s); err != nil {
+		return err
+	}
+	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != l.ID() {
+		previous := ended[len(ended)-1]
+		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonChangeLogGap, "ChangeLog",
+			"The change log ended at %s (%s). BackupJob %q takes the base of the next one", formatTime(previous.Head.Through), previous.Cause,
+			request.Job)
+	}
+	return r.createJob(ctx, plan, request.Job)
+}
+
+// baseExpected reports whether a job or a Backup that exists may still give the log its base.
+func (e *etcd) baseExpected(l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+	for i := range e.backups {
+		if o := &e.backups[i]; logstate.Undecided(o, e.now) && takenBy(o).After(l.Head.Started) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(jobs, func(j backupsv1alpha1.BackupJob) bool {
+		if j.Spec.PlanRef == nil || !slices.Contains(e.state.Ledger.Plans, j.Spec.PlanRef.Name) || !j.DeletionTimestamp.IsZero() {
+			return false
+		}
+		if j.Status.Phase != backupsv1alpha1.BackupJobSucceeded {
+			// A scheduled run that has not started may wait for hours within schedule.window.
+			return !j.Status.Phase.Terminal() && (j.Status.StartedAt != nil || expiry.IsBaseName(j.Name))
+		}
+		cached := slices.ContainsFunc(e.backups, func(o metav1.PartialObjectMetadata) bool { return o.Name == j.Name })
+		return !cached && j.Status.CompletedAt != nil && e.now.Sub(j.Status.CompletedAt.Time) < retryPause
+	})
+}
+
+func recent(requests []logstate.Request, now time.Time) []logstate.Request {
+	return slices.DeleteFunc(slices.Clone(requests), func(r logstate.Request) bool { return now.Sub(r.At).Abs() >= requestMemory })
+}
+
+// nextRequest returns the earliest time for another request.
+func nextRequest(requests []logstate.Request, logID string, now time.Time) time.Time {
+	requests = recent(requests, now)
+	if len(requests) == 0 {
+		return time.Time{}
+	}
+	last := requests[len(requests)-1]
+	switch {
+	case len(requests) >= freeRequests:
+		return last.At.Add(min(firstPause<<min(len(requests)-freeRequests, 10), longestPause))
+	case last.LogID == logID:
+		return last.At.Add(retryPause)
+	}
+	return time.Time{}
+}
+
+func (r *Reconciler) createJob(ctx context.Context, plan *backupsv1alpha1.Plan, name string) error {
+	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
+		Namespace: plan.Namespace, Name: name,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))},
+	}}
+	job.Spec.ApplicationRef, job.Spec.BackupClassName = plan.Spec.ApplicationRef, plan.Spec.BackupClassName
+	job.Spec.PlanRef = &corev1.LocalObjectReference{Name: plan.Name}
+	if err := r.Create(ctx, job); client.IgnoreAlreadyExists(err) != nil {
+		return fmt.Errorf("create BackupJob %q: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package changelogs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// SetupWithManager adds the reconciler and the worker. The manager's cache must select the state ConfigMaps.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	enqueue, all := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.allApplications)
+	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
+	jobEnded := builder.WithPredicates(predicate.Funcs{
+		CreateFunc: func(event.CreateEvent) bool { return false },
+		UpdateFunc: func(e event.UpdateEvent) bool {
+			job, ok := e.ObjectNew.(*backupsv1alpha1.BackupJob)
+			return ok && job.Status.Phase.Terminal()
+		},
+	})
+	replaced := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
+		predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }}))
+	main := ctrl.NewControllerManagedBy(mgr).Named("change-log").
+		Watches(&backupsv1alpha1.Plan{}, enqueue).
+		Watches(&corev1.ConfigMap{}, enqueue).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue).
+		Watches(&backupsv1alpha1.BackupJob{}, enqueue, jobEnded).
+		Watches(etcdv1alpha2.WholeCluster(), enqueue, replaced).
+		Watches(&backupsv1alpha1.BackupClass{}, all, edited).
+		Watches(&strategyv1alpha1.Etcd{}, all, edited)
+	worker := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
+		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
+	return errors.Join(
+		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r)),
+		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.work))),
+	)
+}
+
+func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
+	if r.Wrap == nil {
+		return inner
+	}
+	return r.Wrap(inner)
+}
+
+// work does what is slow and not urgent for one etcd.
+func (r *Reconciler) work(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+	audit, err := r.auditNext(ctx, req.NamespacedName)
+	if err != nil || audit > 0 && audit <= scratchRetry {
+		return reconcile.Result{RequeueAfter: audit}, err
+	}
+	sweep, err := r.sweep(ctx, req.NamespacedName)
+	if waits := slices.DeleteFunc([]time.Duration{audit, sweep}, func(d time.Duration) bool { return d == 0 }); len(waits) > 0 {
+		return reconcile.Result{RequeueAfter: slices.Min(waits)}, err
+	}
+	return reconcile.Result{}, err
+}
+
+// requestFor maps any watched object to its application.
+func requestFor(_ context.Context, o client.Object) []reconcile.Request {
+	var key client.ObjectKey
+	switch o := o.(type) {
+	case *backupsv1alpha1.Plan:
+		key = applicationOf(o)
+	case *corev1.ConfigMap:
+		key = logstate.ApplicationOf(o)
+	case *backupsv1alpha1.BackupJob:
+		if o.Spec.PlanRef != nil {
+			key = client.ObjectKey{Namespace: o.Namespace, Name: o.Spec.ApplicationRef.Name}
+		}
+	case *metav1.PartialObjectMetadata:
+		key = client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]}
+	default:
+		key = client.ObjectKeyFromObject(o)
+	}
+	if key.Name == "" {
+		return nil
+	}
+	return []reconcile.Request{{NamespacedName: key}}
+}
+
+func (r *Reconciler) allApplications(ctx context.Context, _ client.Object) (requests []reconcile.Request) {
+	var plans backupsv1alpha1.PlanList
+	if err := r.List(ctx, &plans, client.UnsafeDisableDeepCopy); err != nil { // read-only
+		log.FromContext(ctx).Error(err, "list Plans")
+	}
+	for i := range plans.Items {
+		requests = append(requests, requestFor(ctx, &plans.Items[i])...)
+	}
+	return requests
+}
+
+// logEnded reports whether a state has changed in a way that may leave something to sweep. A head that moves does not.
+func logEnded(e event.UpdateEvent) bool {
+	summary := func(o client.Object) (lastEnded string, plans int) {
+		cm, _ := o.(*corev1.ConfigMap)
+		s, _ := logstate.Decode(cm) // the reconciler reports an invalid one
+		for _, l := range s.Logs.Ended {
+			lastEnded = l.ID()
+		}
+		return lastEnded, len(s.Ledger.Plans)
+	}
+	endedBefore, plansBefore := summary(e.ObjectOld)
+	ended, plans := summary(e.ObjectNew)
+	return ended != endedBefore || plans != plansBefore
+}
+
+// baseChanged ignores the audit's own count of attempts, or an audit that cannot finish would trigger itself.
+func baseChanged(e event.UpdateEvent) bool {
+	before, _ := logstate.BaseOf(e.ObjectOld)
+	after, _ := logstate.BaseOf(e.ObjectNew)
+	_, candidateBefore := logstate.CandidateOf(e.ObjectOld)
+	_, candidate := logstate.CandidateOf(e.ObjectNew)
+	return before.LogID != after.LogID || before.Audit != after.Audit || candidateBefore != candidate ||
+		e.ObjectOld.GetLabels()[backupsv1alpha1.LabelProof] != e.ObjectNew.GetLabels()[backupsv1alpha1.LabelProof]
+}

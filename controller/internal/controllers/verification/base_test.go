@@ -1,0 +1,30 @@
+package verification
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func TestCandidateForABaseIsReadOnceWhateverItsParameters(t *testing.T) {
+	w := newFixture(t)
+	w.r.MayBeBase = func(_ context.Context, b *backupsv1alpha1.Backup) bool { return b.Name == "base" }
+	parameters := map[string]string{proving.ParameterLevel: "Stored"}
+	base, other := w.backup("base", parameters), w.backup("other", parameters)
+	for _, b := range []*backupsv1alpha1.Backup{base, other} {
+		_, err := w.reconcile(b)
+		require.NoError(t, err)
+	}
+	for range 2 {
+		w.now = w.now.Add(time.Minute)
+		w.dequeue(base)
+	}
+	require.Equal(t, 1, w.reads)
+	require.JSONEq(t, `{"revision":7}`, base.Annotations[backupsv1alpha1.AnnotationChangeLog])
+	require.NotContains(t, other.Annotations, backupsv1alpha1.AnnotationChangeLog)
+}
