@@ -105,6 +105,7 @@ func (f *logFixture) write(revisions int, cause string) (names []string) {
 	ctx := f.t.Context()
 	state, _, err := logstate.Get(ctx, f.Client, "system", "a", "etcd")
 	require.NoError(f.t, err)
+	state.Assignment = &logstate.Assignment{Lineage: "l", FlushInterval: metav1.Duration{Duration: time.Minute}}
 	state, err = logstate.Save(ctx, f.Client, state)
 	require.NoError(f.t, err)
 	if state.Logs.Open = (&logstate.Log{Head: f.log.Head}); cause != "" {
