@@ -116,7 +116,7 @@ func (c *ChangeLog) conclude(now time.Time, running bool) (behind bool) {
 		}
 	}
 	switch {
-	case !c.Enabled() || !running:
+	case !c.Enabled(), !running, c.Reason == backupsv1alpha1.ReasonClusterNotFound, c.Reason == backupsv1alpha1.ReasonClusterParked:
 	case c.Reason == backupsv1alpha1.ReasonChangeLogCurrent: // the condition is stale if the controller is down too
 		c.Behind = c.maxLag > 0 && now.Sub(c.Through) > c.maxLag
 	case c.Reason == backupsv1alpha1.ReasonChangeLogStarting, c.Reason == backupsv1alpha1.ReasonWaitingForBase:

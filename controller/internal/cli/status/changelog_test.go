@@ -30,6 +30,7 @@ func TestStatusShowsWindowsGapsAndLag(t *testing.T) {
 		{"ChangeLogCurrent", time.Hour, `(?s)ChangeLogBehind.*lag 60m.*why plan/nightly`},
 		{"ChangeLogLagging", 0, `(?s)ChangeLogBehind.*why plan/nightly`},
 		{"WaitingForBase", 0, `(?s)ChangeLogBehind.*WaitingForBase`},
+		{"ClusterParked", 0, `(?s)Protected.*1 gap, ClusterParked`},
 		{"ChangeLogOff", 0, `(?s)Protected.*1 gap, off`},
 	} {
 		a := fleettest.NewTenant("a")
