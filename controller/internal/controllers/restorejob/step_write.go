@@ -147,9 +147,13 @@ func unfinishedOutcome(s state.Observed, why string) state.Outcome {
 			undo = fmt.Sprintf(". To go back, restore the whole control plane from Backup %q", s.Safety.Backup)
 		}
 	}
+	options := "the same options"
+	if s.Checkpoint.RecoveryTime == checkpoint.RecoveryLatest { // the change log now ends with this restore's writes
+		options += fmt.Sprintf(", but recoveryRevision %d in place of recoveryTime", s.Checkpoint.Revision)
+	}
 	return state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonWriteUnfinished, Message: fmt.Sprintf(
-		"%s: %s may be half restored%s. Create another RestoreJob with the same options: it writes what is missing%s%s",
-		why, s.Checkpoint.Subject(), stopped, starts, undo)}
+		"%s: %s may be half restored%s. Create another RestoreJob with %s: it writes what is missing%s%s",
+		why, s.Checkpoint.Subject(), stopped, options, starts, undo)}
 }
 
 // retryNote names the failure that the background work retries.
