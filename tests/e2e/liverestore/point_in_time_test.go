@@ -1,0 +1,189 @@
+package liverestore
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// logged is a tenant whose etcd the real writer records.
+type logged struct {
+	*harness.Tenant
+	t    *testing.T
+	etcd *clientv3.Client
+}
+
+func startLogged(t *testing.T) logged {
+	stage.Controller(t, platform)
+	writer, err := platform.StartWriter(t.Context())
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		if writer.Stop(10 * time.Second); t.Failed() {
+			t.Logf("the writer's log ends with:\n%s", writer.LogTail(8192))
+		}
+	})
+	l := logged{Tenant: stage.Tenant(t, platform, "logged", time.Hour, harness.Quick(1)), t: t}
+	l.etcd = stage.Login(t, l.Tenant)
+	l.write("/app", "base", 10)
+	plan, err := harness.Example(platform.Root, "backup", "plan-change-log.yaml")
+	require.NoError(t, err)
+	plan[0].SetNamespace(l.Namespace)
+	require.NoError(t, platform.Client.Create(t.Context(), plan[0]))
+	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), plan[0])) })
+	return l
+}
+
+// write returns the revision of its last put.
+func (l logged) write(prefix, round string, n int) int64 {
+	require.NoError(l.t, harness.Write(l.t.Context(), l.etcd, prefix, round, n))
+	r, err := l.etcd.Get(l.t.Context(), prefix)
+	require.NoError(l.t, err)
+	return r.Header.Revision
+}
+
+func (l logged) keys() harness.Keys {
+	keys, err := harness.ReadKeys(l.t.Context(), l.etcd)
+	require.NoError(l.t, err)
+	return keys
+}
+
+// awaitBackup waits for a Backup of the Plan that matches.
+func (l logged) awaitBackup(what string, matches func(backupsv1alpha1.Backup) bool) (name string) {
+	eventually(l.t, what, func() bool {
+		list := &backupsv1alpha1.BackupList{}
+		if l.Client.List(l.t.Context(), list, client.InNamespace(l.Namespace)) != nil {
+			return false
+		}
+		i := slices.IndexFunc(list.Items, func(b backupsv1alpha1.Backup) bool { return b.Spec.PlanRef != nil && matches(b) })
+		if i >= 0 {
+			name = list.Items[i].Name
+		}
+		return i >= 0
+	})
+	return name
+}
+
+func isBase(b backupsv1alpha1.Backup) bool {
+	return strings.Contains(b.Annotations[backupsv1alpha1.AnnotationChangeLog], `"logID"`)
+}
+
+// awaitLogged waits until a head has reached a revision.
+func (l logged) awaitLogged(revision int64) {
+	type log struct{ Head changelog.Head }
+	eventually(l.t, fmt.Sprintf("revision %d is logged", revision), func() bool {
+		states := &corev1.ConfigMapList{}
+		err := l.Client.List(l.t.Context(), states, client.InNamespace(harness.SystemNamespace), client.HasLabels{"cozy-etcd.io/change-log"})
+		return err == nil && slices.ContainsFunc(states.Items, func(cm corev1.ConfigMap) bool {
+			var logs struct {
+				Open  log
+				Ended []log
+			}
+			return cm.Data["namespace"] == l.Namespace && json.Unmarshal([]byte(cm.Data["logs"]), &logs) == nil &&
+				slices.ContainsFunc(append(logs.Ended, logs.Open), func(g log) bool { return g.Head.Revision >= revision })
+		})
+	})
+}
+
+// restore runs a RestoreJob that must end with the reason, and returns its message.
+func (l logged) restore(name, base, reason string, options map[string]any) string {
+	_, err := l.Restore(l.t.Context(), name, base, options)
+	require.NoError(l.t, err)
+	job, err := l.AwaitRestore(l.t.Context(), name, stepTimeout)
+	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+	require.NotNil(l.t, ready, "%s: %v", name, err)
+	l.t.Logf("%s %s: %s: %s", time.Now().Format(time.TimeOnly), name, ready.Reason, ready.Message)
+	require.Equal(l.t, reason, ready.Reason)
+	return ready.Message
+}
+
+// flipSegments changes the last byte of each stored segment. A second call undoes that.
+func (l logged) flipSegments(keys []string) {
+	for _, key := range keys {
+		content, err := l.S3.Get(l.t.Context(), key)
+		require.NoError(l.t, err)
+		content[len(content)-1] ^= 1
+		require.NoError(l.t, l.S3.Put(l.t.Context(), key, content, nil))
+	}
+}
+
+func (l logged) deleteCluster() {
+	cluster, err := l.Cluster(l.t.Context())
+	require.NoError(l.t, err)
+	allow := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))
+	require.NoError(l.t, l.Client.Patch(l.t.Context(), cluster, allow))
+	require.NoError(l.t, l.Client.Delete(l.t.Context(), cluster, client.PropagationPolicy("Foreground")))
+	eventually(l.t, "the cluster is gone", func() bool {
+		_, err := l.Cluster(l.t.Context())
+		return apierrors.IsNotFound(err)
+	})
+}
+
+func TestPointInTimeRestores(t *testing.T) {
+	l := startLogged(t)
+	base := l.awaitBackup("the Plan takes a Backup", func(backupsv1alpha1.Backup) bool { return true })
+	l.write("/app", "good", 15)
+	_, err := l.etcd.Delete(t.Context(), "/app/00003")
+	require.NoError(t, err)
+	good := l.write("/other", "good", 1)
+	want := l.keys()
+	l.awaitBackup("the Backup is a base", isBase)
+	l.awaitLogged(good)
+	moment := time.Now().UTC().Format(time.RFC3339Nano)
+
+	t.Log("a changed segment is refused")
+	l.write("/app", "bad", 20)
+	l.write("/other", "later", 1)
+	want["/other/00000"] = "later-00000"
+	before := l.keys()
+	segments, err := l.S3.List(t.Context(), "example/"+l.Namespace+"/")
+	require.NoError(t, err)
+	segments = slices.DeleteFunc(segments, func(key string) bool { return !strings.HasSuffix(key, ".seg") })
+	l.flipSegments(segments)
+	l.restore("changed", base, backupsv1alpha1.ReasonChangeLogDamaged, map[string]any{"prefix": "/app", "recoveryRevision": good})
+	require.Empty(t, before.Diff(l.keys()))
+	l.flipSegments(segments)
+
+	t.Log("a live restore to a time that the head has yet to reach")
+	message := l.restore("live", base, backupsv1alpha1.ReasonSucceeded,
+		map[string]any{"prefix": "/app", "recoveryTime": moment, "safetySnapshot": false})
+	require.Contains(t, message, fmt.Sprintf("Recovery target: %s, revision %d", moment, good))
+	require.Empty(t, want.Diff(l.keys()))
+
+	t.Log("latest, when the cluster is gone")
+	lease, err := l.etcd.Grant(t.Context(), 3600)
+	require.NoError(t, err)
+	_, err = l.etcd.Put(t.Context(), "/app/leased", "x", clientv3.WithLease(lease.ID))
+	require.NoError(t, err)
+	last := l.write("/other", "last", 1)
+	want["/other/00000"] = "last-00000"
+	l.deleteCluster()
+	l.awaitLogged(last)
+	gap := time.Now().UTC().Format(time.RFC3339Nano)
+	message = l.restore("latest", base, backupsv1alpha1.ReasonSucceeded, map[string]any{"recoveryTime": "latest"})
+	require.Contains(t, message, fmt.Sprintf("revision %d. Warning: keys with an etcd lease", last))
+	require.Empty(t, want.Diff(l.keys()))
+	t.Log(reportOf(t, l.Tenant, "latest"))
+
+	t.Log("the log resumes with a new base, after a gap")
+	next := l.awaitBackup("a new base", func(b backupsv1alpha1.Backup) bool { return isBase(b) && b.Name != base })
+	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
+	require.Contains(t, l.restore("gap", base, unreachable, map[string]any{"recoveryTime": gap}), "Nearest reachable: ")
+	require.Contains(t, l.restore("outdated", base, unreachable, map[string]any{"recoveryTime": "latest"}), next)
+}
