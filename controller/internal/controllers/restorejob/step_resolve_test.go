@@ -68,7 +68,9 @@ func TestHowLongARestoreWaitsForTheNextFlush(t *testing.T) {
 }
 
 func TestAnUnfinishedRestoreOfLatestIsRepeatedByRevision(t *testing.T) {
-	s := with(captured(), func(s *state.Observed) { s.Checkpoint.RecoveryTime, s.Checkpoint.Revision = checkpoint.RecoveryLatest, 42 })
+	s := with(captured(), func(s *state.Observed) {
+		s.Checkpoint.RecoveryTime, s.Checkpoint.Revision = checkpoint.RecoveryLatest, 42
+	})
 	require.Contains(t, unfinishedOutcome(s, "etcd is down").Message, "recoveryRevision 42 in place of recoveryTime")
 }
 
