@@ -24,6 +24,8 @@ const (
 	Patience = 6 * time.Hour
 	// clockSkew is how far the clocks of the writer and the API server may differ.
 	clockSkew = time.Minute
+	// maxAnnotation keeps what a tenant writes there from filling the ledger.
+	maxAnnotation = 1024
 )
 
 // Base is the value of AnnotationChangeLog, a stored format. Without a LogID it marks a candidate: verification adds the revision, and
@@ -53,7 +55,7 @@ func (b Base) Annotation() string {
 
 func annotationOf(backup metav1.Object) (b Base, ok bool) {
 	raw := backup.GetAnnotations()[backupsv1alpha1.AnnotationChangeLog]
-	if raw == "" || json.Unmarshal([]byte(raw), &b) != nil {
+	if raw == "" || len(raw) > maxAnnotation || json.Unmarshal([]byte(raw), &b) != nil {
 		return Base{}, false
 	}
 	b.Backup = backup.GetName()

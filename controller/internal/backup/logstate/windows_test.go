@@ -2,6 +2,7 @@ package logstate
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,4 +71,8 @@ func TestStoredAnnotationOpens(t *testing.T) {
 	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofFailed}
 	_, usable = UsableBase(backup)
 	assert.False(t, usable)
+
+	backup.Annotations[backupsv1alpha1.AnnotationChangeLog] = Base{LogID: strings.Repeat("a", maxAnnotation)}.Annotation()
+	_, valid := BaseOf(backup)
+	assert.False(t, valid)
 }

@@ -77,6 +77,19 @@ func TestRunsOfPlansAreSpreadOverTheWindow(t *testing.T) {
 	require.NotNil(t, manual.Status.StartedAt, "a manual job is not delayed")
 }
 
+func TestTheBaseOfAChangeLogDoesNotWaitForTheWindow(t *testing.T) {
+	s := newFixture(t)
+	s.parameters(map[string]string{"schedule.window": "4h"})
+	run := s.scheduledJob("daily", "0 2 * * *")
+	base := &backupsv1alpha1.BackupJob{Spec: run.Spec}
+	base.Namespace, base.Name = s.namespace, run.Name+"-base"
+	require.NoError(t, s.Delete(t.Context(), run))
+	s.create(base)
+	s.now = base.CreationTimestamp.Time
+	s.reconcile(base)
+	require.NotNil(t, base.Status.StartedAt)
+}
+
 func TestSnapshotLimitPerStore(t *testing.T) {
 	s := newFixture(t)
 	s.parameters(map[string]string{"schedule.maxRunning": "1"})

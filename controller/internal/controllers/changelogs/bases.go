@@ -94,7 +94,7 @@ func logOf(s logstate.State, b *backupsv1alpha1.Backup, source location.Source, 
 		beside := source.Endpoint == stored.Endpoint && source.Bucket == stored.Bucket && path.Dir(source.Key) == path.Dir(stored.Key)
 		// Users and roles change without a revision, so at the log's first revision only the time shows which side the snapshot is on.
 		started := revision > l.Head.Start || revision == l.Head.Start && !b.Spec.TakenAt.Time.Before(l.Head.Started.Truncate(time.Second))
-		open := l.Cause == "" && s.Outdated() == ""
+		open := l.Cause == "" // even if it is outdated, because the writer flushes before it ends it
 		covered := revision <= l.Head.Revision && !takenBy(b).After(l.Head.Through)
 		if l.OfSameCluster(b) && beside && started && (open || covered) && !slices.Contains(s.Ledger.Swept, l.ID()) {
 			return l, true

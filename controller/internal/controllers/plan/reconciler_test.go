@@ -189,6 +189,14 @@ func TestRestoreInProgressSkipsTheRun(t *testing.T) {
 	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionReady).Status, "the cluster is only temporarily absent")
 }
 
+func TestTheBaseOfAChangeLogSkipsNoRun(t *testing.T) {
+	s := newFixture(t)
+	require.NoError(t, s.Create(t.Context(), NewJob(s.plan, jobName(s.plan.Name, s.now)+"-base")))
+	s.tick()
+	s.reconcile()
+	require.Len(t, s.jobs(), 2)
+}
+
 func TestMissedRunIsReportedOnce(t *testing.T) {
 	s := newFixture(t)
 	tick := s.tick()
