@@ -78,9 +78,10 @@ func revalidateSafety(f *state.Safety, s *checkpoint.SafetySnapshot, now state.O
 	}
 }
 
-// observeQuorum counts the voters of the live cluster, as long as a safety snapshot may be needed.
+// observeQuorum counts the voters of the live cluster, as long as a safety snapshot may be needed or the recovery target is unresolved.
 func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
-	if rc.Checkpoint.SkipSafetySnapshot || rc.Cluster == nil || !state.Reversible(rc.State) || rc.Checkpoint.Safety.Wanted() {
+	needed := rc.State.Recovery.Unresolved || (!rc.Checkpoint.SkipSafetySnapshot && !rc.Checkpoint.Safety.Wanted())
+	if !needed || rc.Cluster == nil || !state.Reversible(rc.State) {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil
 	}

@@ -60,6 +60,9 @@ func (rc *reconcileContext) observeRecovery(ctx context.Context) (err error) {
 	if rc.ChangeLog, _, err = logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application); err != nil {
 		return err
 	}
+	if err := rc.observeQuorum(ctx); err != nil {
+		return err
+	}
 	open, assigned := rc.ChangeLog.Logs.Open, rc.ChangeLog.Assignment
 	if open == nil || assigned == nil || !rc.serving() || open.ClusterUID != rc.State.Cluster.UID || cp.Origin.OtherCluster {
 		return nil // no flush is to be expected
@@ -70,9 +73,10 @@ func (rc *reconcileContext) observeRecovery(ctx context.Context) (err error) {
 	return err
 }
 
-// serving reports whether a quorum of members is ready, so that clients may still write.
+// serving reports whether a quorum of members is ready, so that clients may still write. The EtcdCluster's readyMembers would not
+// do: it can keep its last value after all members are lost.
 func (rc *reconcileContext) serving() bool {
-	return rc.State.Bootstrapped() && rc.State.Cluster.ReadyMembers > rc.State.Cluster.Replicas/2
+	return rc.State.Bootstrapped() && rc.State.Quorum.CanServe()
 }
 
 // beganBy returns a time by which the restore had begun. The checkpoint stores whole seconds.

@@ -8,11 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -207,4 +210,33 @@ func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
 	_, cm := f.report("again")
 	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15 08:00:00 UTC, revision 900 (requested: latest)")
 	require.Contains(t, cm.Data["report.txt"], "keys with an etcd lease")
+}
+
+// The operator leaves readyMembers at 1 here, as it does when it cannot reach any member.
+func TestOnlyAServingClusterMakesLatestWait(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	ctx := t.Context()
+	f.changeLogs = fakeChangeLogs(func() (location.LogPoint, error) {
+		return location.LogPoint{Point: changelog.Point{LogID: "a", Revision: f.verified.Revision}}, nil
+	})
+	f.setupSingleMember("again")
+	f.setOptions("again", map[string]any{"recoveryTime": "latest", "safetySnapshot": false})
+	logs, _, err := logstate.Get(ctx, f.admin, controllerNamespace, f.ns, "etcd")
+	require.NoError(t, err)
+	logs.Assignment = &logstate.Assignment{FlushInterval: metav1.Duration{Duration: time.Hour}}
+	logs, err = logstate.Save(ctx, f.admin, logs)
+	require.NoError(t, err)
+	open := &logstate.Log{ClusterUID: string(f.cluster().GetUID()), Head: changelog.Head{Through: time.Now().Add(-time.Minute)}}
+	_, err = logstate.SetLogs(ctx, f.admin, f.admin, logs, logstate.Logs{Open: open})
+	require.NoError(t, err)
+	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForChangeLog)
+
+	members := &etcdv1alpha2.EtcdMemberList{}
+	require.NoError(t, f.admin.List(ctx, members, client.InNamespace(f.ns)))
+	unready := client.RawPatch(types.MergePatchType, []byte(`{"status":{"conditions":null}}`))
+	require.NoError(t, f.admin.Status().Patch(ctx, &members.Items[0], unready))
+	_, err = f.reconcileOnce("again")
+	require.NoError(t, err)
+	require.Contains(t, condition(f.job("again"), backupsv1alpha1.ConditionReady), backupsv1alpha1.ReasonReadingChangeLog)
 }
