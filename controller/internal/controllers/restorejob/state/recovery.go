@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -28,15 +28,13 @@ func (f *Checkpoint) RestoredState() string {
 
 // decodeRecoveryTime requires a zone, since the controller's is not the user's. It stores the time in UTC.
 func decodeRecoveryTime(o *decoded, value json.RawMessage) error {
-	if strings.EqualFold(scalar(value), checkpoint.RecoveryLatest) {
-		o.RecoveryTime = checkpoint.RecoveryLatest
-		return nil
-	}
-	at, err := time.Parse(time.RFC3339, strings.ToUpper(scalar(value)))
-	if year := at.UTC().Year(); err != nil || year < 1970 || year > 9999 {
+	target, err := changelog.ParseTarget(scalar(value), "")
+	if err != nil || target.IsZero() {
 		return invalid(value, `an RFC 3339 time with its zone, such as "2026-12-24T14:02:00Z", or "latest"`)
 	}
-	o.RecoveryTime = at.UTC().Format(time.RFC3339Nano)
+	if o.RecoveryTime = checkpoint.FormatTime(target.Time); target.Latest {
+		o.RecoveryTime = checkpoint.RecoveryLatest
+	}
 	return nil
 }
 

@@ -26,6 +26,7 @@ func TestAnUnclearRecoveryTargetIsRefused(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"recoveryTime":"2026-12-24T14:02:00"}`:         "give an RFC 3339 time with its zone",
 		`{"recoveryTime":"0001-01-01T00:00:00Z"}`:        "give an RFC 3339 time with its zone",
+		`{"recoveryTime":"1970-01-01T00:00:00Z"}`:        "give an RFC 3339 time with its zone",
 		`{"recoveryTime":""}`:                            `recoveryTime is ""`,
 		`{"recoveryTime":null}`:                          "recoveryTime is null",
 		`{"recoveryRevision":0}`:                         "a positive whole number",
