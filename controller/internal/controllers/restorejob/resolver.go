@@ -2,17 +2,20 @@ package restorejob
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -42,12 +45,13 @@ func (r resolver) resolve(ctx context.Context) (func(*checkpoint.Checkpoint), er
 	if err != nil {
 		return nil, r.withAlternative(ctx, err)
 	}
-	if err := r.checkLatest(ctx, point); err != nil {
+	newer, err := r.checkLatest(ctx, point)
+	if err != nil {
 		return nil, err
 	}
 	half, err := r.halfRestored(ctx, point)
 	return func(cp *checkpoint.Checkpoint) {
-		cp.Source.Log, cp.Revision, cp.RecoveryWarnings = &point, point.Revision, r.warnings(point, half)
+		cp.Source.Log, cp.Revision, cp.RecoveryWarnings = &point, point.Revision, r.warnings(point, newer, half)
 		for _, l := range r.logs.All() { // clients may have seen what the writer has
 			cp.HighWater = max(cp.HighWater, l.Head.Revision)
 		}
@@ -62,17 +66,22 @@ func (r resolver) head(logID string) *changelog.Head {
 	return nil
 }
 
-// windows returns the windows of the application's Backups in the restored lineage.
-func (r resolver) windows(ctx context.Context) ([]logstate.Window, error) {
+// backups returns the application's Backups in the restored lineage.
+func (r resolver) backups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
 	backups := &backupsv1alpha1.BackupList{}
 	if err := r.Reader.List(ctx, backups, client.InNamespace(r.cp.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
+	return slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
+		ref := b.Spec.ApplicationRef
+		return !isEtcd(ref) || ref.Name != r.cp.Application || lineage.OfBackup(&b, r.cluster) != r.cp.Lineage
+	}), nil
+}
+
+func (r resolver) windows(backups []backupsv1alpha1.Backup) []logstate.Window {
 	var bases []logstate.Base
-	for i := range backups.Items {
-		b := &backups.Items[i]
-		base, usable := logstate.UsableBase(b)
-		if usable && b.Spec.ApplicationRef.Name == r.cp.Application && lineage.OfBackup(b, r.cluster) == r.cp.Lineage {
+	for i := range backups {
+		if base, usable := logstate.UsableBase(&backups[i]); usable {
 			bases = append(bases, base)
 		}
 	}
@@ -80,7 +89,7 @@ func (r resolver) windows(ctx context.Context) ([]logstate.Window, error) {
 	if open := r.logs.Logs.Open; open != nil {
 		through = open.Head.Through
 	}
-	return logstate.Windows(bases, through), nil
+	return logstate.Windows(bases, through)
 }
 
 // withAlternative adds to a refusal the Backup that reaches the target, or else the windows that there are.
@@ -91,12 +100,13 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	}, reason) {
 		return refusal
 	}
-	windows, err := r.windows(ctx)
+	backups, err := r.backups(ctx)
 	if err != nil {
 		return err
 	}
+	windows := r.windows(backups)
 	switch base, err := logstate.Pick(windows, r.target); {
-	case err == nil && base.Backup != r.backup:
+	case err == nil && base.Backup != r.backup && r.helps(base, refusal):
 		return fault.Terminalf(reason, "%w. Backup %q reaches the target, so restore that one", refusal, base.Backup)
 	case err != nil && len(windows) > 0:
 		return fault.Terminalf(reason, "%w. No other Backup reaches it: %w", refusal, err)
@@ -104,16 +114,46 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	return refusal
 }
 
-// checkLatest refuses latest for a log that a newer one has followed, since its end is not the latest state.
-func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) error {
+// helps reports whether a base avoids a refusal. Its window does not tell: an open one has no end, and damage does not show in it.
+func (r resolver) helps(base logstate.Base, refusal error) bool {
+	if head := r.head(base.LogID); head != nil && (r.target.Time.After(head.Through.Add(maxFlushWait)) || r.target.Revision > head.Revision) {
+		return false
+	}
+	var reached *changelog.RangeError
+	return !errors.As(refusal, &reached) || !errors.Is(refusal, changelog.ErrDamaged) || base.Revision > reached.Last
+}
+
+// checkLatest refuses latest for a log that a newer window has followed, since its end is not the latest state. Otherwise it describes
+// what else is known to be newer than the point, or returns "".
+func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (newer string, _ error) {
 	if !r.target.Latest {
-		return nil
+		return "", nil
 	}
-	windows, err := r.windows(ctx)
-	if err != nil || len(windows) == 0 {
-		return err
+	backups, err := r.backups(ctx)
+	if err != nil {
+		return "", err
 	}
-	newest := windows[len(windows)-1]
+	if windows := r.windows(backups); len(windows) > 0 {
+		if err := r.checkNotFollowed(windows[len(windows)-1], point); err != nil {
+			return "", err
+		}
+	}
+	for _, l := range r.logs.All() {
+		if h := l.Head; h.LogID != point.LogID && h.Lineage == r.cp.Lineage && h.Through.After(point.Time) {
+			newer = fmt.Sprintf(". After a gap, etcd was still running at %s, with revision %d", checkpoint.FormatTime(h.Through), h.Revision)
+		}
+	}
+	newest := point.Time
+	for i := range backups {
+		if b := &backups[i]; b.Name != r.backup && deletionmark.IsUsable(b) && b.Spec.TakenAt.After(newest) {
+			newest = b.Spec.TakenAt.Time
+			newer = fmt.Sprintf(". Backup %q of %s is newer, and can be restored without a recovery target", b.Name, checkpoint.FormatTime(newest))
+		}
+	}
+	return newer, nil
+}
+
+func (r resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
 	if newest.LogID == point.LogID || newest.Start.Before(point.Time.Truncate(time.Second)) {
 		return nil
 	}
@@ -125,14 +165,18 @@ func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) erro
 
 // halfRestored names the control planes that a live restore was writing at the point, or had left unfinished.
 func (r resolver) halfRestored(ctx context.Context, point location.LogPoint) ([]string, error) {
-	since := r.cp.TakenAt.Time
+	since, at := r.cp.TakenAt.Time, point.Time
+	// The time of a revision is when its last change was received. If nothing follows it, it is the same state as latest.
+	if head := r.head(point.LogID); head != nil && r.target.Revision >= max(head.Stored, 1) && head.Through.After(at) {
+		at = head.Through
+	}
 	var names []string
 	for _, w := range r.lock.Writes {
 		if w.ControlPlane != "" {
 			names = append(names, w.ControlPlane)
 		}
 	}
-	if r.lock.HalfWritten("", since, point.Time) { // by a restore of all control planes
+	if r.lock.HalfWritten("", since, at) { // by a restore of all control planes
 		_, all, err := r.finder().ControlPlanes(ctx, r.cp.Job.Namespace, r.cp.Application)
 		if err != nil {
 			return nil, err
@@ -142,11 +186,11 @@ func (r resolver) halfRestored(ctx context.Context, point location.LogPoint) ([]
 		}
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !r.lock.HalfWritten(name, since, point.Time) }), nil
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !r.lock.HalfWritten(name, since, at) }), nil
 }
 
 // warnings returns how the restored data may differ from what the user expects.
-func (r resolver) warnings(point location.LogPoint, half []string) (warnings []string) {
+func (r resolver) warnings(point location.LogPoint, newer string, half []string) (warnings []string) {
 	add := func(applies bool, format string, args ...any) {
 		if applies {
 			warnings = append(warnings, fmt.Sprintf(format, args...))
@@ -162,8 +206,11 @@ func (r resolver) warnings(point location.LogPoint, half []string) (warnings []s
 		add(point.EndUnverified, "the end of the change log is unverified, because its head is not recorded in this cluster. "+
 			"Segments after %s may be missing", at)
 	}
-	add(r.target.Latest && r.serving && point.Time.Before(beganBy(&r.cp)),
-		"the change log ends at %s, before this restore began. What the running etcd has accepted since is not restored", at)
+	// Without members, nothing but its age shows that the log had ended or stalled before they were lost.
+	age := beganBy(&r.cp).Sub(point.Time)
+	add(r.target.Latest && (r.serving && age > 0 || age > logstate.MaxLag(0) || newer != ""),
+		"the change log ends at %s, %s before this restore began. Anything that etcd accepted since is not restored%s",
+		at, max(age, 0).Round(time.Second), newer)
 	add(len(half) > 0, "at %s, a live restore had not finished writing %s. Choose a time before or after that restore", at, joinNames(half))
 	add(!r.cp.Live(), "keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
 	return warnings
@@ -174,9 +221,13 @@ func liveWriteOf(cp *checkpoint.Checkpoint) (lock.LiveWrite, bool) {
 	if cp == nil || !cp.HasIntent(checkpoint.StepWrite) || (cp.ControlPlane == "" && !cp.AllControlPlanes()) {
 		return lock.LiveWrite{}, false
 	}
-	var until metav1.Time
+	write := lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite]}
 	if cp.Written != nil {
-		until = cp.Written.At
+		write.Until = cp.Written.At
 	}
-	return lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite], Until: until, Partial: cp.Partial()}, true
+	if cp.Partial() {
+		digest := sha256.Sum256([]byte(cp.Part()))
+		write.Part = hex.EncodeToString(digest[:8])
+	}
+	return write, true
 }

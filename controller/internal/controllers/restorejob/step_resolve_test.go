@@ -2,6 +2,7 @@ package restorejob
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -96,6 +97,7 @@ func newResolverCase() *resolverCase {
 	base := func(name string, b logstate.Base) *backupsv1alpha1.Backup {
 		backup := newBackup()
 		backup.Name, backup.Annotations = name, map[string]string{backupsv1alpha1.AnnotationChangeLog: b.Annotation()}
+		backup.Spec.TakenAt = metav1.NewTime(b.Start)
 		return backup
 	}
 	log := func(id string, revision int64, through time.Time) logstate.Log {
@@ -145,6 +147,42 @@ func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
 	}
 }
 
+func TestABackupThatFailsTooIsNotSuggested(t *testing.T) {
+	afterTheEnd := fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "after the end")
+	damagedAfter := func(last int64) error {
+		return &changelog.RangeError{Err: fault.Terminalf(backupsv1alpha1.ReasonChangeLogDamaged, "%w", changelog.ErrDamaged), Last: last}
+	}
+	for name, c := range map[string]struct {
+		target    changelog.Target
+		err       error
+		suggested bool
+	}{
+		"a time in the future":         {changelog.Target{Time: now.Add(time.Hour)}, afterTheEnd, false},
+		"a revision that never came":   {changelog.Target{Revision: 91}, afterTheEnd, false},
+		"damage after the newer base":  {changelog.Target{Revision: 90}, damagedAfter(80), false},
+		"damage before the newer base": {changelog.Target{Revision: 90}, damagedAfter(79), true},
+	} {
+		r := newResolverCase()
+		r.target, r.err = c.target, c.err
+		_, err := r.resolve(t.Context())
+		require.ErrorIs(t, err, c.err, name)
+		require.Equal(t, c.suggested, strings.Contains(err.Error(), `Backup "new" reaches`), name)
+	}
+}
+
+// The plugin turns latest into a revision, whose last change may be the last write of a live restore.
+func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T) {
+	for revision, half := range map[int64]int{89: 1, 90: 0} {
+		r, written := newResolverCase(), metav1.NewTime(now.Add(-time.Minute))
+		r.logs.Logs.Open.Head.Stored = 90
+		r.target, r.point.Point = changelog.Target{Revision: revision}, changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
+		r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
+		names, err := r.halfRestored(t.Context(), r.point)
+		require.NoError(t, err)
+		require.Len(t, names, half, revision)
+	}
+}
+
 func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 	latestOf := func(log string) func(*resolverCase) {
 		return func(c *resolverCase) {
@@ -153,11 +191,20 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 	}
 	unverified := func(c *resolverCase) { c.point.EndUnverified = true }
 	for want, changes := range map[string][]func(*resolverCase){
-		"keys with an etcd lease":     {func(c *resolverCase) { c.cp.Prefix = "" }},
-		"rounded down to revision 50": {func(c *resolverCase) { c.point.Uncertain = true }},
-		"its head is not recorded":    {latestOf("imported"), unverified},
-		"but it reached revision 90":  {latestOf("b"), unverified},
-		"before this restore began":   {latestOf("b"), func(c *resolverCase) { c.serving = true }},
+		"keys with an etcd lease":                    {func(c *resolverCase) { c.cp.Prefix = "" }},
+		"rounded down to revision 50":                {func(c *resolverCase) { c.point.Uncertain = true }},
+		"its head is not recorded":                   {latestOf("imported"), unverified},
+		"but it reached revision 90":                 {latestOf("b"), unverified},
+		"before this restore began":                  {latestOf("b"), func(c *resolverCase) { c.serving = true }},
+		"ends at 2027-01-15T07:50:00Z, 10m1s before": {latestOf("b"), func(c *resolverCase) { c.point.Time = now.Add(-10 * time.Minute) }},
+		"After a gap, etcd was still running": {latestOf("b"), func(c *resolverCase) {
+			c.logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.cp.Lineage}
+		}},
+		`Backup "manual" of 2027-01-15T08:00:00Z is newer`: {latestOf("b"), func(c *resolverCase) {
+			b := newBackup()
+			b.Name, b.Spec.TakenAt = "manual", metav1.NewTime(now)
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
+		}},
 		"had not finished writing tenant/a": {func(c *resolverCase) {
 			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
 		}},

@@ -21,8 +21,8 @@ type LiveWrite struct {
 	From         metav1.Time `json:"from"`
 	// Until is zero if the write did not finish.
 	Until metav1.Time `json:"until,omitzero"`
-	// Partial means that only selected keys were written, which does not complete an unfinished restore.
-	Partial bool `json:"partial,omitempty"`
+	// Part is a digest of the selection of a partial restore, which completes only what the same selection left unfinished.
+	Part string `json:"part,omitempty"`
 }
 
 // writeMargin covers the fraction of a second that Until lacks, and the delay with which a change log receives the last write.
@@ -36,14 +36,18 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 
 // HalfWritten reports whether a live restore that began between two times had left a control plane half restored at the second.
 func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
-	half := false
+	half, part := false, "" // part is set if only one selection is unfinished
 	for _, w := range l.Writes {
 		switch {
 		case w.From.Time.Before(since) || w.From.After(at) || (w.ControlPlane != "" && w.ControlPlane != controlPlane):
 		case w.Until.IsZero() || at.Before(w.Until.Add(writeMargin)):
-			half = true
-		case !w.Partial:
-			half = false
+			if !half {
+				half, part = true, w.Part
+			} else if part != w.Part {
+				part = ""
+			}
+		case w.Part == "" || w.Part == part:
+			half, part = false, ""
 		}
 	}
 	return half

@@ -12,8 +12,13 @@ import (
 // storedWrites is the annotation as the first release with change logs wrote it.
 const storedWrites = `[{"controlPlane":"t/a","from":"2026-12-24T10:00:00Z","until":"2026-12-24T10:01:00Z"},` +
 	`{"controlPlane":"t/a","from":"2026-12-24T11:00:00Z"},` +
-	`{"controlPlane":"t/a","from":"2026-12-24T12:00:00Z","until":"2026-12-24T12:01:00Z","partial":true},` +
-	`{"from":"2026-12-24T13:00:00Z","until":"2026-12-24T13:01:00Z"}]`
+	`{"controlPlane":"t/a","from":"2026-12-24T12:00:00Z","until":"2026-12-24T12:01:00Z","part":"1f"},` +
+	`{"from":"2026-12-24T13:00:00Z","until":"2026-12-24T13:01:00Z"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T15:00:00Z","part":"1f"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T16:00:00Z","until":"2026-12-24T16:01:00Z","part":"2e"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T17:00:00Z","until":"2026-12-24T17:01:00Z","part":"1f"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T18:00:00Z"},{"controlPlane":"t/a","from":"2026-12-24T19:00:00Z","part":"1f"},` +
+	`{"controlPlane":"t/a","from":"2026-12-24T20:00:00Z","until":"2026-12-24T20:01:00Z","part":"1f"}]`
 
 func TestWhenAControlPlaneWasHalfWritten(t *testing.T) {
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{AnnotationLiveWrites: storedWrites}}}
@@ -38,6 +43,9 @@ func TestWhenAControlPlaneWasHalfWritten(t *testing.T) {
 		{"a partial restore does not complete it", "t/a", "00:00:00", "12:30:00", true},
 		{"during a restore of all", "t/b", "00:00:00", "13:00:30", true},
 		{"a restore of all completes it", "t/a", "00:00:00", "14:00:00", false},
+		{"another selection does not complete a partial one", "t/a", "00:00:00", "16:30:00", true},
+		{"the same selection does", "t/a", "00:00:00", "17:30:00", false},
+		{"unless more was unfinished", "t/a", "00:00:00", "20:30:00", true},
 	} {
 		require.Equal(t, c.half, l.HalfWritten(c.controlPlane, clock(c.since), clock(c.at)), c.name)
 	}
