@@ -198,22 +198,25 @@ func (s *session) schedule(now time.Time) {
 // wake starts a probe. While the previous one is still pending, it stores what has arrived.
 func (s *session) wake(ctx context.Context) error {
 	now := time.Now()
-	defer func() { s.schedule(time.Now()) }()
 	if s.pending == nil {
 		p, err := readProbe(ctx, s.member)
 		if err != nil {
 			return err
 		}
 		s.pending, s.advanced = &p, now
+		s.schedule(time.Now())
 		return s.log.checkContinues(p.Position)
 	}
 	if now.Sub(s.advanced) > stallTimeout {
 		return fmt.Errorf("the watch has been waiting for revision %d for %s", s.log.revision+1, stallTimeout)
 	}
-	if now.Before(s.flushAt) {
-		return nil
+	if !now.Before(s.flushAt) {
+		if err := s.flushOrRetry(ctx); err != nil {
+			return err // and the capture may have been reset
+		}
 	}
-	return s.flushOrRetry(ctx)
+	s.schedule(time.Now())
+	return nil
 }
 
 // confirm ends the pending probe if its revision has arrived, and then flushes if that is due.
