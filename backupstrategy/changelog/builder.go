@@ -9,8 +9,8 @@ import (
 const (
 	// FullBytes is the Size at which a Builder should be sealed without waiting for the flush interval.
 	FullBytes = 4 << 20
-	// builderFrameBytes is small, because a process holds a Builder for each of its logs.
-	builderFrameBytes = 32 << 10
+	// builderFrameBytes is the size of a segment's first frames. It is small, because a process holds a Builder for each of its logs.
+	builderFrameBytes = 16 << 10
 	// maxClockStep is the largest step back of the clock that the log's times wait out. After a larger one, the earlier times were wrong.
 	maxClockStep = time.Hour
 )

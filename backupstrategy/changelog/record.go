@@ -39,6 +39,9 @@ var sharedEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 		zstd.WithEncoderCRC(false))
 })
 
+// compressScratch takes the encoder's output, so that a frame that is kept has no spare capacity.
+var compressScratch = sync.Pool{New: func() any { return new([]byte) }}
+
 func appendNumber(to []byte, n int64) []byte {
 	return binary.AppendUvarint(to, uint64(n)) //nolint:gosec // the Builder rejects negative numbers
 }
@@ -157,16 +160,24 @@ func (w *bodyWriter) add(record []byte) error {
 }
 
 func (w *bodyWriter) write(b []byte) error {
-	for len(w.pending)+len(b) >= w.frameBytes {
-		n := w.frameBytes - len(w.pending)
-		frame, err := compress(append(w.pending, b[:n]...))
+	for len(b) > 0 {
+		if w.pending == nil {
+			w.pending = make([]byte, 0, w.frameBytes)
+		}
+		n := min(len(b), w.frameBytes-len(w.pending))
+		if w.pending, b = append(w.pending, b[:n]...), b[n:]; len(w.pending) < w.frameBytes {
+			break
+		}
+		frame, err := compress(w.pending)
 		if err != nil {
 			return err
 		}
-		w.frames, w.compressed = append(w.frames, frame), w.compressed+len(frame)
-		w.pending, b = w.pending[:0], b[n:]
+		w.frames, w.compressed, w.pending = append(w.frames, frame), w.compressed+len(frame), w.pending[:0]
+		// Larger frames compress better, and a large body can afford them.
+		if w.compressed >= 8*w.frameBytes && 2*w.frameBytes <= maxFrameBytes {
+			w.frameBytes, w.pending = 2*w.frameBytes, nil
+		}
 	}
-	w.pending = append(w.pending, b...)
 	return nil
 }
 
@@ -181,7 +192,10 @@ func compress(b []byte) ([]byte, error) {
 	if err != nil || len(b) == 0 {
 		return nil, err
 	}
-	return encoder.EncodeAll(b, nil), nil
+	scratch, _ := compressScratch.Get().(*[]byte)
+	defer compressScratch.Put(scratch)
+	*scratch = encoder.EncodeAll(b, (*scratch)[:0])
+	return bytes.Clone(*scratch), nil
 }
 
 // bodyReader decompresses one body after another, and reuses its memory.
