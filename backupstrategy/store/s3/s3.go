@@ -70,9 +70,25 @@ type Store struct {
 var _ store.Store = (*Store)(nil)
 
 // New returns a Store. It sends no request.
-func New(c Config) *Store {
+func New(c Config) *Store { return NewPool(c.Roots, c.Stall).New(c) }
+
+// Pool holds the connections of several Stores, so that their number does not grow with that of buckets and credentials.
+type Pool struct {
+	client *http.Client
+	roots  *x509.CertPool
+	stall  time.Duration
+}
+
+// NewPool returns a Pool. Its arguments replace the Roots and Stall of each Config.
+func NewPool(roots *x509.CertPool, stall time.Duration) *Pool {
+	stall = cmp.Or(stall, defaultStall)
+	return &Pool{client: httpClient(Config{Roots: roots, Stall: stall}), roots: roots, stall: stall}
+}
+
+// New returns a Store that uses the Pool's connections. It sends no request.
+func (p *Pool) New(c Config) *Store {
 	c.Region, c.PartSize = cmp.Or(c.Region, DefaultRegion), cmp.Or(c.PartSize, defaultPart)
-	c.Stall, c.MaxAttempts = cmp.Or(c.Stall, defaultStall), cmp.Or(c.MaxAttempts, defaultAttempts)
+	c.Roots, c.Stall, c.MaxAttempts = p.roots, p.stall, cmp.Or(c.MaxAttempts, defaultAttempts)
 	return &Store{config: c, readRetryer: retryer(c, retry.IsErrorRetryableFunc(noRetryOnHeaderTimeout)), client: awss3.New(awss3.Options{
 		BaseEndpoint:               aws.String(c.Endpoint),
 		Region:                     c.Region,
@@ -80,7 +96,7 @@ func New(c Config) *Store {
 		Credentials:                credentials.NewStaticCredentialsProvider(c.AccessKeyID, c.SecretAccessKey, c.SessionToken),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-		HTTPClient:                 httpClient(c),
+		HTTPClient:                 p.client,
 		Logger:                     logging.Nop{},
 		Retryer:                    retryer(c),
 		APIOptions:                 []func(*middleware.Stack) error{leaveEncodingUnsigned},

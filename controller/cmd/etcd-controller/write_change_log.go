@@ -30,8 +30,8 @@ import (
 
 const (
 	writerCommand = "write-change-log"
-	// programBytes is for the resident part of the binary.
-	programBytes = 48 << 20
+	// programBytes is for the resident part of the binary, and for the sockets' buffers in the kernel.
+	programBytes = 64 << 20
 	// defaultBufferBytes applies without a memory limit.
 	defaultBufferBytes = 128 << 20
 )

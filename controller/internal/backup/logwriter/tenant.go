@@ -3,6 +3,7 @@ package logwriter
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,17 +26,27 @@ const (
 	readTimeout = 20 * time.Second
 	// sharedBuckets is the number of S3 clients that are kept for other etcds with the same bucket and credentials.
 	sharedBuckets = 64
+	// uploadSlots is the number of segments that are sent to one endpoint at a time. All captures upload when the writer stops, and
+	// most are waiting for the store when it stalls.
+	uploadSlots = 64
 )
 
 // platform is what all tenants share.
 type platform struct {
 	*Writer
 	reads   chan struct{}
+	pool    *s3.Pool
 	buckets *lru.Cache
+
+	mu      sync.Mutex
+	uploads map[string]chan struct{}
 }
 
 func newPlatform(w *Writer) *platform {
-	return &platform{Writer: w, reads: make(chan struct{}, readSlots), buckets: lru.New(sharedBuckets)}
+	return &platform{
+		Writer: w, reads: make(chan struct{}, readSlots), pool: s3.NewPool(w.Roots, 0), buckets: lru.New(sharedBuckets),
+		uploads: map[string]chan struct{}{},
+	}
 }
 
 // read calls the API server. It must not call etcd or the store, whose speed a tenant may control.
@@ -51,15 +62,25 @@ func (p *platform) read(ctx context.Context, do func(context.Context) error) err
 	return do(ctx)
 }
 
-// bucket shares clients, because each keeps its own idle connections.
+// bucket shares clients, each of which takes about 9 KiB.
 func (p *platform) bucket(config s3.Config) *s3.Store {
 	cached, _ := p.buckets.Get(config)
 	bucket, ok := cached.(*s3.Store)
 	if !ok {
-		bucket = s3.New(config)
+		bucket = p.pool.New(config)
 		p.buckets.Add(config, bucket)
 	}
 	return bucket
+}
+
+// uploadsTo returns the slots of an endpoint. Each has its own, so that one that stalls delays no other.
+func (p *platform) uploadsTo(endpoint string) chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.uploads[endpoint] == nil {
+		p.uploads[endpoint] = make(chan struct{}, uploadSlots)
+	}
+	return p.uploads[endpoint]
 }
 
 // tenant gives a capture the state, members and store of one etcd.
@@ -124,12 +145,13 @@ func (t *tenant) Store(ctx context.Context, to logstate.Assignment) (store captu
 	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
 		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
+	store.Uploads = t.uploadsTo(d.Endpoint)
 	store.Directory = changelog.In(t.bucket(s3.Config{
 		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
 		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name), Roots: t.Roots,
-		TrustAdvice: "add that CA to store.caBundle of the chart etcd-controller",
-		MaxAttempts: 2, // the watch waits meanwhile, and the capture retries
+		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name),
+		TrustAdvice:     "add that CA to store.caBundle of the chart etcd-controller",
+		MaxAttempts:     2, // the watch waits meanwhile, and the capture retries
 	}), d.Prefix)
 	return store, nil
 }

@@ -61,6 +61,8 @@ type Access interface {
 type Store struct {
 	Directory changelog.Directory
 	Signer    *changelog.Signer
+	// Uploads, if set, limits the uploads of all captures that share it. Each needs a connection and a copy of its buffer.
+	Uploads chan struct{}
 }
 
 // Dial connects to one member.

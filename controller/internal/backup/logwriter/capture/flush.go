@@ -23,6 +23,8 @@ const (
 	reportInterval = 5 * time.Minute
 )
 
+var errStoreBusy = errors.New("the store is slow or does not respond: too many uploads are waiting for it")
+
 // flush stores the buffer as a segment, and then moves the head. It also works after the context has ended. If the store fails, the buffer
 // is kept, so that an outage longer than etcd's history causes no gap, unless other captures need its memory.
 func (c *Capture) flush(ctx context.Context) error {
@@ -44,6 +46,14 @@ func (c *Capture) flush(ctx context.Context) error {
 func (c *Capture) storeSegment(ctx context.Context) error {
 	if c.store.Directory == nil {
 		return nil // nothing is received before the store is open
+	}
+	if slots := c.store.Uploads; slots != nil && !c.log.builder.Empty() {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-time.After(writeTimeout):
+			return errStoreBusy
+		}
 	}
 	segment, head, err := c.log.builder.Seal(c.store.Signer)
 	if err != nil {

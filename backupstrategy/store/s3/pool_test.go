@@ -1,0 +1,29 @@
+package s3_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+)
+
+func TestStoresOfAPoolShareAConnectionButNotTheirCredentials(t *testing.T) {
+	requests := make(chan *http.Request, 2)
+	fake := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests <- r
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer fake.Close()
+	pool, clients := s3.NewPool(nil, 0), map[string]bool{}
+	for _, tenant := range []string{"a", "b"} {
+		s := pool.New(s3.Config{Endpoint: fake.URL, Bucket: tenant, ForcePathStyle: true, AccessKeyID: tenant, SecretAccessKey: "secret"})
+		require.NoError(t, s.Delete(t.Context(), "key"))
+		r := <-requests
+		require.Contains(t, r.Header.Get("Authorization"), "Credential="+tenant+"/")
+		clients[r.RemoteAddr] = true
+	}
+	require.Len(t, clients, 1)
+}
