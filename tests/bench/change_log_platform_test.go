@@ -36,9 +36,10 @@ type loggedPlatform struct {
 	largePlatform
 	etcd     *etcdserver.Server
 	interval time.Duration
+	pair     tls.Certificate
 }
 
-func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, etcdFlags ...string) *loggedPlatform {
+func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration) *loggedPlatform {
 	b.Helper()
 	stage.Silence()
 	ctx := b.Context()
@@ -49,15 +50,11 @@ func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, etcdFlag
 	g.applications = etcds
 	g.Platform, err = harness.Prepare(ctx, e)
 	require.NoError(b, err)
-	g.etcd, err = etcdserver.Start(ctx, filepath.Join(e.Bin, "etcd-3.6.11"), filepath.Join(b.TempDir(), "data"), etcdFlags...)
-	require.NoError(b, err)
-	b.Cleanup(g.etcd.Stop)
 
 	chain, key, err := cert.GenerateSelfSignedCertKey("etcd", nil, []string{"*.etcd." + loggedNamespace + ".svc"})
 	require.NoError(b, err)
-	pair, err := tls.X509KeyPair(chain, key)
+	g.pair, err = tls.X509KeyPair(chain, key)
 	require.NoError(b, err)
-	g.resolve = "--etcd-resolve=*=" + terminateTLS(b, pair, g.etcd.Address)
 	require.NoError(b, e.Namespace(ctx, loggedNamespace))
 	require.NoError(b, g.Client.Create(ctx, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: loggedNamespace, Name: "tls"},
@@ -69,6 +66,28 @@ func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, etcdFlag
 	}))
 	g.each(b, etcds, g.assign)
 	return g
+}
+
+func (g *loggedPlatform) startEtcd(b *testing.B, flags ...string) *etcdserver.Server {
+	b.Helper()
+	s, err := etcdserver.Start(b.Context(), filepath.Join(g.Bin, "etcd-3.6.11"), filepath.Join(b.TempDir(), "data"), flags...)
+	require.NoError(b, err)
+	b.Cleanup(s.Stop)
+	return s
+}
+
+// watch makes the next writer start new logs of an etcd.
+func (g *loggedPlatform) watch(b *testing.B, etcd *etcdserver.Server) {
+	b.Helper()
+	g.etcd, g.resolve = etcd, "--etcd-resolve=*="+terminateTLS(b, g.pair, etcd.Address)
+	states := &corev1.ConfigMapList{}
+	require.NoError(b, g.Client.List(b.Context(), states, client.HasLabels{"cozy-etcd.io/change-log"}))
+	for _, state := range states.Items {
+		if state.Data["logs"] != "" {
+			delete(state.Data, "logs")
+			require.NoError(b, g.Client.Update(b.Context(), &state))
+		}
+	}
 }
 
 // terminateTLS forwards connections to a plaintext address, and returns its own.

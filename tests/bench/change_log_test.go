@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -19,6 +22,7 @@ import (
 func BenchmarkWatchedEtcds(b *testing.B) {
 	seconds, recorded := envInt(b, "BENCH_WATCH_SECONDS", 120), envInt(b, "BENCH_RECORDED", 3)
 	g := newLoggedPlatform(b, envInt(b, "BENCH_ETCDS", 1_000), time.Minute)
+	g.watch(b, g.startEtcd(b))
 	write := func(i int) {
 		key := fmt.Sprint("/a/pods/default/web-", i%50)
 		if i%3 >= recorded {
@@ -41,7 +45,9 @@ func BenchmarkWatchedEtcds(b *testing.B) {
 	report(b, float64(sum(b, w.Metrics, patches)-moves)/elapsed.Minutes()/float64(g.applications), "flushes/etcd/min", "none")
 	report(b, peak(b, w), "peak-MiB", "under 256 for 1,000")
 	report(b, float64(sum(b, w.Metrics, `go_(?:gc_heap_live|memstats_stack_inuse)_bytes`)>>20), "heap-and-stacks-MiB", "none")
+	stopping := memory.Anonymous(w.PID())
 	g.stopWriter(b, w)
+	report(b, float64(stopping()>>10), "stop-anonymous-MiB", "none; all logs are flushed at once")
 
 	for i := range 3 * seconds {
 		write(i)
@@ -66,39 +72,71 @@ func cpuSeconds(b *testing.B, w *harness.Controller) (seconds float64) {
 	return seconds
 }
 
-// BenchmarkWatchedWrites compares the latency of 250 puts a second to one etcd, with fsync, while the writer runs and while it does not.
-// The rounds alternate as ABBA, and each is as long as the flush interval.
+// second holds the latencies of one second's puts, to the unwatched and to the watched etcd.
+type second [2][]time.Duration
+
+// BenchmarkWatchedWrites sends 250 puts a second, with fsync, to each of two etcds, of which the writer watches one. Both get their puts
+// in the same period and in random order, so that the machine's noise affects them alike. They swap roles halfway.
 func BenchmarkWatchedWrites(b *testing.B) {
-	const perSecond, interval = 250, 10 * time.Second
-	g := newLoggedPlatform(b, 1, interval, "--unsafe-no-fsync=false")
-	round := func() (latencies []time.Duration) {
-		began := time.Now()
-		for i := range perSecond * int(interval.Seconds()) {
-			time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / perSecond)))
-			value, sent := object(), time.Now()
-			_, err := g.etcd.Put(b.Context(), fmt.Sprint("/a/pods/default/web-", i%50), value)
+	const perSecond, warmUp = 250, 2
+	g := newLoggedPlatform(b, 1, 10*time.Second)
+	etcds := []*etcdserver.Server{g.startEtcd(b, "--unsafe-no-fsync=false"), g.startEtcd(b, "--unsafe-no-fsync=false")}
+	putFor := func() (s second) {
+		began, order := time.Now(), rand.Perm(2*perSecond)
+		for i, n := range order {
+			time.Sleep(time.Until(began.Add(time.Duration(i+1) * time.Second / (2 * perSecond))))
+			key, value, sent := fmt.Sprint("/a/pods/default/web-", i%50), object(), time.Now()
+			_, err := etcds[n%2].Put(b.Context(), key, value)
+			s[n%2] = append(s[n%2], time.Since(sent))
 			require.NoError(b, err)
-			latencies = append(latencies, time.Since(sent))
 		}
-		return latencies
+		return s
 	}
-	var watched []time.Duration
-	var unwatched [2][]time.Duration
-	for i := range 4 * envInt(b, "BENCH_WATCH_CYCLES", 6) {
-		if i%4 == 0 || i%4 == 3 {
-			unwatched[i%2] = append(unwatched[i%2], round()...)
-			continue
-		}
+	var all []second
+	for range etcds {
+		g.watch(b, etcds[1])
 		w := g.startWriter(b)
-		watched = append(watched, round()...)
+		for range warmUp {
+			putFor()
+		}
+		for end := time.Now().Add(time.Duration(envInt(b, "BENCH_WRITE_SECONDS", 280)) * time.Second / 2); time.Now().Before(end); {
+			all = append(all, putFor())
+		}
 		g.stopWriter(b, w)
+		slices.Reverse(etcds)
 	}
-	p99 := func(all ...[]time.Duration) float64 {
-		sorted := slices.Sorted(slices.Values(slices.Concat(all...)))
-		return float64(sorted[len(sorted)*99/100].Microseconds())
+	reportLatencies(b, all)
+}
+
+// reportLatencies estimates the uncertainty by drawing whole seconds with replacement, because slow puts come in bursts.
+func reportLatencies(b *testing.B, all []second) {
+	b.Helper()
+	const draws = 200
+	added := func(seconds []second, percent int) float64 {
+		return 100 * (latency(seconds, 1, percent)/latency(seconds, 0, percent) - 1)
 	}
-	report(b, p99(unwatched[:]...), "unwatched-p99-µs", "none")
-	report(b, p99(watched), "watched-p99-µs", "none")
-	report(b, 100*(p99(watched)/p99(unwatched[:]...)-1), "added-percent", "at most 5")
-	report(b, 100*(p99(unwatched[0])/p99(unwatched[1])-1), "noise-percent", "none; one half of the unwatched rounds against the other")
+	estimates, drawn := make([]float64, draws), make([]second, len(all))
+	for i := range estimates {
+		for j := range drawn {
+			drawn[j] = all[rand.IntN(len(all))]
+		}
+		estimates[i] = added(drawn, 99)
+	}
+	slices.Sort(estimates)
+	report(b, latency(all, 0, 99), "unwatched-p99-µs", "none")
+	report(b, latency(all, 1, 99), "watched-p99-µs", "none")
+	report(b, added(all, 99), "added-percent", "at most 5")
+	report(b, estimates[draws/20], "added-percent-low", "none; the 90% interval's lower end")
+	report(b, estimates[draws-1-draws/20], "added-percent-high", "none; its upper end. An interval that contains 5 decides nothing")
+	report(b, added(all, 50), "median-added-percent", "none")
+}
+
+// latency returns a percentile of one etcd's puts in microseconds.
+func latency(seconds []second, etcd, percent int) float64 {
+	var puts []time.Duration
+	for _, s := range seconds {
+		puts = append(puts, s[etcd]...)
+	}
+	slices.Sort(puts)
+	return float64(puts[len(puts)*percent/100].Microseconds())
 }
