@@ -106,7 +106,8 @@ func (m *mirroring) writeLog(ctx context.Context, s *session) {
 		m.log.Flush(n, time.Now())
 	}
 	require.NoError(s.t, client.IgnoreAlreadyExists(s.tenant.Client.Create(ctx, signingKey())))
-	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationChangeLog, `{"logID":"`+anyID+`","revision":100}`)
+	base := `{"logID":"` + anyID + `","revision":100,"cause":"HeadLost"}`
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationChangeLog, base)
 	require.NoError(s.t, s.tenant.Client.Patch(ctx, b, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
