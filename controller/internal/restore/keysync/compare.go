@@ -39,6 +39,8 @@ type Syncer struct {
 	// lastPrefix and lastIsNew cache the last result of isNew. Keys arrive in order, so one entry is enough.
 	lastPrefix []byte
 	lastIsNew  bool
+	// missing has the UIDs that Compare found only in the snapshot, until they are written.
+	missing map[string]bool
 	// touched is true if a transaction has been, or may have been, applied.
 	touched bool
 }
@@ -67,7 +69,7 @@ const masterLeases = "masterleases/"
 // Compare reads all keys of both sides and returns their difference.
 func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	diff := &Diff{}
-	s.comparedAt = 0
+	s.comparedAt, s.missing = 0, map[string]bool{}
 	now := s.live(ctx, s.prefix, rangeEnd(s.prefix), func(kv etcd.KeyValue) {
 		if s.comparedAt == 0 {
 			s.comparedAt = kv.ReadRevision
@@ -97,6 +99,11 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 			return nil, err
 		}
 		diff.Bytes += int64(len(value))
+		if diff.Sum() <= maxChangesWhileRunning {
+			if err := s.noteMissing(c, value); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return diff, nil
 }

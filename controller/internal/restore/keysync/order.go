@@ -3,6 +3,9 @@ package keysync
 import (
 	"bytes"
 	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
 // Owners are created and deleted before their dependents, because a controller recreates a Pod that is deleted before its ReplicaSet.
@@ -39,4 +42,34 @@ func spans(prefix []byte) []span {
 	}
 	rest = append(rest, span{from, rangeEnd(prefix)})
 	return slices.Concat(begin, rest, finish)
+}
+
+// Bounds of the wait for owners.
+const (
+	// maxRounds is longer than any real chain of owners. The last round writes what is left, such as objects that own each other.
+	maxRounds = 8
+	maxUID    = 64
+	maxKey    = 1024
+)
+
+// noteMissing records the UID of a snapshot's object unless the live object has it too.
+func (s *Syncer) noteMissing(c keyspace.Change, then []byte) (err error) {
+	var now []byte
+	if c.Verdict == keyspace.Changes {
+		now, err = c.Now.Value()
+	}
+	if uid := keyspace.UIDOf(then); uid != "" && len(uid) <= maxUID && uid != keyspace.UIDOf(now) {
+		s.missing[uid] = true
+	}
+	return err
+}
+
+// awaitsOwner reports whether an object has, or may have, an owner that is not written yet. A running garbage collector would delete it
+// at once. The order of the types cannot prevent that, because an object of any type may own another.
+func (s *Syncer) awaitsOwner(value []byte) bool {
+	if len(s.missing) == 0 {
+		return false
+	}
+	owners, readable := selection.Owners(value)
+	return !readable || slices.ContainsFunc(owners, func(uid string) bool { return s.missing[uid] })
 }

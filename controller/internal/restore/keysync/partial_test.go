@@ -2,7 +2,11 @@ package keysync
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,4 +44,34 @@ func TestAddOnlyKeepsAnObjectThatIsCreatedDuringTheWrite(t *testing.T) {
 	require.NoError(t, err)
 	values, _ := dump(t, s)
 	require.Equal(t, map[string]string{lost: "then", recreated: "now"}, values)
+}
+
+func TestOwnersAreWrittenFirstWhileControllersRun(t *testing.T) {
+	ctx, s := t.Context(), snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	put := func(key, value string) { _, err := s.Put(ctx, prefix+key, value); require.NoError(t, err) }
+	object := func(uid, owner string) string {
+		return fmt.Sprintf(`{"metadata":{"uid":%q,"ownerReferences":[{"uid":%q}]}}`, uid, owner)
+	}
+	put("deployments/shop/web", object("web", "app"))
+	put("pods/shop/web", object("pod", "web"))
+	put("secrets/shop/tls", "k8s:enc:aescbc:v1:key:x")
+	put("x.io/apps/shop/app", object("app", "stack"))
+	put("y.io/stacks/shop/stack", object("stack", "outside"))
+	put("z.io/cycles/shop/a", object("a", "b"))
+	put("z.io/cycles/shop/b", object("b", "a"))
+	snapshot := open(t, s)
+	_, err := s.Delete(ctx, prefix, clientv3.WithPrefix())
+	require.NoError(t, err)
+	put("y.io/stacks/shop/stack", object("recreated", "outside"))
+
+	syncer := New(dial(t, s), snapshot, prefix)
+	_, err = syncer.Compare(ctx)
+	require.NoError(t, err)
+	done, err := syncer.Write(ctx, true)
+	require.NoError(t, err)
+	require.EqualValues(t, 7, done.Sum())
+	_, revisions := dump(t, s)
+	order := slices.SortedFunc(maps.Keys(revisions), func(a, b string) int { return int(revisions[a] - revisions[b]) })
+	require.Equal(t, "y.io/stacks/shop/stack x.io/apps/shop/app deployments/shop/web pods/shop/web secrets/shop/tls "+
+		"z.io/cycles/shop/a z.io/cycles/shop/b", strings.ReplaceAll(" "+strings.Join(order, " "), " "+prefix, " ")[1:])
 }

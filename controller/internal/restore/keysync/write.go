@@ -1,7 +1,9 @@
 package keysync
 
 import (
+	"bytes"
 	"context"
+	"iter"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -20,10 +22,11 @@ func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, 
 	b := &batch{write: s.write, maxWrites: etcd.MaxWrites}
 	if keepRunning {
 		b.maxWrites, b.createOnly = 1, s.addOnly
+		err := s.writeOwnersFirst(ctx, b)
+		return b.done, err
 	}
 	for _, r := range spans(s.prefix) {
-		now := s.live(ctx, r.from, r.to, nil)
-		for c, err := range s.changes(s.snapshot.Range(r.from, r.to), now, s.unchanged) {
+		for c, err := range s.changesIn(ctx, r) {
 			if err == nil {
 				err = b.add(ctx, c)
 			}
@@ -36,6 +39,53 @@ func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, 
 		}
 	}
 	return b.done, nil
+}
+
+func (s *Syncer) changesIn(ctx context.Context, r span) iter.Seq2[keyspace.Change, error] {
+	return s.changes(s.snapshot.Range(r.from, r.to), s.live(ctx, r.from, r.to, nil), s.unchanged)
+}
+
+// writeOwnersFirst writes in rounds. Each leaves the objects whose owners are still missing to the next.
+func (s *Syncer) writeOwnersFirst(ctx context.Context, b *batch) error {
+	todo := spans(s.prefix)
+	for round := 1; len(todo) > 0; round++ {
+		var later []span
+		for _, r := range todo {
+			for c, err := range s.changesIn(ctx, r) {
+				if err != nil {
+					return err
+				}
+				mayWait := round < maxRounds && len(later) < maxChangesWhileRunning && len(c.Key) <= maxKey
+				if waits, err := s.writeOrWait(ctx, b, c, mayWait); err != nil {
+					return err
+				} else if waits {
+					later = append(later, span{bytes.Clone(c.Key), append(bytes.Clone(c.Key), 0)})
+				}
+			}
+		}
+		todo = later
+	}
+	return nil
+}
+
+func (s *Syncer) writeOrWait(ctx context.Context, b *batch, c keyspace.Change, mayWait bool) (waits bool, err error) {
+	var value []byte
+	if c.Verdict != keyspace.Vanishes {
+		if value, err = c.Then.Value(); err != nil {
+			return false, err
+		}
+		if mayWait && s.awaitsOwner(value) {
+			return true, nil
+		}
+	}
+	if err := b.add(ctx, c); err != nil {
+		return false, err
+	}
+	if err := b.flush(ctx); err != nil {
+		return false, err
+	}
+	delete(s.missing, keyspace.UIDOf(value))
+	return false, nil
 }
 
 // write sends one transaction, and notes whether any key may have been changed.
