@@ -107,13 +107,14 @@ func TestOneNamespaceIsRestoredAlone(t *testing.T) {
 	report := reportOf(t, tenant, "shop")
 	require.Regexp(t, "Taken +ServiceIP "+webIP+` \(Service default/newer\), for services shop/web`, report)
 	require.Regexp(t, "Present +PersistentVolume kept, for persistentvolumeclaims shop/kept", report)
+	require.Regexp(t, "1 create +0 update +ipaddresses", report)
 	require.NotContains(t, report, "Owner")
 	eventually(t, "the API server runs again", func() bool {
 		downtimes, running := p.observedDowntimes()
 		return running && len(downtimes) == 1
 	})
 	eventually(t, "the volume is bound again", func() bool { return p.bound("kept") })
-	eventually(t, "Kubernetes has allocated the free IP again", func() bool {
+	eventually(t, "the free IP is allocated again", func() bool {
 		address, err := p.client.NetworkingV1().IPAddresses().Get(ctx, dbIP, metav1.GetOptions{})
 		return err == nil && address.Spec.ParentRef.Name == "db"
 	})

@@ -22,7 +22,7 @@ func (s *Syncer) limitTo(selected checkpoint.Selection) (err error) {
 }
 
 func (s *Syncer) outsideSelection(c keyspace.Change) bool {
-	return s.unresolved != nil || (s.filter != nil && !s.filter.Writes(c.Key, c.Verdict))
+	return s.unresolved != nil || (s.filter != nil && !s.filter.Writes(c))
 }
 
 // inspect checks the result of a partial restore. Once keys may have been written, the restore is finished whatever they look like.

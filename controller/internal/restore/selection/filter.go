@@ -2,7 +2,7 @@
 // result: a mix of restored and current objects that the control plane never had.
 //
 //	filter, refusal, err := Resolve(options, snapshot, prefix)  // depends only on the snapshot
-//	filter.Writes(key, verdict)                                 // for each key that differs
+//	filter.Writes(change)                                       // for each key that differs
 //	findings, err := filter.Inspect(then, now, writes)          // reads both sides once
 package selection
 
@@ -28,6 +28,7 @@ const (
 	volumes      = "persistentvolumes"
 	claims       = "persistentvolumeclaims"
 	services     = "services"
+	ipAddresses  = "ipaddresses"
 	statefulSets = "statefulsets"
 	definitions  = "customresourcedefinitions.apiextensions.k8s.io"
 )
@@ -114,14 +115,33 @@ func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter,
 	return f, nil, nil
 }
 
-// Writes reports whether a difference is written. The key includes the prefix.
-func (f *Filter) Writes(key []byte, v keyspace.Verdict) bool {
-	key = key[len(f.prefix):]
-	if (f.addOnly && v != keyspace.Appears) || bytes.HasPrefix(key, []byte(allocatorsPath)) {
+// Writes reports whether a difference is written. Its key includes the prefix.
+func (f *Filter) Writes(c keyspace.Change) bool {
+	key := c.Key[len(f.prefix):]
+	if (f.addOnly && c.Verdict != keyspace.Appears) || bytes.HasPrefix(key, []byte(allocatorsPath)) {
 		return false
 	}
-	r := refOf(key)
-	return f.selects(r) || (v == keyspace.Appears && r.isNamespace() && f.homes[r.name])
+	switch r := refOf(key); {
+	case f.selects(r):
+		return true
+	case r.Resource == ipAddresses:
+		return (c.Verdict == keyspace.Vanishes || f.selectsServiceOf(c.Then)) && (c.Verdict == keyspace.Appears || f.selectsServiceOf(c.Now))
+	default:
+		return c.Verdict == keyspace.Appears && r.isNamespace() && f.homes[r.name]
+	}
+}
+
+// selectsServiceOf reports whether an IPAddress belongs to a selected Service. If it cannot be read, it is left to Kubernetes.
+//
+// An API server repairs IPAddresses before it becomes ready, and exits a minute later if one of those requests fails. That happens if
+// another replica was faster, or if admission is not ready yet. So the restore leaves nothing to repair.
+func (f *Filter) selectsServiceOf(address keyspace.Entry) bool {
+	value, err := address.Value()
+	if err != nil {
+		return false
+	}
+	parent := decode(ipAddresses, value).parent
+	return parent.Resource == services && f.selects(ref{Place: parent})
 }
 
 func (f *Filter) selects(r ref) bool {
@@ -154,7 +174,7 @@ func (f *Filter) findNamespace(snapshot Snapshot, name string) (*checkpoint.Refu
 		}
 	}
 	return notFound("spec.options.onlyNamespaces: the snapshot has no namespace %s%s. If it was deleted before, restore an earlier "+
-		"time or Backup: with a change log, 'kubectl cozy-etcd history namespace/%[1]s' shows when", name, suggestion), nil
+		"time or Backup: with a change log, 'kubectl cozy-etcd history namespace/%[1]s' shows the time", name, suggestion), nil
 }
 
 // usage is where a resource has objects in the snapshot.

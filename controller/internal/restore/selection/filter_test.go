@@ -37,17 +37,41 @@ func TestOnlyTheSelectionIsWritten(t *testing.T) {
 		"- - add": "+a.io/widgets/shop +a.io/widgets/shop/w +configmaps/gone/lost +configmaps/shop/lost +configmaps/shop2/lost " +
 			"+namespaces/empty +namespaces/gone +services/specs/shop/web",
 	} {
-		f, refusal, err := Resolve(only(selected), then, prefix)
+		require.Equal(t, want, writtenBy(t, selected, then, now), selected)
+	}
+}
+
+// writtenBy lists the keys that a selection creates (+), deletes (-) and updates (~).
+func writtenBy(t *testing.T, selected string, then, now keys) string {
+	t.Helper()
+	f, refusal, err := Resolve(only(selected), then, prefix)
+	require.NoError(t, err)
+	require.Nil(t, refusal, selected)
+	var written []string
+	for c, err := range keyspace.Compare(then.Range(nil, nil), now.Range(nil, nil), keyspace.SameValue) {
 		require.NoError(t, err)
-		require.Nil(t, refusal, selected)
-		var written []string
-		for c, err := range keyspace.Compare(then.Range(nil, nil), now.Range(nil, nil), keyspace.SameValue) {
-			require.NoError(t, err)
-			if f.Writes(c.Key, c.Verdict) {
-				written = append(written, fmt.Sprintf("%c%s", "+-~"[c.Verdict], c.Key[len(prefix):]))
-			}
+		if f.Writes(c) {
+			written = append(written, fmt.Sprintf("%c%s", "+-~"[c.Verdict], c.Key[len(prefix):]))
 		}
-		require.Equal(t, want, strings.Join(written, " "), selected)
+	}
+	return strings.Join(written, " ")
+}
+
+func TestAnIPAddressIsRestoredWithItsService(t *testing.T) {
+	same := objects{namespace("shop"), configMap("shop/a", ""), service("shop/web", "10.0.0.1", 0, 0)}
+	then := append(objects{
+		ipAddress("lost", "", "shop"), ipAddress("reused", "", "shop"), ipAddress("taken", "", "shop"), ipAddress("moved", "", "blog"),
+		ipAddress("theirs", "", "blog"), ipAddress("custom", "a.io", "shop"), ipAddress("hidden", "", "shop").encrypted(),
+	}, same...)
+	now := append(objects{
+		ipAddress("newer", "", "shop"), ipAddress("reused", "", "shop").recreated(), ipAddress("taken", "", "blog"),
+		ipAddress("moved", "", "shop"), ipAddress("newer-theirs", "", "blog"),
+	}, same...)
+	const inShop = "+ipaddresses/lost -ipaddresses/newer ~ipaddresses/reused"
+	for selected, want := range map[string]string{"shop": inShop, "shop svc": inShop, "shop - add": "+ipaddresses/lost", "shop cm": ""} {
+		for _, asJSON := range []bool{false, true} {
+			require.Equal(t, want, writtenBy(t, selected, encode(t, asJSON, then), encode(t, asJSON, now)), selected)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -88,6 +89,12 @@ func statefulSet(path string, replicas int32, whenScaled appsv1.PersistentVolume
 func service(path, ip string, nodePort, healthPort int32) stored {
 	return at("services/specs", path, stored{object: &corev1.Service{Spec: corev1.ServiceSpec{
 		ClusterIP: ip, ClusterIPs: []string{ip}, Ports: []corev1.ServicePort{{Port: 80, NodePort: nodePort}}, HealthCheckNodePort: healthPort,
+	}}})
+}
+
+func ipAddress(ip, group, namespace string) stored {
+	return at(ipAddresses, ip, stored{object: &networkingv1.IPAddress{Spec: networkingv1.IPAddressSpec{
+		ParentRef: &networkingv1.ParentReference{Group: group, Resource: services, Namespace: namespace, Name: "web"},
 	}}})
 }
 
@@ -178,8 +185,7 @@ func run(t *testing.T, s checkpoint.Selection, then, now keys, memory int) Findi
 	if refusal != nil {
 		return Findings{Refusal: refusal}
 	}
-	writes := func(c keyspace.Change) bool { return f.Writes(c.Key, c.Verdict) }
-	found, err := f.inspect(then.Range(nil, nil), now.Range(nil, nil), writes, memory)
+	found, err := f.inspect(then.Range(nil, nil), now.Range(nil, nil), f.Writes, memory)
 	require.NoError(t, err)
 	return found
 }

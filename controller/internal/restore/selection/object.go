@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
 // Bounds of one decoded object. Kubernetes' own types would take hundreds of bytes of memory for each two bytes of a crafted value.
@@ -34,6 +36,8 @@ type object struct {
 	volumeName string
 	// Of a Service.
 	clusterIPs, nodePorts []string
+	// Of an IPAddress: where the object is that it is allocated to, unless that has an API group.
+	parent keyspace.Place
 	// Of a CustomResourceDefinition.
 	versions []string
 	// Of a StatefulSet: its reclaim policy for scaled-down claims, and the first ordinal that it has no Pod for.
@@ -66,6 +70,15 @@ func (o *object) size() int {
 	return n
 }
 
+// Owners returns the UIDs of a stored object's owners. readable is false if it is encrypted at rest, or is not an object.
+func Owners(value []byte) (uids []string, readable bool) {
+	o := decode("", value)
+	for _, owner := range o.owners {
+		uids = append(uids, owner.UID)
+	}
+	return uids, !o.opaque
+}
+
 func decode(resource string, value []byte) *object {
 	o, valid := &object{}, false
 	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
@@ -96,6 +109,10 @@ func (o *object) readProtobuf(resource string, m message) bool {
 		o.reclaimPolicy, o.phase = spec.text(5), m.child(3).text(1)
 	case claims:
 		o.volumeName = spec.text(3)
+	case ipAddresses:
+		if parent := spec.child(1); parent.text(1) == "" {
+			o.parent = keyspace.Place{Resource: parent.text(2), Namespace: parent.text(3)}
+		}
 	case statefulSets:
 		o.whenScaled, o.ordinalEnd = spec.child(10).text(2), spec.child(11).integer(1)+spec.integer(1)
 	case services:
@@ -127,6 +144,11 @@ type jsonSpec struct {
 	} `json:"ports"`
 	HealthCheckNodePort int32 `json:"healthCheckNodePort"`
 
+	ParentRef struct {
+		Group string `json:"group"`
+		keyspace.Place
+	} `json:"parentRef"`
+
 	Versions []struct {
 		Name string `json:"name"`
 	} `json:"versions"`
@@ -156,7 +178,7 @@ func (o *object) readJSON(resource string, value []byte) bool {
 	}
 	o.apiVersion, o.uid, o.deletedAt = common.APIVersion, m.UID, m.DeletedAt
 	switch resource {
-	case volumes, claims, services, statefulSets, definitions:
+	case volumes, claims, services, ipAddresses, statefulSets, definitions:
 		return o.readJSONSpec(value)
 	}
 	return true
@@ -183,6 +205,9 @@ func (o *object) readJSONSpec(value []byte) bool {
 		o.addNodePort(int64(port.NodePort))
 	}
 	o.addNodePort(int64(s.HealthCheckNodePort))
+	if s.ParentRef.Group == "" {
+		o.parent = s.ParentRef.Place
+	}
 	for _, version := range s.Versions {
 		o.versions = append(o.versions, version.Name)
 	}
