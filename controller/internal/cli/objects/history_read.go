@@ -150,14 +150,30 @@ func (h *history) find(ctx context.Context, q catalog.Query) (catalog.Object, er
 		case len(found) == 1 && h.settled(found[0], window):
 			return found[0], h.traceDeletion(ctx, found[0], window, q)
 		case window < 0:
-			return catalog.Object{}, notFound(q, catalog.Term{Resource: cmp.Or(q.Terms[0].Resource, q.Terms[0].Type), Name: q.Terms[0].Name},
-				"the change log or its bases since "+moment.Format(h.recorder.Windows[0].Start))
+			return catalog.Object{}, h.notFound(q)
 		}
 		var err error
 		if q, err = h.readBase(ctx, window, q); err != nil {
 			return catalog.Object{}, err
 		}
 	}
+}
+
+// notFound names the objects that an unknown type may mean, such as the short name of a CRD that is newer than the bases.
+func (h *history) notFound(q catalog.Query) error {
+	t := q.Terms[0]
+	var others []string
+	for o := range h.recorder.Written() {
+		if t.Resource == "" && o.Name == t.Name && o.Resource != "namespaces" {
+			others = append(others, o.Resource+"/"+o.Name)
+		}
+	}
+	if slices.Sort(others); len(others) > 0 {
+		return command.Errorf(command.ExitNotFound, "no base has the type %q, and a short name works only if a base has its CRD. "+
+			"The change log has: %s", t.Type, catalog.List(slices.Compact(others)))
+	}
+	return notFound(q, catalog.Term{Resource: cmp.Or(t.Resource, t.Type), Name: t.Name},
+		"the change log or its bases since "+moment.Format(h.recorder.Windows[0].Start))
 }
 
 // traceDeletion reads further bases, from a window backwards, while the state before a deletion is unknown: it may have begun in a gap.

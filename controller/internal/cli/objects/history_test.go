@@ -306,6 +306,7 @@ func TestHistoryOfSecretsAndCustomResources(t *testing.T) {
 		assert.Contains(t, f.run(0, "history "+word+"/p").stdout, "11 Created")
 		assert.Equal(t, downloads, f.downloads.Load(), word)
 	}
+	assert.Contains(t, f.run(command.ExitNotFound, "history plc/p").stderr, "The change log has: policies.a.example/p")
 
 	f.backups[0].Annotations, f.backups[0].Labels = nil, map[string]string{backupsv1alpha1.LabelImported: ""}
 	assert.Contains(t, f.run(0, "history policy/p").stdout, "11 Created")

@@ -33,3 +33,10 @@ func TestAnUnreachableTargetIsNotSuggestedAgain(t *testing.T) {
 		assert.Equal(t, repeated, e.Remedy[len(e.Remedy)-1].Command == "kubectl cozy-etcd restore b --to=latest -n ns", text)
 	}
 }
+
+func TestTheRecoveryTargetIsLabelled(t *testing.T) {
+	job := restoreJob("r", "recoveryRevision: 7",
+		`status: {phase: Failed, conditions: [{type: RecoveryTarget, status: "True", reason: TargetResolved, message: revision 7}]}`)
+	_, text := scene{objects: []string{backup, job}}.explain(t, "restorejob/r")
+	assert.Contains(t, text, "Recovery target: revision 7")
+}

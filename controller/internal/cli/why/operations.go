@@ -136,7 +136,9 @@ func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha
 	}
 	s := w.operation(ctx, f, op)
 	w.disrupting = w.disrupting || s.Committed && !s.Ended
-	f.detail(kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionRecoveryTarget).Message)
+	if target := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionRecoveryTarget).Message; target != "" {
+		f.detail("Recovery target: " + target)
+	}
 	if s.Ended && !s.Succeeded {
 		f.Details = append(f.Details, leftBehind(job.Status.Conditions)...)
 	}

@@ -93,7 +93,7 @@ func refusalWhileRunning(diff *Diff) (reason, message string) {
 	for _, g := range diff.Groups() {
 		if slices.Contains(criticalResources, g.Resource) {
 			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
-				"%d %s differ, and running controllers would act on their half-restored state. %s", g.Sum(), g.Resource, remedy)
+				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s", g.Resource, g.Sum(), remedy)
 		}
 	}
 	if diff.Sum() > maxChangesWhileRunning {
