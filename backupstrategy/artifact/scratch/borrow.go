@@ -40,6 +40,25 @@ func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Work
 	return ctx, w, nil
 }
 
+// BorrowSpare opens a detached workspace for work that can wait. Unlike Borrow, it fails instead of taking the space of other detached
+// workspaces, whose work would start over and take it back.
+func (s *Folder) BorrowSpare(ctx context.Context, need int64) (context.Context, *Workspace, error) {
+	if err := s.checkLimit(0, need); err != nil {
+		return nil, nil, err
+	}
+	s.mu.Lock()
+	crowded := len(s.open) > 0 && !s.hasSpace(need)
+	s.mu.Unlock()
+	if crowded {
+		return nil, nil, fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall, "%d bytes of scratch space are needed: %w", need, errSpaceInUse)
+	}
+	ctx, w, err := s.Borrow(ctx, need)
+	if err == nil {
+		w.Detach()
+	}
+	return ctx, w, err
+}
+
 // Detach lets others borrow the folder while this borrowed workspace stays open, for work that waits for a slow peer. From then on,
 // its context is cancelled only if others need its space.
 func (w *Workspace) Detach() {

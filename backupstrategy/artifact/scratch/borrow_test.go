@@ -84,3 +84,30 @@ func TestDetachedWorkspaceGivesWay(t *testing.T) {
 	require.ErrorIs(t, context.Cause(upload), errPreempted)
 	require.NoError(t, restore.Close())
 }
+
+// The audit of a new base is due while its snapshot is uploaded to a mirror.
+func TestSpareWorkspaceDoesNotEndAnUpload(t *testing.T) {
+	s, err := New(t.TempDir(), 100, 1)
+	require.NoError(t, err)
+	upload, w, err := s.Borrow(t.Context(), 30)
+	require.NoError(t, err)
+	w.Detach()
+	stop := context.AfterFunc(upload, func() { _ = w.Close() })
+
+	_, _, err = s.BorrowSpare(t.Context(), 90)
+	require.ErrorIs(t, err, errSpaceInUse)
+	_, _, err = s.BorrowSpare(t.Context(), 101)
+	require.ErrorContains(t, err, "the limit is 100", "it would never fit")
+	_, beside, err := s.BorrowSpare(t.Context(), 70)
+	require.NoError(t, err)
+	require.NoError(t, beside.Close())
+	require.True(t, stop(), "the upload was not cancelled")
+	require.NoError(t, w.Close())
+
+	_, audit, err := s.BorrowSpare(t.Context(), 90)
+	require.NoError(t, err)
+	_, verification, err := s.Borrow(t.Context(), 10)
+	require.NoError(t, err, "it is detached")
+	require.NoError(t, verification.Close())
+	require.NoError(t, audit.Close())
+}

@@ -22,11 +22,11 @@ func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source lo
 }
 
 // Audit downloads two bases, and compares the first plus the log with the second. It calls start for the log once it has
-// scratch space. Verifications go on meanwhile. It returns context.Canceled if a restore needs the space.
+// scratch space. Verifications and copies to mirrors go on meanwhile. It returns context.Canceled if other work needs the space.
 func (v *Verifier) Audit(
 	ctx context.Context, namespace string, previous, next location.Source, start func(context.Context) (overlay.Log, error),
 ) (d overlay.Difference, err error) {
-	ctx, w, err := v.Scratch.Borrow(ctx, previous.SizeBytes+2*next.SizeBytes)
+	ctx, w, err := v.Scratch.BorrowSpare(ctx, previous.SizeBytes+2*next.SizeBytes)
 	if err != nil {
 		return d, err
 	}
@@ -36,7 +36,6 @@ func (v *Verifier) Audit(
 		}
 		_ = w.Close()
 	}()
-	w.Detach()
 	log, err := start(ctx)
 	if err != nil {
 		return d, err
