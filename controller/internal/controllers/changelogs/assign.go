@@ -99,21 +99,30 @@ func (r *Reconciler) settingsOf(ctx context.Context, e *etcd, plan *backupsv1alp
 	if class.Name == "" {
 		return p, fault.Terminalf(backupsv1alpha1.ReasonChangeLogInvalid, "BackupClass %q not found", plan.Spec.BackupClassName)
 	}
+	p.destination, err = r.destinationOf(ctx, e, plan, class, entry.StrategyRef.Name)
+	return p, err
+}
+
+// destinationOf keeps the previous result while the application cannot be read, so that the log is still reported and gets its bases.
+func (r *Reconciler) destinationOf(
+	ctx context.Context, e *etcd, plan *backupsv1alpha1.Plan, class *backupsv1alpha1.BackupClass, strategyName string,
+) (logstate.Destination, error) {
 	strategy := &strategyv1alpha1.Etcd{}
-	if err := r.getIfExists(ctx, entry.StrategyRef.Name, strategy); err != nil {
-		return p, err
+	if err := r.getIfExists(ctx, strategyName, strategy); err != nil {
+		return logstate.Destination{}, err
 	}
 	known, version := e.memory.destinations[class.Name], class.ResourceVersion+"/"+strategy.ResourceVersion
-	if known.version != version || e.now.Sub(known.at) >= renderInterval {
-		request, err := r.Sources.BackupRequest(ctx, class.Name, plan.Namespace, plan.Spec.ApplicationRef)
-		if err != nil {
-			return p, err
-		}
-		known = rendered{logstate.Destination(request.Destination), version, e.now}
-		e.memory.destinations[class.Name] = known
+	if known.version == version && e.now.Sub(known.at) < renderInterval {
+		return known.destination, nil
 	}
-	p.destination = known.destination
-	return p, nil
+	request, err := r.Sources.BackupRequest(ctx, class.Name, plan.Namespace, plan.Spec.ApplicationRef)
+	if err == nil {
+		known.destination = logstate.Destination(request.Destination)
+	} else if known.version != version || fault.ClassOf(err) == fault.Terminal {
+		return logstate.Destination{}, err
+	}
+	e.memory.destinations[class.Name] = rendered{known.destination, version, e.now}
+	return known.destination, nil
 }
 
 // getIfExists reads a cluster-scoped object, and leaves it empty if there is none.

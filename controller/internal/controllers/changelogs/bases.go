@@ -62,7 +62,7 @@ func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialO
 	switch {
 	case !found:
 		return r.annotate(ctx, o, nil)
-	case c.Revision > l.Head.Revision: // until the writer has seen the revision, it may be of another history
+	case !confirms(l.Head, c.Revision, takenBy(b)):
 		return nil
 	}
 	signer, err := r.signer(ctx)
@@ -87,13 +87,21 @@ func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialO
 // takenBy returns a time by which a snapshot was certainly taken. A Backup is created afterwards, and the API server rounds that time down.
 func takenBy(b metav1.Object) time.Time { return b.GetCreationTimestamp().Add(time.Second).UTC() }
 
+// confirms reports whether the writer has seen the history that a snapshot is of. A revision below an older head may also be that of an
+// etcd whose volumes were rolled back, which keeps its cluster ID.
+func confirms(h changelog.Head, revision int64, taken time.Time) bool {
+	return revision == h.Revision || revision < h.Revision && !taken.After(h.Through)
+}
+
 // logOf returns the newest log that a snapshot can be the base of. An open log may not have reached the revision yet.
 func logOf(s logstate.State, b *backupsv1alpha1.Backup, source location.Source, revision int64) (logstate.Log, bool) {
 	for _, l := range slices.Backward(s.All()) {
 		stored := l.Destination.Source()
 		beside := source.Endpoint == stored.Endpoint && source.Bucket == stored.Bucket && path.Dir(source.Key) == path.Dir(stored.Key)
 		// Users and roles change without a revision, so at the log's first revision only the time shows which side the snapshot is on.
-		started := revision > l.Head.Start || revision == l.Head.Start && !b.Spec.TakenAt.Time.Before(l.Head.Started.Truncate(time.Second))
+		// A higher revision from before the log's start is of a history that was rolled back.
+		started := revision > l.Head.Start && takenBy(b).After(l.Head.Started) ||
+			revision == l.Head.Start && !b.Spec.TakenAt.Time.Before(l.Head.Started.Truncate(time.Second))
 		open := l.Cause == "" // even if it is outdated, because the writer flushes before it ends it
 		covered := revision <= l.Head.Revision && !takenBy(b).After(l.Head.Through)
 		if l.OfSameCluster(b) && beside && started && (open || covered) && !slices.Contains(s.Ledger.Swept, l.ID()) {

@@ -62,6 +62,7 @@ func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 		"idle, before the users changed":   {20, -time.Minute, "a1", "u", "p/x.db", "old"},
 		"idle, after the users changed":    {20, time.Minute, "a1", "u", "p/x.db", "new"},
 		"from a member that is behind":     {15, time.Minute, "a1", "u", "p/x.db", ""},
+		"before the revision went back":    {25, -time.Minute, "a1", "u", "p/x.db", ""},
 		"before both logs":                 {5, -time.Minute, "a1", "u", "p/x.db", ""},
 		"of another etcd cluster":          {25, time.Minute, "a2", "u", "p/x.db", ""},
 		"without a cluster ID":             {25, time.Minute, "", "u", "p/x.db", ""},
@@ -73,6 +74,22 @@ func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 		b.CreationTimestamp, b.Spec.DriverMetadata = b.Spec.TakenAt, backupstrategy.Facts{ClusterID: c.id, ClusterUID: c.uid}.Metadata()
 		l, _ := logOf(s, b, location.Source{Bucket: "b", Key: c.key}, c.revision)
 		assert.Equal(t, c.want, l.ID(), name)
+	}
+}
+
+func TestABaseWaitsUntilTheWriterHasSeenItsHistory(t *testing.T) {
+	head, later := changelog.Head{Revision: 30, Through: noon}, noon.Add(time.Minute)
+	assert.True(t, confirms(head, 25, noon))
+	assert.True(t, confirms(head, 30, later), "the etcd is idle")
+	assert.False(t, confirms(head, 31, noon))
+	assert.False(t, confirms(head, 25, later), "the revision may have gone back")
+}
+
+func TestABaseBeforeAMismatchDoesNotServeTheOpenLog(t *testing.T) {
+	for cause, want := range map[string]bool{"": true, logstate.CauseLagging: true, logstate.CauseAuditMismatch: false} {
+		e := &etcd{backups: make([]metav1.PartialObjectMetadata, 1)}
+		e.backups[0].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l", Cause: cause}.Annotation()}
+		assert.Equal(t, want, e.hasBase("l"), cause)
 	}
 }
 

@@ -78,6 +78,8 @@ type etcd struct {
 	// backups share their maps with the cache.
 	backups []metav1.PartialObjectMetadata
 	memory  *memory
+	// crowded means that the request for a base waits for those of other etcds.
+	crowded bool
 }
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;backupjobs;backups,verbs=get;list;watch
@@ -155,7 +157,9 @@ func bases(backups []metav1.PartialObjectMetadata, read func(metav1.Object) (log
 	return found
 }
 
-// hasBase reports whether a restore can start from a base of the log.
+// hasBase reports whether a restore can reach the end of the log from one of its bases.
 func (e *etcd) hasBase(logID string) bool {
-	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool { return b.LogID == logID })
+	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool {
+		return b.LogID == logID && b.Cause != logstate.CauseAuditMismatch
+	})
 }

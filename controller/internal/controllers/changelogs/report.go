@@ -74,6 +74,9 @@ func (e *etcd) diagnose() (reason, message string) {
 
 func (e *etcd) describeRequest(l *logstate.Log) string {
 	message, requests := "the log that started at "+formatTime(l.Head.Started)+" has no base yet", e.state.Ledger.Requests
+	if e.crowded {
+		return message + ". It is requested when fewer bases of other etcds wait for a snapshot slot"
+	}
 	if n := len(requests); n > 0 && requests[n-1].LogID == l.ID() {
 		return message + fmt.Sprintf(": see BackupJob %q and its Backup", requests[n-1].Job)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -24,6 +25,10 @@ const (
 	// retryPause is the shortest time between two requests for the same log.
 	retryPause = time.Minute
 )
+
+// maxQueued is the number of namespaces whose bases of one BackupClass may wait for a snapshot slot. An outage ends all logs at once, and
+// the deadline of a BackupJob, also of a scheduled one, runs while it waits behind the others.
+const maxQueued = 50
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/finalizers,verbs=update
@@ -54,18 +59,48 @@ func (r *Reconciler) requestBase(ctx context.Context, e *etcd) error {
 		}
 		return r.createJob(ctx, plan, last.Job)
 	}
-	s, request := e.state, logstate.Request{LogID: l.ID(), Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC()}
-	s.Ledger.Requests = append(recent(requests, e.now), request)
+	return r.newRequest(ctx, e, l.ID(), last)
+}
+
+func (r *Reconciler) newRequest(ctx context.Context, e *etcd, logID string, last logstate.Request) error {
+	s, plan := e.state, e.plans[0].plan
+	var jobs backupsv1alpha1.BackupJobList
+	if err := r.List(ctx, &jobs, client.UnsafeDisableDeepCopy); err != nil { // read-only
+		return fmt.Errorf("list BackupJobs: %w", err)
+	}
+	if e.crowded = queued(jobs.Items, plan.Spec.BackupClassName, e.now) >= maxQueued; e.crowded {
+		return nil
+	}
+	request := logstate.Request{LogID: logID, Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC()}
+	s.Ledger.Requests = append(recent(s.Ledger.Requests, e.now), request)
 	if err := r.save(ctx, e, s); err != nil {
 		return err
 	}
-	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != l.ID() {
+	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != logID {
 		previous := ended[len(ended)-1]
 		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonChangeLogGap, "ChangeLog",
 			"The change log ended at %s (%s). BackupJob %q takes the base of the next one", formatTime(previous.Head.Through), previous.Cause,
 			request.Job)
 	}
 	return r.createJob(ctx, plan, request.Job)
+}
+
+// queued counts the namespaces with a base that waits for a slot, or is too new to say. A job that waits for anything else does not
+// count, so that a tenant's stuck jobs delay no other tenant.
+func queued(jobs []backupsv1alpha1.BackupJob, class string, now time.Time) int {
+	namespaces := map[string]bool{}
+	for i := range jobs {
+		j := &jobs[i]
+		if j.Status.Phase.Terminal() || j.Spec.BackupClassName != class || !expiry.IsBaseName(j.Name) {
+			continue
+		}
+		ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
+		unseen := (ready == nil || ready.Reason == backupsv1alpha1.ReasonProgressing) && now.Sub(j.CreationTimestamp.Time) < retryPause
+		if unseen || ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForSlot {
+			namespaces[j.Namespace] = true
+		}
+	}
+	return len(namespaces)
 }
 
 // baseExpected reports whether a job or a Backup that exists may still give the log its base.
