@@ -49,6 +49,8 @@ type base struct {
 	backup   *metav1.PartialObjectMetadata
 	record   offsite.Record
 	revision int64
+	// reopened means that its part was complete, but the next base is gone and the log goes on.
+	reopened bool
 }
 
 // baseState is what the controller remembers about a base whose segments are being copied. Losing it only causes an earlier copy.
@@ -95,7 +97,7 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 		}
 		if record := offsite.RecordOf(b, mirrorName); record.State == mirrorv1alpha1.StateCopied && record.Log.State != "" {
 			id := mirror.Log{Namespace: b.Namespace, Application: record.Stored.Name.Application, ID: hint.LogID}
-			logs[id] = append(logs[id], base{b, record, hint.Revision})
+			logs[id] = append(logs[id], base{backup: b, record: record, revision: hint.Revision})
 		}
 	}
 	maps.DeleteFunc(logs, func(_ mirror.Log, bases []base) bool {
@@ -103,9 +105,17 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 			return cmp.Or(cmp.Compare(b.revision, a.revision), b.backup.CreationTimestamp.Compare(a.backup.CreationTimestamp.Time),
 				cmp.Compare(b.backup.Name, a.backup.Name))
 		})
+		if newest := &bases[0]; !offsite.Waiting(newest.record.Log.State) && logGoesOn(newest.backup) {
+			newest.record.Log, newest.reopened = offsite.LogRecord{State: mirrorv1alpha1.StatePending}, true
+		}
 		return !slices.ContainsFunc(bases, func(b base) bool { return offsite.Waiting(b.record.Log.State) })
 	})
 	return logs
+}
+
+func logGoesOn(backup metav1.Object) bool {
+	hint, isBase := logstate.BaseOf(backup)
+	return isBase && (hint.Cause == "" || hint.Cause == logstate.CauseLagging)
 }
 
 // logCopier is one reconcile of the change logs of one namespace in one mirror.
@@ -261,14 +271,15 @@ func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.T
 }
 
 func (c *logCopier) saveLog(ctx context.Context, b base, state offsite.LogRecord) error {
-	if old := b.record.Log; old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil) {
+	old := b.record.Log
+	if !b.reopened && old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout) // a copy that timed out must show as lag
 	defer cancel()
 	return c.updateRecords(ctx, b.backup, func(records []offsite.Record) []offsite.Record {
 		for i := range records {
-			if records[i].Mirror == c.mirror.Name && offsite.Waiting(records[i].Log.State) {
+			if records[i].Mirror == c.mirror.Name && (b.reopened || offsite.Waiting(records[i].Log.State)) {
 				records[i].Log = state
 			}
 		}

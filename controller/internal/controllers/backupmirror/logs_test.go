@@ -210,6 +210,26 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	require.EqualValues(t, 19, point.Recorded)
 }
 
+func TestThePreviousBaseTakesOverFromADeletedOne(t *testing.T) {
+	f := newLogFixture(t)
+	first := f.base("first")
+	f.write(1, "")
+	second := f.base("second")
+	require.Equal(t, "11-11", f.after(0))
+	require.Zero(t, offsite.HoldUntil(f.current(first)))
+
+	require.NoError(t, f.Delete(t.Context(), second))
+	f.write(1, "")
+	require.Equal(t, "11-11 12-12", f.after(maxLogInterval))
+	require.NotZero(t, offsite.HoldUntil(f.current(first)))
+	f.write(1, logstate.CauseSwitchedOff)
+	require.Equal(t, "11-11 12-12 13-13", f.after(time.Second))
+	ended := f.current(first)
+	require.Zero(t, offsite.HoldUntil(ended))
+	f.after(time.Second)
+	require.Equal(t, ended.ResourceVersion, f.current(first).ResourceVersion, "the state counts, even if the annotation is behind it")
+}
+
 func TestAnUnreachableMirrorLagsAndCatchesUp(t *testing.T) {
 	f := newLogFixture(t)
 	f.write(0, "")

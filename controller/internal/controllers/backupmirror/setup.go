@@ -149,7 +149,7 @@ func mirrorsOfBackup() handler.EventHandler {
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
 		for _, record := range offsite.RecordsOf(b) {
-			if offsite.Waiting(record.Log.State) {
+			if offsite.Waiting(record.Log.State) || record.Log.State != "" && logGoesOn(b) {
 				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: b.GetNamespace(), Name: record.Mirror}}, debounce)
 			}
 		}
