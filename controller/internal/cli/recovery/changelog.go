@@ -111,6 +111,10 @@ func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 		p, err = s.readLog(ctx, t, item, base)
 	}
 	switch {
+	case errors.Is(err, errNoBase) && s.to == "":
+		t.withoutLog = "it is not the base of a change log"
+		t.warnf("%v, so later changes are not recovered. The log may be of another lineage, or its base record may be missing", errNoBase)
+		return nil
 	case errors.Is(err, changelog.ErrNoLog) && s.to == "":
 		t.withoutLog = "it has no change log"
 		return nil
@@ -127,7 +131,10 @@ func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 	return s.checkPosition(t, p)
 }
 
-var errLogIsOlder = errors.New("its change log ends before it")
+var (
+	errLogIsOlder = errors.New("its change log ends before it")
+	errNoBase     = errors.New("the source has segments of a change log, but no snapshot of this lineage is their base")
+)
 
 // findBase returns the newest snapshot of the chosen lineage that a log follows, and that is not after the target.
 func (s *session) findBase(ctx context.Context, t *tenant) (*importer.Item, changelog.Base, error) {
@@ -144,6 +151,7 @@ func (s *session) findBase(ctx context.Context, t *tenant) (*importer.Item, chan
 		case s.target.Latest && end <= item.Revision():
 			return item, base, errLogIsOlder
 		}
+		err = fmt.Errorf("%w: %w", errNoBase, err)
 	}
 	older, listErr := s.olderSnapshots(ctx, t)
 	if listErr != nil {

@@ -130,6 +130,17 @@ func TestChoiceOfTheTarget(t *testing.T) {
 	require.Regexp(t, "Refused:.*revisions 15 to 15 .* are missing.*--to snapshot", l.plan(command.ExitFailed, options{}))
 }
 
+func TestSegmentsWithoutABaseAreNotPassedOverInSilence(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("base", true)
+	l.write()
+	records, err := l.bucket.ListBases(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, l.bucket.Store.Delete(t.Context(), records[0].Key))
+	require.Regexp(t, "Warning:.*has segments of a change log, but no snapshot", l.plan(0, options{}))
+	require.Regexp(t, "Refused:.*has segments of a change log", l.plan(command.ExitFailed, options{to: "latest"}))
+}
+
 func TestAMirrorThatIsBehindTheHeadIsReadToItsEnd(t *testing.T) {
 	l, ctx := newLogged(t), t.Context()
 	l.snapshot("base", true)
