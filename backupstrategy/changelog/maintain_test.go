@@ -1,6 +1,7 @@
 package changelog_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -190,6 +191,31 @@ func TestRemoveBaseKeepsWhatIsNeededAndCanBeKilledAtAnyWrite(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// overtaken runs another removal just before a base record is deleted.
+type overtaken struct {
+	changelog.Directory
+	other func()
+}
+
+func (o overtaken) Delete(ctx context.Context, name string) error {
+	if strings.HasPrefix(name, "bases/") {
+		o.other()
+	}
+	return o.Directory.Delete(ctx, name)
+}
+
+func TestBasesThatAreRemovedAtOnceLeaveNoSegment(t *testing.T) {
+	f, open := newLog(t), changelog.Use{Open: true}
+	other := f.Base("second.db", checksum(2), 12, second(12))
+	f.Base("kept.db", checksum(3), 30, second(30))
+	dir := overtaken{f.Dir, func() { must(t, f.removeBase(other, open)) }}
+	must(t, changelog.RemoveBase(t.Context(), dir, f.Keys, namespace, f.base.Snapshot, f.base.Checksum,
+		func(string) changelog.Use { return open }))
+	if got := f.ranges(); got != "31-40" {
+		t.Errorf("segments %q", got)
 	}
 }
 

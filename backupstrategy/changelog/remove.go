@@ -32,7 +32,7 @@ func parseBaseName(n signedName) (baseName, bool) {
 }
 
 // RemoveBase deletes the record of a snapshot that has been deleted, and the segments that no other base needs. The record is deleted
-// last, so that a repeated call finishes an interrupted one. A snapshot without a record is not an error.
+// after them, so that a repeated call finishes an interrupted one. A snapshot without a record is not an error.
 func RemoveBase(ctx context.Context, d Directory, keys Keys, namespace, snapshot, checksum string, use func(logID string) Use) error {
 	prefix, ok := snapshotPrefix(namespace, snapshot, checksum)
 	if !ok {
@@ -50,6 +50,10 @@ func RemoveBase(ctx context.Context, d Directory, keys Keys, namespace, snapshot
 			return err
 		}
 		if err := d.Delete(ctx, n.full); err != nil {
+			return err
+		}
+		// Two bases that are removed at once each keep the segments for the other.
+		if err := prune(ctx, d, keys, b, prefix, use(b.logID)); err != nil {
 			return err
 		}
 	}
