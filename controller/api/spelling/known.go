@@ -20,13 +20,12 @@ var userAnnotations = []string{
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
 var otherNames = []string{
-	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies", "data-bytes", "datastore",
-	"delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob", "fence-source",
-	"finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
-	"kept-claim-uid", "kept-until", "lineage", "mirror", "change-log",
-	"live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by",
-	"replicas-before", "restore", "restored", "restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by",
-	"run-as-uid", "safety-for", "scheduled", "strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall",
-	"uninstall-since", "unreadable", "verification-attempts", "volume-reader", "wrapper",
-	"overridden",
+	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies", "data-bytes",
+	"datastore", "delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob",
+	"fence-source", "finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
+	"kept-claim-uid", "kept-until", "lineage", "mirror", "change-log", "live-writes", "lock", "lost-control-planes", "namespace",
+	"ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by", "replicas-before", "restore", "restored",
+	"restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
+	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
+	"verification-attempts", "volume-reader", "wrapper", "overridden",
 }

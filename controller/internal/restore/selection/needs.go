@@ -163,7 +163,7 @@ func (in *inspection) ownerState(w wanted) string {
 	switch n := in.graph.find(after, e[:]...); {
 	case n == nil:
 		return checkpoint.NeedMissing
-	case n.opaque && !(n.selected && !in.addOnly || n.written):
+	case n.opaque && !n.written && (!n.selected || in.addOnly):
 		return checkpoint.NeedUnknown
 	case !n.written && in.graph.fate(n, after, 0) == deleted:
 		return checkpoint.NeedTerminating

@@ -80,7 +80,8 @@ func Owners(value []byte) (uids []string, readable bool) {
 }
 
 func decode(resource string, value []byte) *object {
-	o, valid := &object{}, false
+	o := &object{}
+	var valid bool
 	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
 		valid = o.readProtobuf(resource, message(envelope).child(2))
 	} else {
