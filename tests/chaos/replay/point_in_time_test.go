@@ -21,14 +21,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// growingLog is a live restore of the latest state, from a change log that the test writes in place of the writer. The log grows once the
+// growingLog is a restore of the latest state, from a change log that the test writes in place of the writer. The log grows once the
 // restore has written its report, as it would by the restore's own writes.
 type growingLog struct {
+	// plain is the scenario without a target, whose preparation and end apply.
+	plain   scenario
+	options map[string]any
+
 	log  *changelogtest.Log
 	keys *corev1.ConfigMap
 }
 
+func latest(name string, plain scenario, options map[string]any) scenario {
+	options["recoveryTime"] = "latest"
+	g := &growingLog{plain: plain, options: options}
+	return scenario{name: name, prepare: g.prepare, create: g.create, await: g.await}
+}
+
 func (g *growingLog) prepare(ctx context.Context, s *session) {
+	if g.plain.prepare != nil {
+		g.plain.prepare(ctx, s)
+	}
 	b := &backupsv1alpha1.Backup{}
 	require.NoError(s.t, s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b))
 	revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
@@ -61,14 +74,14 @@ func (g *growingLog) append(key string) {
 	g.log.Flush(next, now)
 }
 
-func (*growingLog) create(ctx context.Context, s *session) error {
-	_, err := s.tenant.Restore(ctx, "r", "b", map[string]any{"prefix": "/registry", "recoveryTime": "latest", "safetySnapshot": false})
+func (g *growingLog) create(ctx context.Context, s *session) error {
+	_, err := s.tenant.Restore(ctx, "r", "b", g.options)
 	return err
 }
 
 // await also removes the log, whose names differ between runs, and the keys, which other scenarios would see.
 func (g *growingLog) await(ctx context.Context, s *session) error {
-	err := errors.Join(restore.await(ctx, s), s.tenant.Client.Delete(ctx, g.keys))
+	err := errors.Join(g.plain.await(ctx, s), s.tenant.Client.Delete(ctx, g.keys))
 	if g.log.Head.Revision != g.log.Head.Start+2 {
 		err = errors.Join(err, errors.New("the log did not grow during the restore"))
 	}
@@ -83,10 +96,27 @@ func (g *growingLog) await(ctx context.Context, s *session) error {
 
 // Whenever the controller dies, the restore ends with the state that its report describes.
 func TestLatestDisturbedAtEachWrite(t *testing.T) {
-	g := &growingLog{}
-	d := scenario{name: "latest", prepare: g.prepare, create: g.create, await: g.await}
+	d := latest("latest", restore, map[string]any{"prefix": "/registry", "safetySnapshot": false})
 	replay(t, d, 1)
 	end := outcomes[d.key()]
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "good-00000", "/registry/logged": "x", "/later/00000": "bad-00000"})
 	require.NotContains(t, end.keys, "/registry/too-late")
+}
+
+func TestLatestReplaceDisturbedAtEachWrite(t *testing.T) {
+	d := latest("latest-replace", restore, map[string]any{"method": "Replace"})
+	replay(t, d, 0)
+	end := outcomes[d.key()]
+	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "good-00000", "/registry/logged": "x"})
+	require.NotContains(t, end.keys, "/registry/too-late")
+	require.NotContains(t, end.keys, "/later/00000")
+}
+
+// The log is not applied to the safety snapshot.
+func TestLatestRollbackDisturbedAtEachWrite(t *testing.T) {
+	d := latest("latest-rollback", rollback, map[string]any{"method": "Replace"})
+	replay(t, d, 0)
+	end := outcomes[d.key()]
+	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "bad-00000", "/later/00000": "bad-00000"})
+	require.NotContains(t, end.keys, "/registry/logged")
 }
