@@ -3,6 +3,7 @@ package changelog
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -14,6 +15,9 @@ const (
 	// maxClockStep is the largest step back of the clock that the log's times wait out. After a larger one, the earlier times were wrong.
 	maxClockStep = time.Hour
 )
+
+// recordSpace spares the garbage collector a copy of each revision.
+var recordSpace = sync.Pool{New: func() any { return new([builderFrameBytes]byte) }}
 
 // Builder collects the revisions that follow a head into one segment. It is not safe for concurrent use.
 type Builder struct {
@@ -51,7 +55,14 @@ func (b *Builder) Add(r Revision) error {
 		}
 		r.Received = b.clock.Add(time.Nanosecond)
 	}
-	record := encodeRecord(r)
+	var record []byte
+	if encodedBound(r) <= builderFrameBytes {
+		space, _ := recordSpace.Get().(*[builderFrameBytes]byte)
+		defer recordSpace.Put(space)
+		record = appendRecord(space[:0], r)
+	} else {
+		record = encodeRecord(r)
+	}
 	if err := b.body.add(record); err != nil {
 		return fmt.Errorf("compressing revision %d: %w", r.Number, err)
 	}

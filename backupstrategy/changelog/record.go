@@ -33,11 +33,15 @@ const (
 
 var errMalformed = errors.New("a revision is malformed")
 
-// sharedEncoder serves all logs of a process, because an encoder takes megabytes.
-var sharedEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
-	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(maxFrameBytes), zstd.WithLowerEncoderMem(true),
-		zstd.WithEncoderCRC(false))
-})
+// The encoders serve all logs of a process, because one takes megabytes. Small frames are compressed again when they are merged.
+var smallEncoder, largeEncoder = sharedEncoder(zstd.SpeedFastest), sharedEncoder(zstd.SpeedDefault)
+
+func sharedEncoder(level zstd.EncoderLevel) func() (*zstd.Encoder, error) {
+	return sync.OnceValues(func() (*zstd.Encoder, error) {
+		return zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(maxFrameBytes),
+			zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+	})
+}
 
 // compressScratch takes the encoder's output, so that a frame that is kept has no spare capacity.
 var compressScratch = sync.Pool{New: func() any { return new([]byte) }}
@@ -71,8 +75,10 @@ func encodedBound(r Revision) int {
 	return size
 }
 
-func encodeRecord(r Revision) []byte {
-	record := appendNumber(appendTime(appendTime(make([]byte, 0, encodedBound(r)), r.Received), r.NotBefore), r.Number)
+func encodeRecord(r Revision) []byte { return appendRecord(make([]byte, 0, encodedBound(r)), r) }
+
+func appendRecord(record []byte, r Revision) []byte {
+	record = appendNumber(appendTime(appendTime(record, r.Received), r.NotBefore), r.Number)
 	for _, e := range r.Events {
 		if e.Deleted {
 			record = appendBytes(append(record, flagDelete), e.Key)
@@ -188,7 +194,11 @@ func (w *bodyWriter) after(header []byte) ([]byte, error) {
 }
 
 func compress(b []byte) ([]byte, error) {
-	encoder, err := sharedEncoder()
+	shared := largeEncoder
+	if len(b) <= builderFrameBytes {
+		shared = smallEncoder
+	}
+	encoder, err := shared()
 	if err != nil || len(b) == 0 {
 		return nil, err
 	}
