@@ -247,10 +247,10 @@ func (c *Capture) conclude(ctx context.Context, cause error) error {
 	if g, ok := errors.AsType[*gap](cause); ok && c.log != nil {
 		return c.endLog(ctx, g)
 	}
-	if errors.Is(cause, errBufferFull) || ctx.Err() != nil {
-		return nil
+	if ctx.Err() == nil && !errors.Is(cause, errBufferFull) {
+		return cause
 	}
-	return cause
+	return nil
 }
 
 func (c *Capture) startLog(ctx context.Context, member Member, first probe) error {
@@ -299,7 +299,7 @@ func nextStart(ended []logstate.Log, delay time.Duration, now time.Time) time.Ti
 	if recent <= freeLogs {
 		return time.Time{}
 	}
-	return newest(ended).Head.Started.Add(delay * min(1<<min(recent-freeLogs-1, 8), time.Duration(maxLogDelay)))
+	return newest(ended).Head.Started.Add(min(delay<<min(recent-freeLogs-1, 8), maxLogDelay*delay))
 }
 
 func newest(logs []logstate.Log) (newest logstate.Log) {
