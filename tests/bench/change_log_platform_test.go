@@ -177,7 +177,8 @@ func (g *loggedPlatform) stopWriter(b *testing.B, w *harness.Controller) {
 	g.awaitHeads(b, w, 10)
 }
 
-// awaitHeads fails if a log has ended, so that a writer cannot save memory by giving up.
+// awaitHeads fails if a log has ended, so that a writer cannot save memory by giving up. It waits only if behind is zero, because
+// otherwise the writer has stopped.
 func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller, behind int64) {
 	b.Helper()
 	current, err := g.etcd.Get(b.Context(), "x")
@@ -198,7 +199,7 @@ func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller, behind 
 		if reached == g.applications {
 			return
 		}
-		require.True(b, time.Now().Before(end), "%d logs are current; the writer's log:\n%s", reached, w.LogTail(4096))
+		require.True(b, behind == 0 && time.Now().Before(end), "%d logs are current; the writer's log:\n%s", reached, w.LogTail(4096))
 	}
 }
 
