@@ -50,7 +50,7 @@ func TestPointInTimeNamespace(t *testing.T) {
 	prod.set("blog", "post", "before")
 	neighbour.set("shop", "settings", "of the neighbour")
 	tn.planWithChangeLog()
-	tn.logIdleBytes(tn.awaitBaseOtherThan(""))
+	tn.checkIdleBytes(tn.awaitBaseOtherThan(""))
 
 	undisturbed := neighbour.fingerprint()
 	stopProd, stopNeighbour := prod.load("blog"), neighbour.load("shop")
@@ -90,8 +90,8 @@ func TestPointInTimeNamespace(t *testing.T) {
 	}
 }
 
-// logIdleBytes measures the segments that are stored while no client writes.
-func (tn *tenant) logIdleBytes(baseName string) {
+// checkIdleBytes measures the segments that are stored while no client writes. The goal is 1 MiB a day for each control plane.
+func (tn *tenant) checkIdleBytes(baseName string) {
 	base := &backupsv1alpha1.Backup{}
 	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(baseName), base))
 	object, err := backupstrategy.RestoreSource(base)
@@ -115,8 +115,9 @@ func (tn *tenant) logIdleBytes(baseName string) {
 	tn.t.Logf("until the first base: %d bytes in %d segments", bytes, count)
 	time.Sleep(idlePeriod)
 	count, bytes = newSegments()
-	tn.t.Logf("two idle control planes wrote %d bytes in %d segments in %s, which makes %d bytes a day",
-		bytes, count, idlePeriod, bytes*int64(24*time.Hour/idlePeriod))
+	perDay := bytes * int64(24*time.Hour/idlePeriod)
+	tn.t.Logf("two idle control planes wrote %d bytes in %d segments in %s, which makes %d bytes a day", bytes, count, idlePeriod, perDay)
+	require.Less(tn.t, perDay, int64(2<<20))
 }
 
 func setValue(ctx context.Context, core corev1client.CoreV1Interface, namespace, name, value string) error {

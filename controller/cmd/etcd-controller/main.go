@@ -40,9 +40,7 @@ func run() error {
 	var o options
 	o.register(flag.CommandLine)
 	printVersion := flag.Bool("version", false, "print the version and exit")
-	// The stack of a logged error shows only the work queue. --zap-stacktrace-level overrides this.
-	logOptions := zap.Options{StacktraceLevel: zapcore.PanicLevel}
-	logOptions.BindFlags(flag.CommandLine)
+	logOptions := registerLogFlags()
 	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]\n       etcd-controller write-change-log [flags]",
 		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
 	flag.Parse()
@@ -53,23 +51,39 @@ func run() error {
 	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
-	logger := zap.New(zap.UseFlagOptions(&logOptions))
-	ctrl.SetLogger(logger)
-	klog.SetLogger(logger)
-	config, err := ctrl.GetConfig()
+	config, err := setUp(logOptions)
 	if err != nil {
-		return fmt.Errorf("no API server: %w (set --kubeconfig or run in a cluster)", err)
+		return err
 	}
-	bypassProxyInCluster(config)
 	if o.handBack {
 		return handBack(ctrl.SetupSignalHandler(), config)
 	}
-	logger.Info("Starting etcd-controller", "version", version.String())
+	ctrl.Log.Info("Starting etcd-controller", "version", version.String())
 	mgr, err := newManager(config, o)
 	if err != nil {
 		return err
 	}
 	return mgr.Start(ctrl.SetupSignalHandler())
+}
+
+func registerLogFlags() *zap.Options {
+	// The stack of a logged error shows only the work queue. --zap-stacktrace-level overrides this.
+	options := &zap.Options{StacktraceLevel: zapcore.PanicLevel}
+	options.BindFlags(flag.CommandLine)
+	return options
+}
+
+// setUp starts the logger, and returns the configuration for the API server.
+func setUp(logOptions *zap.Options) (*rest.Config, error) {
+	logger := zap.New(zap.UseFlagOptions(logOptions))
+	ctrl.SetLogger(logger)
+	klog.SetLogger(logger)
+	config, err := ctrl.GetConfig()
+	if err != nil {
+		return nil, fmt.Errorf("no API server: %w (set --kubeconfig or run in a cluster)", err)
+	}
+	bypassProxyInCluster(config)
+	return config, nil
 }
 
 func usage(synopsis, description string) func() {

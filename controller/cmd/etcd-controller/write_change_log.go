@@ -10,15 +10,12 @@ import (
 	"runtime/debug"
 	"time"
 
-	"go.uber.org/zap/zapcore"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
-	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
-	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -76,8 +73,7 @@ func (o *writerOptions) validate() error {
 func runWriter(args []string) error {
 	var o writerOptions
 	o.register(flag.CommandLine)
-	logOptions := zap.Options{StacktraceLevel: zapcore.PanicLevel}
-	logOptions.BindFlags(flag.CommandLine)
+	logOptions := registerLogFlags()
 	flag.Usage = usage("etcd-controller "+writerCommand+" [flags]", "Writes the change logs of the etcds whose Plans enable one.")
 	if err := flag.CommandLine.Parse(args); err != nil {
 		return err
@@ -85,16 +81,12 @@ func runWriter(args []string) error {
 	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
-	logger := zap.New(zap.UseFlagOptions(&logOptions))
-	ctrl.SetLogger(logger)
-	klog.SetLogger(logger)
-	config, err := ctrl.GetConfig()
+	config, err := setUp(logOptions)
 	if err != nil {
-		return fmt.Errorf("no API server: %w (set --kubeconfig or run in a cluster)", err)
+		return err
 	}
-	bypassProxyInCluster(config)
 	o.writer.BufferBytes = divideWriterMemory()
-	logger.Info("Starting the writer of change logs", "version", version.String(), "shard", o.writer.Shard, "shards", o.writer.Shards)
+	ctrl.Log.Info("Starting the writer of change logs", "version", version.String(), "shard", o.writer.Shard, "shards", o.writer.Shards)
 	mgr, err := o.newManager(config)
 	if err != nil {
 		return fmt.Errorf("set up the writer: %w", err)

@@ -130,7 +130,7 @@ type Mismatch struct {
 	Since time.Time `json:"since"`
 	// Finding holds counts and key names, and never a value.
 	Finding string `json:"finding"`
-	// Damaged means that the log could not be read. A restore detects that by itself, and may succeed from a mirror.
+	// Damaged means that the log could not be read. A restore detects that too, and may succeed from a mirror.
 	Damaged bool `json:"damaged,omitempty"`
 }
 

@@ -1,4 +1,4 @@
-// Package bases finds the Backup from which the change log reaches a target. Its choice is only a proposal: whoever reads the log checks
+// Package bases finds the Backup from which the change log reaches a target. Its choice is only a proposal: the reader of the log checks
 // the signatures.
 package bases
 
@@ -222,7 +222,7 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 		newer := b != base && !recorded.End.IsZero() && b.Spec.TakenAt.After(recorded.End)
 		if id, _ := s.Lineage(b); newer && id == chosen && !isSafetySnapshot(b) {
 			return command.Errorf(command.ExitFailed, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
-				"Use that Backup by itself. For the end of the log, run: %s",
+				"Use that Backup without a target. For the end of the log, run: %s",
 				moment.Format(recorded.End), recorded.Cause, b.Name, moment.Format(b.Spec.TakenAt.Time), suggest(base.Name))
 		}
 	}

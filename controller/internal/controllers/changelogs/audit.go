@@ -98,7 +98,7 @@ func (a *audit) choose(ctx context.Context, from client.Reader) (due bool, err e
 	return due, err
 }
 
-// compare returns what is wrong with the log, or "". damaged means that it could not be read, which a restore notices by itself.
+// compare returns what is wrong with the log, or "". damaged means that it could not be read, which a restore notices too.
 func (a *audit) compare(ctx context.Context) (finding string, damaged bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
