@@ -37,16 +37,18 @@ type loggedPlatform struct {
 	etcd     *etcdserver.Server
 	interval time.Duration
 	pair     tls.Certificate
+	// proxied is false if the writer connects to etcd directly, without TLS.
+	proxied bool
 }
 
-func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration) *loggedPlatform {
+func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, proxied bool) *loggedPlatform {
 	b.Helper()
 	stage.Silence()
 	ctx := b.Context()
 	e, err := env.Start(ctx, env.Options{Name: "change-log", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true})
 	require.NoError(b, err)
 	b.Cleanup(e.Stop)
-	g := &loggedPlatform{interval: interval}
+	g := &loggedPlatform{interval: interval, proxied: proxied}
 	g.applications = etcds
 	g.Platform, err = harness.Prepare(ctx, e)
 	require.NoError(b, err)
@@ -79,7 +81,11 @@ func (g *loggedPlatform) startEtcd(b *testing.B, flags ...string) *etcdserver.Se
 // watch makes the next writer start new logs of an etcd.
 func (g *loggedPlatform) watch(b *testing.B, etcd *etcdserver.Server) {
 	b.Helper()
-	g.etcd, g.resolve = etcd, "--etcd-resolve=*="+terminateTLS(b, g.pair, etcd.Address)
+	address := etcd.Address
+	if g.proxied {
+		address = terminateTLS(b, g.pair, address)
+	}
+	g.etcd, g.resolve = etcd, "--etcd-resolve=*="+address
 	states := &corev1.ConfigMapList{}
 	require.NoError(b, g.Client.List(b.Context(), states, client.HasLabels{"cozy-etcd.io/change-log"}))
 	for _, state := range states.Items {
@@ -125,7 +131,9 @@ func (g *loggedPlatform) assign(ctx context.Context, i int) error {
 	name, secret := fmt.Sprint("etcd-", i), &corev1.LocalObjectReference{Name: "tls"}
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: loggedNamespace, Name: name}}
 	cluster.Spec.Version = "3.6.11"
-	cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: secret, OperatorClientSecretRef: secret}}
+	if g.proxied {
+		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: secret, OperatorClientSecretRef: secret}}
+	}
 	if err := g.Client.Create(ctx, cluster); err != nil {
 		return err
 	}

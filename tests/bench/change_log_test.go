@@ -21,7 +21,7 @@ import (
 // the three are objects, and the others Leases. It then stops the writer, and measures the next one while all etcds have a backlog.
 func BenchmarkWatchedEtcds(b *testing.B) {
 	seconds, recorded := envInt(b, "BENCH_WATCH_SECONDS", 120), envInt(b, "BENCH_RECORDED", 3)
-	g := newLoggedPlatform(b, envInt(b, "BENCH_ETCDS", 1_000), time.Minute)
+	g := newLoggedPlatform(b, envInt(b, "BENCH_ETCDS", 1_000), time.Minute, true)
 	g.watch(b, g.startEtcd(b))
 	write := func(i int) {
 		key := fmt.Sprint("/a/pods/default/web-", i%50)
@@ -79,7 +79,7 @@ type second [2][]time.Duration
 // in the same period and in random order, so that the machine's noise affects them alike. They swap roles halfway.
 func BenchmarkWatchedWrites(b *testing.B) {
 	const perSecond, warmUp = 250, 2
-	g := newLoggedPlatform(b, 1, 10*time.Second)
+	g := newLoggedPlatform(b, 1, 10*time.Second, false) // a proxy in this process would delay the client that measures
 	etcds := []*etcdserver.Server{g.startEtcd(b, "--unsafe-no-fsync=false"), g.startEtcd(b, "--unsafe-no-fsync=false")}
 	putFor := func() (s second) {
 		began, order := time.Now(), rand.Perm(2*perSecond)
