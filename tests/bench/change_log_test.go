@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
@@ -96,6 +97,7 @@ func BenchmarkWatchedWrites(b *testing.B) {
 	for range etcds {
 		g.watch(b, etcds[1])
 		w := g.startWriter(b)
+		useIdleCPU(b, w)
 		for range warmUp {
 			putFor()
 		}
@@ -106,6 +108,18 @@ func BenchmarkWatchedWrites(b *testing.B) {
 		slices.Reverse(etcds)
 	}
 	reportLatencies(b, all)
+}
+
+// useIdleCPU keeps the writer from taking a core from etcd or its client, as if it ran on another node. New threads inherit the policy.
+func useIdleCPU(b *testing.B, w *harness.Controller) {
+	b.Helper()
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", w.PID()))
+	require.NoError(b, err)
+	for _, thread := range threads {
+		id, err := strconv.Atoi(thread.Name())
+		require.NoError(b, err)
+		require.NoError(b, unix.SchedSetAttr(id, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0))
+	}
 }
 
 // reportLatencies estimates the uncertainty by drawing whole seconds with replacement, because slow puts come in bursts.
