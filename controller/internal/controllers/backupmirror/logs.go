@@ -49,7 +49,7 @@ type base struct {
 	backup   *metav1.PartialObjectMetadata
 	record   offsite.Record
 	revision int64
-	// reopened means that its part was complete, but the next base is gone and the log goes on.
+	// reopened means that its part was complete, but the next base is gone and the log continues.
 	reopened bool
 }
 
