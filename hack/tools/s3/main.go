@@ -27,6 +27,7 @@ func run(args []string) error {
 	c := embedgw.Config{
 		RootUserAccess: os.Getenv("ROOT_ACCESS_KEY_ID"), RootUserSecret: os.Getenv("ROOT_SECRET_ACCESS_KEY"),
 		MaxConnections: 250000, MaxRequests: 100000, MultipartMaxParts: 10000,
+		IAMCacheDisable: true, // without a prune interval, the cache of accounts would use a whole core
 	}
 	server := flag.NewFlagSet("versitygw", flag.ContinueOnError)
 	port := server.String("port", "127.0.0.1:7070", "address to listen on")
