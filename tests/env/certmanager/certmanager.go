@@ -94,8 +94,9 @@ func Start(ctx context.Context, o Options) (*Manager, error) {
 
 func (m *Manager) run(ctx context.Context, o Options) error {
 	factory, err := controller.NewContextFactory(ctx, controller.ContextOptions{
-		Kubeconfig:    o.Kubeconfig,
-		IssuerOptions: controller.IssuerOptions{ClusterResourceNamespace: "cert-manager"},
+		Kubeconfig:       o.Kubeconfig,
+		KubernetesAPIQPS: -1, // no client-side throttling
+		IssuerOptions:    controller.IssuerOptions{ClusterResourceNamespace: "cert-manager"},
 		CertificateOptions: controller.CertificateOptions{
 			// The defaults of cert-manager's own command.
 			CopiedAnnotationPrefixes:                 []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},

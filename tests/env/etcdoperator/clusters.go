@@ -58,7 +58,7 @@ func (p *clusterState) complete() bool {
 }
 
 func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if c.Faults.current().Frozen {
+	if c.Faults.in(req.Namespace).Frozen {
 		return c.requeue(), nil
 	}
 	p, err := c.loadState(ctx, req.NamespacedName)
@@ -73,7 +73,7 @@ func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 		return c.latch(ctx, p, etcdv1alpha2.ReasonInitialSnapshot, "snapshotted initial spec into status.observed")
 	}
 	done := p.complete()
-	expireNow := c.Faults.current().GiveUp
+	expireNow := c.Faults.in(req.Namespace).GiveUp
 	if deadline := p.cluster.Status.ProgressDeadline; !done && deadline != nil &&
 		(time.Now().After(deadline.Time) || expireNow != nil && expireNow(req.Namespace, req.Name)) {
 		return c.giveUp(ctx, p)
@@ -169,7 +169,7 @@ func (c clusters) ensureServices(ctx context.Context, cluster *etcdv1alpha2.Etcd
 func (o *Operator) createOwned(ctx context.Context, owner, child client.Object) error {
 	if child.GetName() != "" {
 		existing, ok := child.DeepCopyObject().(client.Object)
-		if ok && o.client.Get(ctx, client.ObjectKeyFromObject(child), existing) == nil {
+		if ok && o.cache.Get(ctx, client.ObjectKeyFromObject(child), existing) == nil {
 			return nil
 		}
 	}

@@ -20,7 +20,7 @@ type Plan struct {
 	HoldContainer func(namespace, pod, container string) bool
 	// HoldSecrets keeps Secret updates from reaching a running Pod. On a real node an update takes a minute or two.
 	HoldSecrets func(namespace, pod string) bool
-	// Partition refuses peer connections between two members.
+	// Partition refuses peer connections between two members. It works only in the plan for all namespaces.
 	Partition func(from, to string) bool
 	// Adopts simulates members that etcd-migrate adopted from the previous operator generation. It returns the headless
 	// Service that gives them their DNS names.
@@ -35,25 +35,44 @@ type Plan struct {
 	SnapshotResult func(*etcdv1alpha2.EtcdSnapshot) *etcdv1alpha2.SnapshotArtifact
 }
 
-// Faults holds a Plan for concurrent use.
+// Faults holds the plans for concurrent use: one for all namespaces, and others that replace it in one namespace.
 type Faults struct {
-	mu   sync.RWMutex
-	plan Plan
+	mu          sync.RWMutex
+	plan        Plan
+	byNamespace map[string]Plan
 }
 
-// Update changes the plan while the fake is running.
+// Inject sets the plan of one namespace until remove is called. Tests that run in parallel thus do not disturb each other.
+func (f *Faults) Inject(namespace string, p Plan) (remove func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byNamespace == nil {
+		f.byNamespace = map[string]Plan{}
+	}
+	f.byNamespace[namespace] = p
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.byNamespace, namespace)
+	}
+}
+
+// Update changes the plan for all namespaces.
 func (f *Faults) Update(change func(*Plan)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(&f.plan)
 }
 
-// Clear removes all faults.
+// Clear empties the plan for all namespaces.
 func (f *Faults) Clear() { f.Update(func(p *Plan) { *p = Plan{} }) }
 
-func (f *Faults) current() Plan {
+func (f *Faults) in(namespace string) Plan {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+	if p, ok := f.byNamespace[namespace]; ok {
+		return p
+	}
 	return f.plan
 }
 

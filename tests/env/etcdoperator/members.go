@@ -24,7 +24,7 @@ const crashLimit = 5
 type members struct{ *Operator }
 
 func (r members) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	if r.Faults.current().Frozen {
+	if r.Faults.in(req.Namespace).Frozen {
 		return r.requeue(), nil
 	}
 	m := &etcdv1alpha2.EtcdMember{}
@@ -132,7 +132,7 @@ func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 func (r members) secretsExist(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	tls := tlsOf(m)
 	for _, ref := range []*corev1.LocalObjectReference{tls.ClientServerSecretRef, tls.PeerSecretRef} {
-		if ref != nil && r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
+		if ref != nil && r.cache.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
 			return false
 		}
 	}

@@ -107,7 +107,7 @@ func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember 
 
 func (c clusters) newMember(cluster *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember {
 	m := newMember(cluster, seed)
-	if adopts := c.Faults.current().Adopts; adopts != nil {
+	if adopts := c.Faults.in(cluster.Namespace).Adopts; adopts != nil {
 		if service := adopts(cluster); service != "" {
 			metav1.SetMetaDataAnnotation(&m.ObjectMeta, annotationService, service)
 		}

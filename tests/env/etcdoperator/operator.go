@@ -39,10 +39,12 @@ type Operator struct {
 	opts   Options
 	scheme *runtime.Scheme
 	client client.Client // uncached, to avoid stale reads
-	node   *node.Node
-	log    logr.Logger
-	file   *os.File
-	mode   atomic.Value // Mode
+	// cache serves the objects whose staleness is harmless, which keeps polling cheap. Each start of the controllers replaces it.
+	cache client.Reader
+	node  *node.Node
+	log   logr.Logger
+	file  *os.File
+	mode  atomic.Value // Mode
 
 	stop   sync.Once
 	mu     sync.Mutex
@@ -105,11 +107,11 @@ func (o *Operator) etcdutl() string {
 func (o *Operator) hooks() node.Hooks {
 	return node.Hooks{
 		HoldReady:   o.tooEarly,
-		BlockClaim:  func(ns, claim string) bool { f := o.Faults.current().BlockPVC; return f != nil && f(ns, claim) },
-		HoldSecrets: func(ns, pod string) bool { f := o.Faults.current().HoldSecrets; return f != nil && f(ns, pod) },
-		Partition:   func(from, to string) bool { f := o.Faults.current().Partition; return f != nil && f(from, to) },
+		BlockClaim:  func(ns, claim string) bool { f := o.Faults.in(ns).BlockPVC; return f != nil && f(ns, claim) },
+		HoldSecrets: func(ns, pod string) bool { f := o.Faults.in(ns).HoldSecrets; return f != nil && f(ns, pod) },
+		Partition:   func(from, to string) bool { f := o.Faults.in("").Partition; return f != nil && f(from, to) },
 		HoldContainer: func(ns, pod, container string) bool {
-			plan := o.Faults.current()
+			plan := o.Faults.in(ns)
 			if plan.HoldContainer != nil && plan.HoldContainer(ns, pod, container) {
 				return true
 			}
@@ -134,6 +136,7 @@ func (o *Operator) Recover(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("manager of the fake operator: %w", err)
 	}
+	o.cache = m.GetCache()
 	if err := o.setup(m); err != nil {
 		return fmt.Errorf("controllers of the fake operator: %w", err)
 	}

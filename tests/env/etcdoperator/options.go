@@ -66,7 +66,7 @@ type Timing struct {
 func (o Options) withDefaults() Options {
 	orDefault(&o.Mode, V054)
 	orDefault(&o.ClusterDomain, "cluster.local")
-	orDefault(&o.Timing.Poll, 100*time.Millisecond)
+	orDefault(&o.Timing.Poll, 250*time.Millisecond)
 	orDefault(&o.Timing.AuthLatch, 15*time.Minute)
 	t := &o.Timing.Node
 	orDefault(&t.ReadinessDelay, 800*time.Millisecond)

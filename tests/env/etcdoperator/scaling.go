@@ -174,7 +174,7 @@ func (c clusters) grow(ctx context.Context, p *clusterState) (ctrl.Result, error
 var errPromoted = errors.New("learner promoted, continuing in the next reconcile")
 
 func (c clusters) mayNotGrow(p *clusterState) bool {
-	limit := c.Faults.current().NoMembersBeyond
+	limit := c.Faults.in(p.cluster.Namespace).NoMembersBeyond
 	if limit == nil {
 		return false
 	}

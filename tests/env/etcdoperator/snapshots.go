@@ -22,7 +22,7 @@ import (
 type snapshots struct{ *Operator }
 
 func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	plan := r.Faults.current()
+	plan := r.Faults.in(req.Namespace)
 	s := &etcdv1alpha2.EtcdSnapshot{}
 	if err := r.client.Get(ctx, req.NamespacedName, s); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -109,7 +109,7 @@ func (r snapshots) store(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, job 
 			continue
 		}
 		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{URI: up.URI, SizeBytes: up.Size, Checksum: "sha256:" + up.SHA256}
-		if override := r.Faults.current().SnapshotResult; override != nil {
+		if override := r.Faults.in(s.Namespace).SnapshotResult; override != nil {
 			s.Status.Artifact = override(s)
 		}
 		return r.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored, "snapshot captured and stored")

@@ -35,7 +35,7 @@ func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, err
 	if !p.complete() || !latched(p.cluster) {
 		return c.requeue(), nil
 	}
-	return ctrl.Result{RequeueAfter: 100 * c.opts.Timing.Poll}, nil
+	return ctrl.Result{RequeueAfter: 40 * c.opts.Timing.Poll}, nil
 }
 
 func (c clusters) reportPaused(p *clusterState) {
@@ -75,7 +75,7 @@ func (c clusters) reconcileBudget(ctx context.Context, p *clusterState) error {
 		}
 	}
 	want, existing := budget(p.cluster, voters), &policyv1.PodDisruptionBudget{}
-	err := c.client.Get(ctx, client.ObjectKeyFromObject(want), existing)
+	err := c.cache.Get(ctx, client.ObjectKeyFromObject(want), existing)
 	switch {
 	case client.IgnoreNotFound(err) != nil:
 		return err

@@ -50,7 +50,7 @@ func (r *run) maxHistory() int {
 
 func (r *run) configuration(ctx context.Context, s step, serverSide, migrate bool) (*action.Configuration, error) {
 	return r.c.sdk.configuration(r.storageNamespace(), r.namespace(), clientOptions{
-		serverSide: serverSide, migrate: migrate, health: r.hr.Spec.HealthCheckExprs,
+		ctx: ctx, serverSide: serverSide, migrate: migrate, health: r.hr.Spec.HealthCheckExprs,
 		log:    func(string, ...any) {},
 		strike: func(at Stage) error { return r.strike(ctx, s, at) },
 	})

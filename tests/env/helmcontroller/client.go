@@ -22,6 +22,7 @@ type clientOptions struct {
 	log        func(format string, args ...any)
 	strike     func(Stage) error // fault injection point
 	health     health
+	ctx        context.Context // ends the waits, which get no context from Helm
 }
 
 // helmClient extends Helm's Kubernetes client with server-side apply, faster polling and fault injection.
@@ -102,13 +103,13 @@ func (c *helmClient) wait(resources kube.ResourceList, timeout time.Duration, le
 	if !c.opts.serverSide && len(c.opts.health) == 0 {
 		return legacy(resources, timeout)
 	}
-	return waitCurrent(resources, timeout, c.opts.health)
+	return waitCurrent(c.opts.ctx, resources, timeout, c.opts.health)
 }
 
 // WaitForDelete waits until all objects are gone. Helm's own implementation polls only every two seconds.
 func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Duration) error {
 	var left string
-	err := poll(timeout, func() (bool, error) {
+	err := poll(c.opts.ctx, timeout, func() (bool, error) {
 		for _, info := range resources {
 			// info.Get would also fetch the namespace of each deleted object.
 			if _, err := resource.NewHelper(info.Client, info.Mapping).Get(info.Namespace, info.Name); !apierrors.IsNotFound(err) {
@@ -125,8 +126,8 @@ func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Dur
 }
 
 // poll starts with short intervals and backs off to Helm's interval of two seconds.
-func poll(timeout time.Duration, done func() (bool, error)) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func poll(ctx context.Context, timeout time.Duration, done func() (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	pause := wait.Backoff{Duration: 100 * time.Millisecond, Factor: 1.2, Steps: math.MaxInt32, Cap: 2 * time.Second}
 	return pause.DelayFunc().Until(ctx, true, false, func(context.Context) (bool, error) { return done() })

@@ -16,9 +16,9 @@ import (
 var errStalled = errors.New("stalled")
 
 // waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom resources too.
-func waitCurrent(resources kube.ResourceList, timeout time.Duration, checks health) error {
+func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.Duration, checks health) error {
 	var why string
-	err := poll(timeout, func() (bool, error) {
+	err := poll(ctx, timeout, func() (bool, error) {
 		for _, info := range resources {
 			pending, err := pendingReason(info, checks)
 			if err != nil {

@@ -57,6 +57,7 @@ type Options struct {
 type Controller struct {
 	opts    Options
 	client  client.Client // uncached
+	cache   client.Reader // maps events to the objects that they affect
 	cancel  context.CancelFunc
 	done    <-chan struct{}
 	webhook *webhook
@@ -114,6 +115,7 @@ func (c *Controller) Stop() {
 }
 
 func (c *Controller) setUp(mgr ctrl.Manager) error {
+	c.cache = mgr.GetCache()
 	skip := true
 	options := controller.Options{
 		SkipNameValidation:      &skip,
@@ -176,7 +178,7 @@ func storeOfTenant(_ context.Context, o client.Object) []reconcile.Request {
 
 func (c *Controller) storesOfSecret(ctx context.Context, secret client.Object) []reconcile.Request {
 	list := &kamajiv1alpha1.DataStoreList{}
-	if err := c.client.List(ctx, list); err != nil {
+	if err := c.cache.List(ctx, list); err != nil {
 		return nil
 	}
 	var requests []reconcile.Request
@@ -193,7 +195,7 @@ func (c *Controller) storesOfSecret(ctx context.Context, secret client.Object) [
 
 func (c *Controller) tenantsOfStore(ctx context.Context, ds client.Object) []reconcile.Request {
 	list := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := c.client.List(ctx, list); err != nil {
+	if err := c.cache.List(ctx, list); err != nil {
 		return nil
 	}
 	var requests []reconcile.Request

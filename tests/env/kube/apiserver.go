@@ -21,10 +21,12 @@ rules:
 - level: Metadata
 `
 
-// gcEnv makes the API server, which uses most of a test's CPU time, collect garbage a quarter as often as by default, up to the heap limit.
-// If its live objects exceed that limit, it spends most of its time collecting garbage.
+// rareGC makes a server collect garbage a quarter as often as by default. The control plane uses most of a test's CPU time.
+const rareGC = "GOGC=400"
+
+// gcEnv also limits the API server's heap. If its live objects exceed that limit, it spends most of its time collecting garbage.
 func (o Options) gcEnv() []string {
-	return []string{"GOGC=400", "GOMEMLIMIT=" + cmp.Or(o.APIServerHeap, "1GiB")}
+	return []string{rareGC, "GOMEMLIMIT=" + cmp.Or(o.APIServerHeap, "1GiB")}
 }
 
 // Sleep stops the API server and the controllers, as scaling their Deployment to zero does. RestartAPIServer and
@@ -74,7 +76,8 @@ func (c *Cluster) apiServerArgs() []string {
 		"--authorization-mode=RBAC", "--allow-privileged=true", "--service-cluster-ip-range=10.96.0.0/16",
 		// Nothing here uses the "kubernetes" Service, and its reconciler rejects loopback addresses.
 		"--endpoint-reconciler-type=none",
-		"--profiling=false",
+		// Priority and fairness costs CPU time for each request, and no test depends on it.
+		"--profiling=false", "--enable-priority-and-fairness=false",
 	}
 }
 

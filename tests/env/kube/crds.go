@@ -15,8 +15,9 @@ import (
 	apiextensions "k8s.io/apiextensions-apiserver/pkg/client/clientset/clientset"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/apimachinery/pkg/watch"
+	watchtools "k8s.io/client-go/tools/watch"
 )
 
 // InstallCRDs creates or replaces the CRDs in the YAML files of dirs and waits until they are served. Missing directories are skipped.
@@ -81,8 +82,31 @@ func readFile(file string) ([]*apiextensionsv1.CustomResourceDefinition, error) 
 			return nil, err
 		}
 		if crd.Kind == "CustomResourceDefinition" {
+			for _, version := range crd.Spec.Versions {
+				if version.Schema != nil {
+					dropDescriptions(version.Schema.OpenAPIV3Schema)
+				}
+			}
 			crds = append(crds, crd)
 		}
+	}
+}
+
+// dropDescriptions removes most of a schema's bytes. They affect no behaviour, and the API server decodes each CRD many times.
+func dropDescriptions(s *apiextensionsv1.JSONSchemaProps) {
+	if s == nil {
+		return
+	}
+	s.Description = ""
+	for name, property := range s.Properties {
+		dropDescriptions(&property)
+		s.Properties[name] = property
+	}
+	if s.Items != nil {
+		dropDescriptions(s.Items.Schema)
+	}
+	if s.AdditionalProperties != nil {
+		dropDescriptions(s.AdditionalProperties.Schema)
 	}
 }
 
@@ -102,11 +126,18 @@ func applyCRD(ctx context.Context, client apiextensions.Interface, crd *apiexten
 	return err
 }
 
+// awaitEstablished watches the CRD, because reading a large one repeatedly would delay the API server.
 func awaitEstablished(ctx context.Context, client apiextensions.Interface, name string) error {
-	return wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, 30*time.Second, true, func(ctx context.Context) (bool, error) {
-		crd, err := client.ApiextensionsV1().CustomResourceDefinitions().Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return false, err
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	w, err := client.ApiextensionsV1().CustomResourceDefinitions().Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	if err != nil {
+		return err
+	}
+	_, err = watchtools.UntilWithoutRetry(ctx, w, func(e watch.Event) (bool, error) {
+		crd, ok := e.Object.(*apiextensionsv1.CustomResourceDefinition)
+		if !ok {
+			return false, apierrors.FromObject(e.Object)
 		}
 		for _, cond := range crd.Status.Conditions {
 			if cond.Type == apiextensionsv1.NamesAccepted && cond.Status == apiextensionsv1.ConditionFalse {
@@ -118,4 +149,5 @@ func awaitEstablished(ctx context.Context, client apiextensions.Interface, name 
 		}
 		return false, nil
 	})
+	return err
 }

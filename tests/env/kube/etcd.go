@@ -33,7 +33,7 @@ func (c *Cluster) startEtcd(ctx context.Context) error {
 	clientURL, peerURL := "http://"+ports.Join(client), "http://"+ports.Join(peer)
 	c.etcd = &Etcd{Endpoints: clientURL}
 	c.store, err = process.Start(ctx, process.Spec{
-		Name: "kube-etcd", Path: path, Dir: c.opts.Dir,
+		Name: "kube-etcd", Path: path, Dir: c.opts.Dir, Env: []string{rareGC},
 		Args: []string{
 			"--name=kube", "--data-dir=" + filepath.Join(c.opts.Dir, "kube-etcd"),
 			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,

@@ -20,14 +20,26 @@ type Spec struct {
 	Name string   // appears in errors and names the log file
 	Path string   // the binary
 	Args []string // without the program name
-	Env  []string // added to a minimal environment (PATH, HOME)
+	Env  []string // added to PATH, HOME and Environ
 	Dir  string   // working directory, also holds the log; must exist
-	// Ready is called every 50 ms until it returns nil. Nil means ready as soon as the process runs.
+	// Ready is called every 100 ms until it returns nil. Nil means ready as soon as the process runs.
 	Ready func(ctx context.Context) error
 	// StartTimeout bounds the wait for Ready; 0 means one minute.
 	StartTimeout time.Duration
 	// FreeSpace, if set, reports the bytes by which the child may still enlarge files. Beyond that it gets ENOSPC.
 	FreeSpace func() int64
+}
+
+// Environ returns the environment for a child: the settings of the Go runtime, and the given variables. Nothing else is inherited, so
+// that a child cannot find the user's credentials or cluster.
+func Environ(variables ...string) []string {
+	env := []string{} // nil would inherit everything
+	for _, name := range []string{"GOGC", "GOMAXPROCS", "GORACE"} {
+		if value, ok := os.LookupEnv(name); ok {
+			env = append(env, name+"="+value)
+		}
+	}
+	return append(env, variables...)
 }
 
 // Process is a running child.
@@ -70,7 +82,7 @@ func (p *Process) launch() error {
 	}
 	p.cmd = exec.Command(p.spec.Path, p.spec.Args...)
 	p.cmd.Dir = p.spec.Dir
-	p.cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.spec.Dir}, p.spec.Env...)
+	p.cmd.Env = Environ(append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.spec.Dir}, p.spec.Env...)...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	started := make(chan error, 1)
@@ -98,7 +110,7 @@ func (p *Process) launch() error {
 func (p *Process) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.spec.StartTimeout)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
+	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		err := p.spec.Ready(ctx)

@@ -98,7 +98,9 @@ func (r *runner) etcdArgs(c corev1.Container, a addresses) []string {
 		args = append(args, "--unsafe-no-fsync")
 	}
 	// Without the strict check, etcd accepts another member immediately instead of after five seconds. The fake operator checks quorum itself.
-	return append(args, "--strict-reconfig-check=false", "--logger=zap")
+	args = append(args, "--strict-reconfig-check=false")
+	// Heartbeats are most of an idle cluster's CPU time. This is the longest interval that the default election timeout allows.
+	return append(args, "--heartbeat-interval=200", "--logger=zap")
 }
 
 func sanFlag(image string) string {

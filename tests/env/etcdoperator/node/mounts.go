@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // current is the symlink in a Secret's directory. It is swapped atomically, so that a key always matches its certificate.
@@ -24,6 +25,11 @@ func (r *runner) mountsSecret(name string) bool {
 		}
 	}
 	return false
+}
+
+// cached reads an object of the Pod's namespace from the node's cache, as a kubelet does.
+func (r *runner) cached(ctx context.Context, name string, o client.Object) error {
+	return r.manager.GetCache().Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: name}, o)
 }
 
 // mount fails until each claim is bound and each Secret exists.
@@ -49,7 +55,7 @@ func (r *runner) refreshSecrets(ctx context.Context) error {
 			continue
 		}
 		secret := &corev1.Secret{}
-		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.Secret.SecretName}, secret); err != nil {
+		if err := r.cached(ctx, v.Secret.SecretName, secret); err != nil {
 			continue
 		}
 		if _, err := r.writeSecret(v.Name, secret); err != nil {
@@ -64,7 +70,7 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 	switch {
 	case v.Secret != nil:
 		secret := &corev1.Secret{}
-		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.Secret.SecretName}, secret); err != nil {
+		if err := r.cached(ctx, v.Secret.SecretName, secret); err != nil {
 			return "", err
 		}
 		return r.writeSecret(v.Name, secret)
@@ -72,8 +78,7 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 		return r.writeConfigMap(ctx, v)
 	case v.PersistentVolumeClaim != nil:
 		claim := &corev1.PersistentVolumeClaim{}
-		if err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName},
-			claim); err != nil {
+		if err := r.cached(ctx, v.PersistentVolumeClaim.ClaimName, claim); err != nil {
 			return "", err
 		}
 		if claim.Status.Phase != corev1.ClaimBound {
