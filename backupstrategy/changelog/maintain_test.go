@@ -183,7 +183,9 @@ func TestRemoveBaseKeepsWhatIsNeededAndCanBeKilledAtAnyWrite(t *testing.T) {
 					f.Base("other.db", checksum(3), c.other, second(c.other))
 				}
 				f.killAt(n)
-				killed = f.removeBase(removed, c.use)
+				if killed = f.removeBase(removed, c.use); killed == nil && n == 1 {
+					t.Fatal("the removal was never killed")
+				}
 				f.bucket.Fail = nil
 				must(t, f.removeBase(removed, c.use))
 				if _, err := f.find(checksum(2)); f.ranges() != c.want || !errors.Is(err, changelog.ErrNoLog) {

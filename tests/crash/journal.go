@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strings"
 	"sync"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
 
 // Mode is what happens at the n-th write.
@@ -28,12 +30,8 @@ func (m Mode) skipsWrite() bool { return m == Refuse || m == KillBefore }
 // errDisturbed is the response to a disturbed write.
 var errDisturbed = errors.New("disturbed")
 
-// Point identifies a write to disturb as the nth with its name. Its position among all writes is not stable, because the number of status
-// writes varies.
-type Point struct {
-	Write string
-	Nth   int // from 1
-}
+// Point identifies a write to disturb.
+type Point = points.Point
 
 // Journal lists the controller's writes to all targets in order. It ignores Events and the leader election Lease, which are safe to lose.
 type Journal struct {

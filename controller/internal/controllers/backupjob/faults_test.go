@@ -267,6 +267,7 @@ func TestBackupDisturbedAtEachWrite(t *testing.T) {
 		})
 		s.r = s.reconciler(platform(t).Client)
 		s.converge(j)
+		require.True(t, m.dead(), "write %d did not occur", n)
 		require.Equal(t, want, s.outcome(j), "killed after write %d of %d", n, total)
 	}
 }

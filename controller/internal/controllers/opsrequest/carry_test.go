@@ -97,6 +97,7 @@ func TestASharedRestartSurvivesAKillAtAnyWrite(t *testing.T) {
 				require.Equal(t, c.restarts, f.disrupted)
 				f.requireValues(c.values, c.values, c.values)
 				killed = f.writes >= write
+				require.True(t, killed || write > 1, "the controller was never killed")
 			})
 		}
 	}

@@ -212,6 +212,7 @@ func tryAll(t *testing.T, opType opsv1alpha1.Type, d disturbance, baseline *fake
 	for _, write := range slices.Compact(writes) {
 		t.Run(fmt.Sprintf("%s at write %d", d.name, write), func(t *testing.T) {
 			end, f := run(t, opType, d, write)
+			require.GreaterOrEqual(t, f.writes, write, "the write to disturb did not occur")
 			require.Contains(t, d.ends, end)
 			if d.same {
 				require.Equal(t, baseline.state(), f.state())

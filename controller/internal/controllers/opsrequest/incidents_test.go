@@ -153,6 +153,7 @@ func TestAlarmsAreClearedWhereverTheControllerIsKilled(t *testing.T) {
 			f.expect(succeeded, opType)
 			f.requireHealthy()
 			killed = f.writes >= write
+			require.True(t, killed || write > 1, "the controller was never killed")
 		}
 	}
 }

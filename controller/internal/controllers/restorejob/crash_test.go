@@ -4,10 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -15,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
 
 // endState returns what a restore leaves behind, without what differs between runs: the namespace, UIDs, times and write counts.
@@ -40,50 +38,42 @@ func (f *fixture) endState(job string) string {
 		"RELEASE").Replace(string(raw))
 }
 
-// killPoints returns the writes after which to kill the controller: all with CRASH_REPLAY, else a sample seeded by CRASH_SEED (default 1).
-func killPoints(t *testing.T, from, to int) []int {
+// replayKills runs a scenario once for each of the points, and kills the controller there.
+func replayKills(t *testing.T, kills []points.Point, scenario func(f *fixture)) {
 	t.Helper()
-	const sample = 8
-	var all []int
-	for n := from; n < to; n++ {
-		all = append(all, n)
+	require.NotEmpty(t, kills)
+	for _, at := range kills {
+		t.Run(at.String(), func(t *testing.T) {
+			t.Parallel()
+			points.Disturb(t, at, func(at points.Point) ([]string, bool) {
+				f := newFixture(t)
+				f.killAt = at
+				scenario(f)
+				return f.writes, count(f.writes, at.Write) >= at.Nth
+			})
+		})
 	}
-	if os.Getenv("CRASH_REPLAY") != "" || len(all) <= sample {
-		return all
-	}
-	seed := uint64(1)
-	if s := os.Getenv("CRASH_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		require.NoError(t, err)
-	}
-	rand.New(rand.NewPCG(seed, seed)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // reproducible
-	return all[:sample]
+}
+
+// sampleFrom returns a sample of the writes from the given index on.
+func (f *fixture) sampleFrom(index int) []points.Point {
+	return points.Sample(f.t, points.Of(f.writes)[index:], 8)
 }
 
 // The controller is killed after each of its writes in turn. The restore must end as an undisturbed one does.
 func TestRestoreDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
-	undisturbed := newFixture(t)
-	undisturbed.setupSingleMember("again")
-	require.Equal(t, phaseSucceeded, undisturbed.finish("again").Status.Phase)
-	want := undisturbed.endState("again")
-	writes := undisturbed.writes
-	require.Contains(t, writes, "delete EtcdCluster")
-	require.Contains(t, writes, "create EtcdCluster")
-	for _, n := range killPoints(t, 0, len(writes)) {
-		t.Run(fmt.Sprintf("%02d %s", n+1, writes[n]), func(t *testing.T) {
-			t.Parallel()
-			f := newFixture(t)
-			f.setupSingleMember("again")
-			f.killAt = n + 1
-			require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
-			require.JSONEq(t, want, f.endState("again"))
-			for _, once := range []string{"delete EtcdCluster", "create EtcdCluster"} {
-				require.Equal(t, 1, count(f.writes, once), "%s happens once: %q", once, f.writes)
-			}
-		})
+	restore := func(f *fixture) string {
+		f.setupSingleMember("again")
+		require.Equal(f.t, phaseSucceeded, f.finish("again").Status.Phase)
+		for _, once := range []string{"delete EtcdCluster", "create EtcdCluster"} {
+			require.Equal(f.t, 1, count(f.writes, once), "%s happens once: %q", once, f.writes)
+		}
+		return f.endState("again")
 	}
+	undisturbed := newFixture(t)
+	want := restore(undisturbed)
+	replayKills(t, undisturbed.sampleFrom(0), func(f *fixture) { require.JSONEq(f.t, want, restore(f)) })
 }
 
 // A restore that fails permanently also ends the same, wherever the controller is killed.
@@ -99,15 +89,8 @@ func TestFailingRestoreDisturbedAtEachWrite(t *testing.T) {
 	}
 	undisturbed := newFixture(t)
 	want := fails(undisturbed)
-	start := slices.Index(undisturbed.writes, "create EtcdCluster")
-	for _, n := range killPoints(t, start, len(undisturbed.writes)) {
-		t.Run(fmt.Sprintf("%02d %s", n+1, undisturbed.writes[n]), func(t *testing.T) {
-			t.Parallel()
-			f := newFixture(t)
-			f.killAt = n + 1
-			require.JSONEq(t, want, fails(f))
-		})
-	}
+	kills := undisturbed.sampleFrom(slices.Index(undisturbed.writes, "create EtcdCluster"))
+	replayKills(t, kills, func(f *fixture) { require.JSONEq(f.t, want, fails(f)) })
 }
 
 // The controller is killed after each of its writes, from the first recreation on.
@@ -117,69 +100,50 @@ func TestRollbackDisturbedAtEachWrite(t *testing.T) {
 		f.setupSingleMember("again")
 		f.failSeed(false)
 		require.Equal(f.t, "True/RolledBack", condition(f.finish("again"), "RolledBack"))
+		for _, twice := range []string{"delete EtcdCluster", "create EtcdCluster"} {
+			require.Equal(f.t, 2, count(f.writes, twice), "%q", f.writes)
+		}
 		return f.endState("again")
 	}
 	undisturbed := newFixture(t)
 	want := rollBack(undisturbed)
-	for _, n := range killPoints(t, slices.Index(undisturbed.writes, "create EtcdCluster"), len(undisturbed.writes)) {
-		t.Run(fmt.Sprintf("%02d %s", n+1, undisturbed.writes[n]), func(t *testing.T) {
-			t.Parallel()
-			f := newFixture(t)
-			f.killAt = n + 1
-			require.JSONEq(t, want, rollBack(f))
-			for _, twice := range []string{"delete EtcdCluster", "create EtcdCluster"} {
-				require.Equal(t, 2, count(f.writes, twice), "%q", f.writes)
-			}
-		})
-	}
+	kills := undisturbed.sampleFrom(slices.Index(undisturbed.writes, "create EtcdCluster"))
+	replayKills(t, kills, func(f *fixture) { require.JSONEq(f.t, want, rollBack(f)) })
 }
 
 // The result is the same whether the controller is killed before or after it records a defragmented member.
 func TestDefragmentationDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
-	undisturbed := newFixture(t)
-	undisturbed.setupSingleMember("again")
-	undisturbed.exceedQuota()
-	require.Equal(t, phaseSucceeded, undisturbed.finish("again").Status.Phase)
-	want := undisturbed.endState("again")
-	from := slices.Index(undisturbed.writes, "create EtcdCluster")
-	for n := from; n < len(undisturbed.writes); n++ {
-		if undisturbed.writes[n] != "update ConfigMap" {
-			continue
-		}
-		f := newFixture(t)
+	defragment := func(f *fixture) string {
 		f.setupSingleMember("again")
 		f.exceedQuota()
-		f.killAt = n + 1
-		require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
-		require.JSONEq(t, want, f.endState("again"))
-		require.NotEmpty(t, f.defragmented)
+		require.Equal(f.t, phaseSucceeded, f.finish("again").Status.Phase)
+		require.NotEmpty(f.t, f.defragmented)
+		return f.endState("again")
 	}
+	undisturbed := newFixture(t)
+	want := defragment(undisturbed)
+	kills := points.Of(undisturbed.writes)[slices.Index(undisturbed.writes, "create EtcdCluster"):]
+	kills = slices.DeleteFunc(kills, func(at points.Point) bool { return at.Write != "update ConfigMap" })
+	replayKills(t, kills, func(f *fixture) { require.JSONEq(f.t, want, defragment(f)) })
 }
 
 // If the controller is killed after any write of the restart, each Pod is still evicted once and the result is the same.
 func TestAPIServerRestartDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
-	run := func(t *testing.T, killAt int) *fixture {
-		f := newFixture(t)
+	restart := func(f *fixture) {
 		f.setupSingleMember("again")
-		f.killAt = killAt
 		k := f.dataStore()
 		k.createControlPlane(f.ns+"-a", "one", 2, refersTo(f.ns))
 		job := k.drive("again", 2, func() {})
-		require.Equal(t, phaseSucceeded, job.Status.Phase)
-		require.Equal(t, "True/"+backupsv1alpha1.ReasonConsumersRestarted, condition(job, "ConsumersRestarted"))
-		require.Equal(t, 2, count(f.writes, "eviction Pod"), "%q", f.writes)
+		require.Equal(f.t, phaseSucceeded, job.Status.Phase)
+		require.Equal(f.t, "True/"+backupsv1alpha1.ReasonConsumersRestarted, condition(job, "ConsumersRestarted"))
+		require.Equal(f.t, 2, count(f.writes, "eviction Pod"), "%q", f.writes)
 		r, _ := f.report("again")
-		require.Equal(t, 2, r.APIServerRestart.Restarted)
-		require.Empty(t, f.checkpoints())
-		return f
+		require.Equal(f.t, 2, r.APIServerRestart.Restarted)
+		require.Empty(f.t, f.checkpoints())
 	}
-	undisturbed := run(t, 0)
-	for _, n := range killPoints(t, slices.Index(undisturbed.writes, "eviction Pod")-2, len(undisturbed.writes)) {
-		t.Run(fmt.Sprintf("%02d %s", n+1, undisturbed.writes[n]), func(t *testing.T) {
-			t.Parallel()
-			run(t, n+1)
-		})
-	}
+	undisturbed := newFixture(t)
+	restart(undisturbed)
+	replayKills(t, undisturbed.sampleFrom(slices.Index(undisturbed.writes, "eviction Pod")-2), restart)
 }

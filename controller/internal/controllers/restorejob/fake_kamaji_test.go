@@ -163,6 +163,8 @@ func (k *fakeKamaji) uids(controlPlane string) []types.UID {
 func (k *fakeKamaji) drive(job string, want int, check func()) *backupsv1alpha1.RestoreJob {
 	k.t.Helper()
 	deadline := time.Now().Add(testTimeout)
+	k.reads.start()
+	defer k.reads.stop()
 	for {
 		res, err := k.reconcileOnce(job)
 		j := k.job(job)
@@ -177,6 +179,7 @@ func (k *fakeKamaji) drive(job string, want int, check func()) *backupsv1alpha1.
 		k.ops.step()
 		k.step(want)
 		time.Sleep(pollInterval)
+		k.reads.start()
 	}
 }
 

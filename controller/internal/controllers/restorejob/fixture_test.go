@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net/http"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
 
 // fixture is one test's namespace, with a fake operator and a reconciler that the test runs step by step.
@@ -39,6 +42,7 @@ type fixture struct {
 	t           *testing.T
 	ns          string
 	admin       client.WithWatch
+	reads       *repeatedReads // the transport of admin
 	events      *events.FakeRecorder
 	source      location.Source
 	// sources, if set, is used instead of source.
@@ -63,7 +67,7 @@ type fixture struct {
 	operatorRuns error
 
 	clockOffset  time.Duration // added to the clock
-	killAt       int           // the write after which the controller is killed; 0 means never
+	killAt       points.Point  // the write after which the controller is killed; by default none
 	failWrite    func(verb string, o client.Object) error
 	mu           sync.Mutex
 	writes       []string
@@ -86,8 +90,17 @@ func newFixtureIn(t *testing.T, namespace string) *fixture {
 	}
 	testEnv.once.Do(func() { testEnv.err = startTestEnv(context.Background()) })
 	require.NoError(t, testEnv.err)
+	config := rest.CopyConfig(testEnv.cluster.Config)
+	config.UserAgent = rest.DefaultKubernetesUserAgent() // it names the field manager, which the samples of earlier releases have
+	transport, err := rest.TransportFor(config)
+	require.NoError(t, err)
+	reads := &repeatedReads{next: transport}
+	admin, err := client.NewWithWatch(config, client.Options{
+		Scheme: testEnv.client.Scheme(), Mapper: testEnv.client.RESTMapper(), HTTPClient: &http.Client{Transport: reads},
+	})
+	require.NoError(t, err)
 	f := &fixture{
-		t: t, admin: testEnv.client, ns: namespace, events: events.NewFakeRecorder(1000),
+		t: t, admin: admin, reads: reads, ns: namespace, events: events.NewFakeRecorder(1000),
 		source: location.Source{
 			Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds",
 		},
@@ -111,6 +124,7 @@ const testTimeout = 4 * time.Minute
 func (f *fixture) await(done func() bool) {
 	f.t.Helper()
 	for deadline := time.Now().Add(testTimeout); !done(); time.Sleep(pollInterval) {
+		f.reads.stop() // a hook may wait during a run
 		require.True(f.t, time.Now().Before(deadline), "timed out waiting for the condition")
 	}
 }
@@ -178,9 +192,9 @@ func (f *fixture) write(verb string, o client.Object, do func() error) error {
 	}
 	f.mu.Lock()
 	f.writes = append(f.writes, name)
-	n := len(f.writes)
+	at := points.Point{Write: name, Nth: count(f.writes, name)}
 	f.mu.Unlock()
-	if n == f.killAt {
+	if at == f.killAt {
 		panic(killed{name})
 	}
 	return nil
@@ -204,6 +218,8 @@ func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
 func (f *fixture) run(name string, until func(*backupsv1alpha1.RestoreJob) bool) *backupsv1alpha1.RestoreJob {
 	f.t.Helper()
 	deadline := time.Now().Add(testTimeout)
+	f.reads.start()
+	defer f.reads.stop()
 	for {
 		res, err := f.reconcileOnce(name)
 		job := f.job(name)
@@ -218,6 +234,7 @@ func (f *fixture) run(name string, until func(*backupsv1alpha1.RestoreJob) bool)
 		}
 		f.ops.step()
 		time.Sleep(pollInterval)
+		f.reads.start()
 	}
 }
 
