@@ -239,7 +239,7 @@ type permanentError struct{ error }
 func (l *fixture) within(ctx context.Context, limit time.Duration, what string, check func() error) error {
 	end := time.NewTimer(limit)
 	defer end.Stop()
-	tick := time.NewTicker(100 * time.Millisecond)
+	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		err := check()

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -61,8 +59,8 @@ func prepare(ctx context.Context, e *env.Env, chart func(*Platform, context.Cont
 	if err != nil {
 		return nil, err
 	}
-	p := &Platform{Env: e, Root: root, Binary: filepath.Join(e.Dir, "etcd-controller")}
-	if err := p.build(ctx); err != nil {
+	p := &Platform{Env: e, Root: root}
+	if p.Binary, err = p.program(ctx, "COZY_ETCD_CONTROLLER", "etcd-controller"); err != nil {
 		return nil, err
 	}
 	if err := chart(p, ctx); err != nil {
@@ -78,19 +76,6 @@ func (p *Platform) readFlags(ctx context.Context) error {
 	}
 	p.flags = d.Spec.Template.Spec.Containers[0].Args
 	p.loadImage(d)
-	return nil
-}
-
-func (p *Platform) build(ctx context.Context) error {
-	if path := os.Getenv("COZY_ETCD_CONTROLLER"); path != "" {
-		p.Binary = path
-		return nil
-	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", p.Binary, "./controller/cmd/etcd-controller")
-	cmd.Dir = p.Root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the controller: %w\n%s", err, out)
-	}
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -75,9 +74,7 @@ func (t *Tenant) Restore(ctx context.Context, name, backup string, options map[s
 // AwaitBackup waits until a BackupJob ends. If it fails, the error has its message.
 func (t *Tenant) AwaitBackup(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.BackupJob, error) {
 	job := &backupsv1alpha1.BackupJob{}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
-		return job.Status.Phase.Terminal(), t.Client.Get(ctx, key(t.Namespace, name), job)
-	})
+	err := t.Await(ctx, name, job, timeout, func() bool { return job.Status.Phase.Terminal() })
 	return job, outcome("BackupJob", name, string(job.Status.Phase), string(backupsv1alpha1.BackupJobSucceeded), job.Status.Message,
 		job.Status.Conditions, err)
 }
@@ -85,9 +82,7 @@ func (t *Tenant) AwaitBackup(ctx context.Context, name string, timeout time.Dura
 // AwaitRestore waits until a RestoreJob ends. If it fails, the error has its message.
 func (t *Tenant) AwaitRestore(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.RestoreJob, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
-		return job.Status.Phase.Terminal(), t.Client.Get(ctx, key(t.Namespace, name), job)
-	})
+	err := t.Await(ctx, name, job, timeout, func() bool { return job.Status.Phase.Terminal() })
 	return job, outcome("RestoreJob", name, string(job.Status.Phase), string(backupsv1alpha1.RestoreJobSucceeded), job.Status.Message,
 		job.Status.Conditions, err)
 }
@@ -115,9 +110,7 @@ func (t *Tenant) BackupJob(ctx context.Context, name string) (*backupsv1alpha1.B
 // AwaitProof waits until a Backup's label shows the given verification level.
 func (t *Tenant) AwaitProof(ctx context.Context, name, proof string, timeout time.Duration) error {
 	backup := &backupsv1alpha1.Backup{}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
-		return backup.Labels[backupsv1alpha1.LabelProof] == proof, t.Client.Get(ctx, key(t.Namespace, name), backup)
-	})
+	err := t.Await(ctx, name, backup, timeout, func() bool { return backup.Labels[backupsv1alpha1.LabelProof] == proof })
 	if err != nil {
 		return fmt.Errorf("the verification level of Backup %s is %q, not %q: %+v: %w", name, backup.Labels[backupsv1alpha1.LabelProof],
 			proof, backup.Status.Conditions, err)

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -97,27 +96,21 @@ func (t *Tenant) Cluster(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error)
 
 // AwaitWhole waits until the operator reports every member of the current generation ready.
 func (t *Tenant) AwaitWhole(ctx context.Context, replicas int32, timeout time.Duration) (*etcdv1alpha2.EtcdCluster, error) {
-	var last *etcdv1alpha2.EtcdCluster
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
-		c, err := t.Cluster(ctx)
-		if err != nil {
-			return false, client.IgnoreNotFound(err)
-		}
-		last = c
+	c := &etcdv1alpha2.EtcdCluster{}
+	err := t.Await(ctx, ReleaseName, c, timeout, func() bool {
 		p := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
 		return p != nil && p.Status == metav1.ConditionFalse && p.Reason == etcdv1alpha2.ReasonReconciled &&
-			p.ObservedGeneration == c.Generation &&
-			c.Status.ReadyMembers == replicas, nil
+			p.ObservedGeneration == c.Generation && c.Status.ReadyMembers == replicas
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the etcd of %s does not have %d healthy members after %s: %w; last seen: %s", t.Namespace, replicas,
-			timeout, err, describe(last))
+			timeout, err, describe(c))
 	}
-	return last, nil
+	return c, nil
 }
 
 func describe(c *etcdv1alpha2.EtcdCluster) string {
-	if c == nil {
+	if c.Name == "" {
 		return "no EtcdCluster"
 	}
 	s := fmt.Sprintf("readyMembers=%d", c.Status.ReadyMembers)

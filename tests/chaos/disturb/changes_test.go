@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -186,14 +185,14 @@ func loseQuorum(r *run) {
 	require.Eventually(r, func() bool {
 		revisions, err := r.tenant.Revisions(r.Context())
 		return err == nil && len(slices.Compact(slices.Collect(maps.Values(revisions)))) == 1
-	}, waitTimeout, 100*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	voters := r.awaitHealthy().voters
 	r.keepDown(func(member string) bool { return slices.Contains(voters[1:], member) })
 	r.kill(voters[1])
 	r.kill(voters[2])
 	require.Eventually(r, func() bool {
 		return r.observer.probe().leader == "" && !slices.ContainsFunc(r.members(), ready)
-	}, waitTimeout, 100*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	r.request.Spec.BackupClassName, r.request.Spec.Member = "etcd-s3", voters[0]
 }
 

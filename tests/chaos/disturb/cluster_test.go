@@ -1,8 +1,6 @@
 package disturb
 
 import (
-	"time"
-
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -69,6 +67,6 @@ func (r *run) awaitHealthy() (now view) {
 		now = r.observer.probe()
 		return err == nil && now.healthy() && len(now.voters) == int(*cluster.Spec.Replicas) &&
 			cluster.Status.ReadyMembers == *cluster.Spec.Replicas
-	}, waitTimeout, 100*time.Millisecond, "the cluster did not become healthy")
+	}, waitTimeout, harness.Poll, "the cluster did not become healthy")
 	return now
 }

@@ -186,7 +186,7 @@ func (r *run) ensureController() {
 
 // await keeps a controller running until the request has ended and has no finalizer, and returns the result.
 func (r *run) await(request *opsv1alpha1.EtcdOpsRequest) (string, opsv1alpha1.EtcdOpsRequestStatus) {
-	for end := time.Now().Add(2 * waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(2 * waitTimeout); ; time.Sleep(harness.Poll) {
 		r.ensureController()
 		now := &opsv1alpha1.EtcdOpsRequest{}
 		err := platform.Client.Get(r.Context(), client.ObjectKeyFromObject(request), now)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 const keyPrefix = "/written/"
@@ -39,7 +41,7 @@ func write(t *testing.T, c *clientv3.Client) *writer {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return len(w.acknowledged) >= 20
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	return w
 }
 

@@ -72,14 +72,14 @@ func restoredMemberStartsWithoutSnapshot(t *testing.T) {
 	members := &etcdv1alpha2.EtcdMemberList{}
 	require.Eventually(t, func() bool {
 		return platform.Client.List(ctx, members, inTenant) == nil && len(members.Items) == 1 && members.Items[0].Spec.Restore == nil
-	}, time.Minute, 100*time.Millisecond, "spec.restore was not removed from the member")
+	}, time.Minute, harness.Poll, "spec.restore was not removed from the member")
 	require.Contains(t, message, `Keep Secret "etcd-backup-credentials" until the Pod of member`)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}}
 	var err error
 	require.Eventually(t, func() bool {
 		err = platform.Client.Delete(ctx, secret, client.DryRunAll)
 		return err != nil
-	}, time.Minute, 100*time.Millisecond,
+	}, time.Minute, harness.Poll,
 		"the admission policy did not start to protect the Secret")
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, "Delete that Pod first")
@@ -94,12 +94,12 @@ func restoredMemberStartsWithoutSnapshot(t *testing.T) {
 		require.Eventually(t, func() bool {
 			return platform.Client.Get(ctx, key, pod) == nil && pod.UID != previous && len(pod.Status.ContainerStatuses) > 0 &&
 				pod.Status.ContainerStatuses[0].Ready
-		}, waitTimeout, 100*time.Millisecond, "the member did not come back")
+		}, waitTimeout, harness.Poll, "the member did not come back")
 		require.Empty(t, pod.Spec.InitContainers)
 		requireKeys(t, c, want)
 	}
 	replaced()
-	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, secret); return err == nil }, time.Minute, 100*time.Millisecond,
+	require.Eventually(t, func() bool { err = platform.Client.Delete(ctx, secret); return err == nil }, time.Minute, harness.Poll,
 		"the unused Secret could not be deleted")
 	replaced()
 }

@@ -57,7 +57,7 @@ func rejectedSnapshotBacksOff(t *testing.T, c *harness.Controller) {
 		return metric(t, c, `controller_runtime_reconcile_errors_total{controller="backupjob"}`)
 	}
 	// The delay doubles from 5 ms, so after these attempts only a few more fit into the time below, however slow the machine is.
-	require.Eventually(t, func() bool { return attempts() >= 22 }, waitTimeout, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return attempts() >= 22 }, waitTimeout, harness.Poll)
 	before := attempts()
 	time.Sleep(10 * time.Second) // a slow machine can only lower the count
 	require.Less(t, attempts()-before, 15.0)
@@ -115,7 +115,7 @@ func correctedPlanDoesNotCatchUp(t *testing.T) {
 			require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(plan), plan))
 			ready = meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 			return ready != nil && ready.ObservedGeneration == plan.Generation && ready.Reason == wanted
-		}, waitTimeout, 50*time.Millisecond, "%s: %+v", wanted, ready)
+		}, waitTimeout, harness.Poll, "%s: %+v", wanted, ready)
 		return ready.Message
 	}
 	awaitReason(backupsv1alpha1.ReasonScheduleInvalid)

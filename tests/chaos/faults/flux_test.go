@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -102,7 +101,7 @@ func userResumesRelease(t *testing.T) {
 	patch(t, release, `{"spec":{"suspend":null}}`)
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(release), release) == nil && helmcontroller.Idle(release)
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 
 	t.Run("the failed job does not report the release as suspended", func(t *testing.T) {
 		require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job))

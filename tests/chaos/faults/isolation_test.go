@@ -51,7 +51,7 @@ func TestTenantIsolation(t *testing.T) {
 			backUp(t, tenant, fmt.Sprint("beside-", i))
 			heap := func() float64 { return metric(t, controller, "go_memstats_heap_alloc_bytes") }
 			for end := time.Now().Add(waitTimeout); heap() > maxHeap && time.Now().Before(end); {
-				time.Sleep(100 * time.Millisecond)
+				time.Sleep(harness.Poll)
 			}
 			require.Less(t, heap(), maxHeap, "finished jobs stay in memory")
 		})

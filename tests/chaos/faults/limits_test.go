@@ -119,14 +119,14 @@ func otherWorkloadTakesQuota(t *testing.T) {
 	created := &etcdv1alpha2.EtcdMemberList{}
 	require.Eventually(t, func() bool {
 		return platform.Client.List(t.Context(), created, inTenant) == nil && len(created.Items) == 1
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	// A younger member is not diagnosed.
 	backdate(t, &created.Items[0], etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "etcdmembers", 2*time.Minute)
 	job := &backupsv1alpha1.RestoreJob{}
 	assert.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: "r1"}, job) == nil &&
 			strings.Contains(job.Status.Message, "Pod greedy")
-	}, waitTimeout, 50*time.Millisecond, "the message does not name the Pod that uses the quota")
+	}, waitTimeout, harness.Poll, "the message does not name the Pod that uses the quota")
 	quota.Status.Hard = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("9")}
 	require.NoError(t, platform.Client.Status().Update(t.Context(), quota))
 	_, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)

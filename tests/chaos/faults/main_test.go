@@ -5,7 +5,6 @@ package faults
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"os"
 	"strings"
 	"sync"
@@ -36,10 +35,6 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	// The tests spend most of their time waiting for etcd or for each other.
-	if err := flag.Set("test.parallel", "4"); err != nil {
-		panic(err)
-	}
 	os.Exit(stage.Main(m, "faults", func(ctx context.Context, p *harness.Platform) (err error) {
 		platform = p
 		p.Operator.Faults.Update(injectFaults)
@@ -143,7 +138,7 @@ func await(t *testing.T, job *backupsv1alpha1.RestoreJob, wanted string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job) == nil && reason(job) == wanted
-	}, waitTimeout, 50*time.Millisecond, "the restore did not reach %s", wanted)
+	}, waitTimeout, harness.Poll, "the restore did not reach %s", wanted)
 }
 
 // requireKeys checks that etcd has exactly the given keys.

@@ -61,7 +61,7 @@ func duringDeletion(t *testing.T, tenant *harness.Tenant, job string, options ma
 	running := restore(t, tenant, job, options)
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster) == nil && !cluster.DeletionTimestamp.IsZero()
-	}, waitTimeout, 50*time.Millisecond, "the restore did not delete the cluster")
+	}, waitTimeout, harness.Poll, "the restore did not delete the cluster")
 	do(running)
 	require.Eventually(t, func() bool {
 		now, err := tenant.Cluster(t.Context())
@@ -70,11 +70,11 @@ func duringDeletion(t *testing.T, tenant *harness.Tenant, job string, options ma
 		}
 		now.Finalizers = slices.DeleteFunc(now.Finalizers, func(f string) bool { return f == finalizer })
 		return platform.Client.Update(t.Context(), now) == nil
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	require.Eventually(t, func() bool {
 		now, err := tenant.Cluster(t.Context())
 		return err == nil && now.UID != previous
-	}, waitTimeout, 100*time.Millisecond, "the cluster was not recreated")
+	}, waitTimeout, harness.Poll, "the cluster was not recreated")
 }
 
 // Another driver sets an unknown RestoreJob to Failed.
@@ -98,7 +98,7 @@ func TestFinishedRestoreDoesNotRunAgain(t *testing.T) {
 	newer := write(t, c, "newer")
 	require.Eventually(t, func() bool { // until then, the checkpoint still has the result
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job) == nil && len(job.Finalizers) == 0
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 
 	controller.Stop(10 * time.Second)
 	hoursAgo := time.Now().Add(-3 * time.Hour).UTC().Format(time.RFC3339)
@@ -123,7 +123,7 @@ func gitRecreatesJob(t *testing.T) {
 	require.NoError(t, platform.Client.Delete(t.Context(), job))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job))
-	}, waitTimeout, 50*time.Millisecond)
+	}, waitTimeout, harness.Poll)
 	restore(t, tenant, "r1", nil)
 	again, err := tenant.AwaitRestore(t.Context(), "r1", waitTimeout)
 	require.Error(t, err, "the restore ran again")
@@ -144,7 +144,7 @@ func credentialsAreDeleted(t *testing.T) {
 			s := p.Status.InitContainerStatuses
 			return len(s) > 0 && s[0].State.Terminated != nil && s[0].State.Terminated.ExitCode == 0
 		})
-	}, waitTimeout, 50*time.Millisecond, "the first member did not read its snapshot")
+	}, waitTimeout, harness.Poll, "the first member did not read its snapshot")
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}}
 	patch(t, secret, `{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`)
 	require.NoError(t, platform.Client.Delete(t.Context(), secret))
@@ -157,7 +157,7 @@ func credentialsAreDeleted(t *testing.T) {
 		keys, err := platform.S3.List(context.Background(), "example/"+tenant.Namespace+"/")
 		left = slices.DeleteFunc(keys, func(key string) bool { return !strings.Contains(key, ".prepared-") })
 		return err == nil && len(left) == 0
-	}, time.Minute, 100*time.Millisecond, "staged snapshots were left in the bucket")
+	}, time.Minute, harness.Poll, "staged snapshots were left in the bucket")
 	require.Empty(t, left)
 }
 

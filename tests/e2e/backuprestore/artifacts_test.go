@@ -21,7 +21,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -143,7 +142,7 @@ func (a *artifacts) requireRefused(reason string, messages ...string) {
 	require.Nil(a.t, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted))
 	require.Contains(a.t, before, "held by a restore: false")
 	require.NotContains(a.t, before, "cozy-etcd.io/fence", "no fence is set")
-	require.Eventually(a.t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before,
+	require.Eventually(a.t, func() bool { return a.state() == before }, time.Minute, harness.Poll, "before: %s\nafter: %s", before,
 		a.state())
 	stored, err := platform.S3.List(a.t.Context(), "example/"+a.tenant.Namespace+"/")
 	require.NoError(a.t, err)
@@ -154,33 +153,12 @@ func (a *artifacts) requireRefused(reason string, messages ...string) {
 
 // Restoring a Backup whose object is unusable does not affect the live cluster.
 func TestBadArtifactsDoNotAffectTheCluster(t *testing.T) {
-	ctx := t.Context()
-	controller := stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := stage.Tenant(t, platform, "bad-artifacts", time.Hour, harness.Quick(1))
-	c := stage.Login(t, tenant)
-	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 200))
+	require.NoError(t, harness.Write(t.Context(), stage.Login(t, tenant), "/registry", "good", 200))
 	stage.Backup(t, tenant, "b1")
 	a := artifactsOf(t, tenant)
-
 	a.runCases(t, a.cases(a.backup().Status.Artifact))
-	old35 := etcd35Artifacts(t)
-	old35.runCases(t, unsupportedVersionCases())
-	t.Run("not enough scratch space", func(t *testing.T) {
-		a.t = t
-		controller.Stop(10 * time.Second)
-		controller = stage.Controller(t, platform, "--scratch-limit=1Mi")
-		a.requireRefused(backupsv1alpha1.ReasonScratchTooSmall, "the limit is 1048576")
-		controller.Stop(10 * time.Second)
-	})
-	stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6")
-	t.Run("an operator that can restore 3.5", func(t *testing.T) {
-		platform.Operator.SetMode(etcdoperator.Later)
-		defer platform.Operator.SetMode(etcdoperator.V054)
-		old35.t = t
-		old35.requireRestores(t)
-	})
-	old35.recreateWithAuth(t)
-	old35.runCases(t, old35.incompatibleCases(a.good))
 }
 
 type refusalCase struct {

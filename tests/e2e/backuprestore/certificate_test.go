@@ -38,10 +38,7 @@ func TestCertificateWithoutTheSnapshotHostIsRepaired(t *testing.T) {
 	reportOnly.Stop(10 * time.Second)
 
 	stage.Controller(t, platform)
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldSecrets = func(namespace, _ string) bool { return namespace == tenant.Namespace }
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	deliverSecrets := stage.Inject(t, tenant, etcdoperator.Plan{HoldSecrets: always})
 	_, err = tenant.Backup(ctx, "repaired")
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
@@ -50,8 +47,8 @@ func TestCertificateWithoutTheSnapshotHostIsRepaired(t *testing.T) {
 		ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 		return ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForCertificate &&
 			strings.Contains(ready.Message, "still serves its previous certificate")
-	}, time.Minute, 100*time.Millisecond)
-	platform.Operator.Faults.Clear()
+	}, time.Minute, harness.Poll)
+	deliverSecrets()
 	_, err = tenant.AwaitBackup(ctx, "repaired", time.Minute)
 	require.NoError(t, err)
 

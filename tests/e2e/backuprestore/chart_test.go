@@ -20,7 +20,7 @@ import (
 var chartSecrets = []string{"etcd-ca-tls", "etcd-peer-ca-tls", "etcd-server-tls", "etcd-peer-tls", "etcd-client-tls"}
 
 // Whichever certificates an uninstall leaves behind, a client configured from the DataStore can log in after the next install, and every
-// install starts an empty etcd.
+// install starts an empty etcd. No controller runs, because the chart must work without one.
 func TestClientsLogInAfterEachInstall(t *testing.T) {
 	tenant := &harness.Tenant{Platform: platform, Namespace: "reinstall"}
 	require.NoError(t, platform.Env.Namespace(t.Context(), tenant.Namespace))
@@ -93,7 +93,7 @@ func awaitEmpty(t *testing.T, namespace string) {
 			}
 		}
 		return true
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	for _, name := range chartSecrets {
 		require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: name}, &corev1.Secret{}))
 	}

@@ -20,16 +20,14 @@ import (
 // If both the restore and the rollback fail, Flux stays suspended and cannot create an empty cluster. What remains has no quorum, so no
 // safety snapshot can be taken. A new RestoreJob from the first job's safety snapshot recovers the live data and resumes Flux.
 func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant, _ := backedUp(t, "disaster")
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/later", "live", 10))
 	live, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
-	inTenant := func(namespace, _ string) bool { return namespace == tenant.Namespace }
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed, p.GiveUp = inTenant, inTenant })
-	t.Cleanup(platform.Operator.Faults.Clear)
+	repair := stage.Inject(t, tenant, etcdoperator.Plan{FailSeed: always, GiveUp: always})
 
 	_, err = tenant.Restore(ctx, "r1", "b1", nil)
 	require.NoError(t, err)
@@ -48,10 +46,10 @@ func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 	require.NoError(t, platform.Client.Delete(ctx, cluster))
 	require.Eventually(t, func() bool {
 		return fenced(platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName))
-	}, time.Minute, 200*time.Millisecond,
+	}, time.Minute, harness.Poll,
 		"an upgrade is refused while no cluster exists")
 
-	platform.Operator.Faults.Clear()
+	repair()
 	_, err = tenant.Restore(ctx, "r2", "r1", nil)
 	require.NoError(t, err)
 	_, err = tenant.AwaitRestore(ctx, "r2", 2*time.Minute)
@@ -67,8 +65,8 @@ func TestNewRestoreRecoversFromAFailedRollback(t *testing.T) {
 
 // A cluster whose members are down is restored without a safety snapshot, and the RestoreJob reports that.
 func TestRestoreOfAClusterWithoutQuorum(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "no-quorum", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
@@ -99,10 +97,7 @@ func killMembers(t *testing.T, tenant *harness.Tenant) {
 	for _, m := range members.Items {
 		dead[m.Name] = true
 	}
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldContainer = func(namespace, pod, _ string) bool { return namespace == tenant.Namespace && dead[pod] }
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return dead[pod] }})
 	for name := range dead {
 		require.NoError(t, platform.Operator.KillMember(tenant.Namespace, name))
 	}
@@ -111,5 +106,5 @@ func killMembers(t *testing.T, tenant *harness.Tenant) {
 		return err == nil && !slices.ContainsFunc(members.Items, func(m etcdv1alpha2.EtcdMember) bool {
 			return meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 		})
-	}, time.Minute, 50*time.Millisecond, "the operator takes a moment to notice")
+	}, time.Minute, harness.Poll, "the operator takes a moment to notice")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +58,7 @@ func controlPlane(t *testing.T, namespace, name, dataStore string) []types.UID {
 	require.Eventually(t, func() bool {
 		uids = readyPods(t, namespace)
 		return len(uids) == 2
-	}, time.Minute, 100*time.Millisecond, platform.Kamaji.TenantError(namespace, name))
+	}, time.Minute, harness.Poll, platform.Kamaji.TenantError(namespace, name))
 	return uids
 }
 
@@ -83,6 +84,17 @@ func reportOf(t *testing.T, tenant *harness.Tenant, job string) (report, string)
 	return r, cm.Data["report.txt"]
 }
 
+// storedExceptByOthers lists the whole bucket, apart from the directories of other tests.
+func storedExceptByOthers(t *testing.T, tenant *harness.Tenant) []string {
+	t.Helper()
+	keys, err := platform.S3.List(t.Context(), "")
+	require.NoError(t, err)
+	return slices.DeleteFunc(keys, func(key string) bool {
+		parts := strings.Split(key, "/")
+		return len(parts) > 2 && (parts[0] == "example" || parts[0] == "manual") && parts[1] != tenant.Namespace
+	})
+}
+
 // raiseNoSpace raises the NOSPACE alarm, as a full etcd does.
 func raiseNoSpace(ctx context.Context, c *clientv3.Client) error {
 	s, err := c.Status(ctx, c.Endpoints()[0])
@@ -98,8 +110,8 @@ func raiseNoSpace(ctx context.Context, c *clientv3.Client) error {
 // A dry run reports exactly what a restore would change, and changes nothing. The restore then makes those changes, disarms the alarm
 // contained in the snapshot, and restarts the tenant API servers in all namespaces.
 func TestDryRunThenRestoreWithControlPlanes(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "look-first", time.Hour, harness.Quick(1))
 	oldPods := controlPlane(t, "look-first-old", "kube", tenant.Namespace)
 	c := stage.Login(t, tenant)
@@ -122,18 +134,15 @@ func TestDryRunThenRestoreWithControlPlanes(t *testing.T) {
 	require.NoError(t, harness.Write(ctx, c, "/look_first_old_kube/secrets/default", "new", 2))
 
 	before := a.state()
-	stored, err := platform.S3.List(ctx, "")
-	require.NoError(t, err)
+	stored := storedExceptByOthers(t, tenant)
 	_, err = tenant.Restore(ctx, "what-if", "b1", map[string]any{"dryRun": true})
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "what-if", time.Minute)
 	require.NoError(t, err)
 	require.Equal(t, backupsv1alpha1.ReasonDryRun, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady).Reason)
-	require.Eventually(t, func() bool { return a.state() == before }, time.Minute, 100*time.Millisecond, "before: %s\nafter: %s", before,
+	require.Eventually(t, func() bool { return a.state() == before }, time.Minute, harness.Poll, "before: %s\nafter: %s", before,
 		a.state())
-	after, err := platform.S3.List(ctx, "")
-	require.NoError(t, err)
-	require.Equal(t, stored, after, "no object is added")
+	require.Equal(t, stored, storedExceptByOthers(t, tenant), "no object is added")
 	r, text := reportOf(t, tenant, "what-if")
 	t.Log("\n" + text)
 	require.Equal(t, int64(9), r.Vanish.Keys)

@@ -104,8 +104,8 @@ func (i *creators) edit(ctx context.Context) {
 // suspension, and a user. All are refused at every step, and the restore succeeds. A finalizer on a volume claim prolongs the time without
 // a cluster.
 func TestNoEmptyClusterIsCreatedDuringARestore(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant, old := backedUp(t, "fenced")
 	c, err := tenant.DataStoreClient(ctx)
 	require.NoError(t, err)
@@ -127,11 +127,11 @@ func TestNoEmptyClusterIsCreatedDuringARestore(t *testing.T) {
 	_, err = tenant.Restore(ctx, "r1", "b1", nil)
 	require.NoError(t, err)
 	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionDeleted, backupsv1alpha1.ReasonWaitingForDeletion)
-	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, harness.Poll)
 	for range 5 {
 		in.edit(ctx)
 	}
-	require.Eventually(t, in.refused, time.Minute, 20*time.Millisecond, "both were refused while no cluster existed")
+	require.Eventually(t, in.refused, time.Minute, harness.Poll, "both were refused while no cluster existed")
 	unblockClaimDeletion(t, claim)
 	require.Eventually(t, func() bool {
 		in.edit(ctx)
@@ -161,7 +161,7 @@ func TestNoEmptyClusterIsCreatedDuringARestore(t *testing.T) {
 		hr := &fluxv2.HelmRelease{}
 		require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 		return !hr.Spec.Suspend && meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady) && len(hr.Finalizers) == 1
-	}, time.Minute, 100*time.Millisecond, "Flux is resumed")
+	}, time.Minute, harness.Poll, "Flux is resumed")
 }
 
 // blockClaimDeletion adds a finalizer to one of the cluster's claims, so that it outlives the cluster.
@@ -194,7 +194,7 @@ func awaitCondition(t *testing.T, tenant *harness.Tenant, job, kind, reason stri
 	require.Eventually(t, func() bool {
 		err := platform.Client.Get(t.Context(), key(tenant.Namespace, job), j)
 		return err == nil && (reached() || j.Status.Phase.Terminal())
-	}, time.Minute, 50*time.Millisecond, "%s/%s", kind, reason)
+	}, time.Minute, harness.Poll, "%s/%s", kind, reason)
 	require.True(t, reached(), "%+v", j.Status)
 }
 
@@ -249,7 +249,7 @@ func awaitNoFence(t *testing.T, like *etcdv1alpha2.EtcdCluster) {
 	empty.Namespace, empty.Name = "no-fence", like.Name
 	require.Eventually(t, func() bool {
 		return platform.Client.Create(t.Context(), empty.DeepCopy(), client.DryRunAll) == nil
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }
 
 // fenceLease returns a free lock with the fence that a failed restore left. The release is given as name/UID.
@@ -265,8 +265,8 @@ func fenceLease(namespace, release string) *coordinationv1.Lease {
 
 // A fence left by a failed restore stops Flux from creating an empty cluster, but does not block a new install after an uninstall.
 func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "fence-left", time.Hour, harness.Quick(1))
 	old, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
@@ -274,7 +274,7 @@ func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.NoError(t, platform.Client.Create(ctx, fenceLease(tenant.Namespace, hr.Name+"/"+string(hr.UID))))
 	require.NoError(t, platform.Client.Delete(ctx, old))
-	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, harness.Poll)
 	err = platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName)
 	require.True(t, fenced(err), "%v", err)
 	requireFence(t, tenant, true)
@@ -282,7 +282,7 @@ func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	require.NoError(t, platform.Client.Delete(ctx, hr))
 	require.Eventually(t, func() bool {
 		return hasEvent(t, tenant.Namespace, backupsv1alpha1.ReasonFenceLifted)
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	requireFence(t, tenant, false)
 	awaitEmpty(t, tenant.Namespace)
 	next := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: hr.Namespace, Name: hr.Name}, Spec: hr.Spec}

@@ -44,17 +44,17 @@ func TestControllerWaitsWhileTheBuiltInDriverRuns(t *testing.T) {
 	_, err = tenant.Backup(ctx, "held-back")
 	require.NoError(t, err)
 	require.Equal(t, http.StatusInternalServerError, statusCode(t, c.Health+"/readyz"))
-	require.Eventually(t, func() bool { return hasEvent(t, driverNamespace, "StockDriverAlive") }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return hasEvent(t, driverNamespace, "StockDriverAlive") }, time.Minute, harness.Poll)
 	job, err := tenant.BackupJob(ctx, "held-back")
 	require.NoError(t, err)
 	require.Empty(t, job.Status.Phase, "the job is not touched while the built-in driver runs")
 	require.NoError(t, platform.Client.Delete(ctx, lease)) // the tenant's Lease remains
 
-	require.Eventually(t, func() bool { return statusCode(t, c.Health+"/readyz") == http.StatusOK }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return statusCode(t, c.Health+"/readyz") == http.StatusOK }, time.Minute, harness.Poll)
 	require.Eventually(t, func() bool {
 		job, err := tenant.BackupJob(ctx, "held-back")
 		return err == nil && job.Status.Phase != ""
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	require.Contains(t, c.LogTail(1<<16), driverNamespace+"/backupstrategy-controller-0", "the log names the holder")
 }
 

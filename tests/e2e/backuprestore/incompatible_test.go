@@ -16,7 +16,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -24,6 +26,29 @@ import (
 func application() corev1.TypedLocalObjectReference {
 	group := backupsv1alpha1.DefaultApplicationGroup
 	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName}
+}
+
+// An intact snapshot is refused if the controller, the operator or the cluster cannot take it.
+func TestIncompatibleSnapshotsDoNotAffectTheCluster(t *testing.T) {
+	controller := stage.Controller(t, platform)
+	a := etcd35Artifacts(t)
+	a.runCases(t, unsupportedVersionCases())
+	controller.Stop(10 * time.Second)
+	t.Run("not enough scratch space", func(t *testing.T) {
+		a.t = t
+		stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6", "--scratch-limit=1Mi")
+		a.requireRefused(backupsv1alpha1.ReasonScratchTooSmall, "the limit is 1048576")
+	})
+	stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6")
+	t.Run("an operator that can restore 3.5", func(t *testing.T) {
+		platform.Operator.SetMode(etcdoperator.Later)
+		defer platform.Operator.SetMode(etcdoperator.V054)
+		a.t = t
+		a.requireRestores(t)
+	})
+	a.recreateWithAuth(t)
+	snapshot36 := snapshots.Take(t, snapshots.V36, snapshots.Plain)
+	a.runCases(t, a.incompatibleCases(snapshots.ReadFile(t, snapshot36)))
 }
 
 // etcd35Artifacts returns a tenant that runs etcd 3.5, with a valid Backup.

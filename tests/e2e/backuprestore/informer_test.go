@@ -50,7 +50,7 @@ type tenantAPI struct {
 // After a restore, clients of a real API server see exactly the restored objects. The snapshot has 200 objects. Before each restore, 200
 // more are created and 50 are deleted, and the informer has observed that.
 func TestInformersEndWithExactlyTheRestoredSet(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	a := startTenantAPI(t, "informers")
 	backup := a.backup()
 

@@ -18,8 +18,8 @@ import (
 
 // After a restore, a single-member cluster has exactly the data that was backed up.
 func TestBackUpDamageRestore(t *testing.T) {
+	controller := stage.Parallel(t, platform)
 	ctx := t.Context()
-	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "main-job", 5*time.Minute, harness.Quick(1))
 	old, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
@@ -72,7 +72,7 @@ func requireCredentialsProtected(t *testing.T, tenant *harness.Tenant) {
 	require.Eventually(t, func() bool {
 		err = platform.Client.Delete(ctx, used, client.DryRunAll)
 		return err != nil
-	}, time.Minute, 50*time.Millisecond,
+	}, time.Minute, harness.Poll,
 		"admission sees a new Pod after a short delay")
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, "this Secret")

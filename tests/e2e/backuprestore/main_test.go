@@ -24,6 +24,9 @@ func TestMain(m *testing.M) {
 	}))
 }
 
+// always is a fault that applies to every cluster or Pod of a tenant.
+func always(_, _ string) bool { return true }
+
 // requireHealthy checks that the single member is ready right after a restore has succeeded, and returns the cluster. The operator may
 // take a moment to observe the restore's last edit.
 func requireHealthy(t *testing.T, tenant *harness.Tenant) *etcdv1alpha2.EtcdCluster {

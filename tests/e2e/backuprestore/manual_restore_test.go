@@ -45,8 +45,8 @@ func recreate(t *testing.T, tenant *harness.Tenant, change func(*etcdv1alpha2.Et
 		_, err := tenant.Cluster(ctx)
 		return apierrors.IsNotFound(err) && platform.Client.List(ctx, &members, client.InNamespace(tenant.Namespace)) == nil &&
 			len(members.Items) == 0
-	}, time.Minute, 20*time.Millisecond)
-	require.Eventually(t, func() bool { return platform.Client.Create(ctx, again) == nil }, time.Minute, 20*time.Millisecond)
+	}, time.Minute, harness.Poll)
+	require.Eventually(t, func() bool { return platform.Client.Create(ctx, again) == nil }, time.Minute, harness.Poll)
 	_, err = tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)
 }

@@ -18,8 +18,8 @@ import (
 
 // A Backup that is marked for deletion is deleted with its object, job and snapshot. A Backup that is deleted directly leaves its object.
 func TestBackupMarkedForDeletionIsDeletedWithItsObject(t *testing.T) {
+	controller := stage.Parallel(t, platform)
 	ctx := t.Context()
-	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "removal", time.Hour, harness.Quick(1))
 	objects := map[string]string{}
 	for _, name := range []string{"marked", "deleted"} {
@@ -47,7 +47,7 @@ func TestBackupMarkedForDeletionIsDeletedWithItsObject(t *testing.T) {
 	marked := at(&backupsv1alpha1.Backup{}, "marked")
 	require.NoError(t, platform.Client.Patch(ctx, marked,
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationRemove+`":"true"}}}`))))
-	require.Eventually(t, func() bool { return gone(marked) && gone(job) && gone(snapshot) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return gone(marked) && gone(job) && gone(snapshot) }, time.Minute, harness.Poll)
 	stage.RequireActions(t, controller, marked, backupsv1alpha1.AnnotationRemove, "Delete s3://", "Delete Backup removal/marked")
 	require.NotContains(t, controller.LogTail(1<<24), "deleted BackupJob", "housekeeping is logged at the debug level")
 	for name, want := range map[string]bool{"marked": false, "deleted": true} {

@@ -23,7 +23,7 @@ import (
 // A migration ends with a restore. These tests check that it does not stop a control plane for a restore that cannot run.
 
 func TestMigrationOfAnUnrestorableVersionIsNotProposed(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	values := harness.Quick(1)
 	values["version"] = "3.5.35"
 	tenant := stage.Tenant(t, platform, "migrate-old-version", time.Hour, values)
@@ -31,7 +31,7 @@ func TestMigrationOfAnUnrestorableVersionIsNotProposed(t *testing.T) {
 	require.Eventually(t, func() bool {
 		err := tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r)
 		return err == nil && (r.Status.Phase == opsv1alpha1.Proposed || r.Status.Phase.Terminal())
-	}, 2*time.Minute, 100*time.Millisecond)
+	}, 2*time.Minute, harness.Poll)
 	require.Equal(t, opsv1alpha1.Denied, r.Status.Phase, r.Status.Message)
 	require.Contains(t, r.Status.Message, "3.5")
 }
@@ -51,7 +51,7 @@ func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(ctx, lease.Namespace))
 	require.NoError(t, platform.Client.Create(ctx, lease))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), lease)) })
-	require.Eventually(t, func() bool { return statusCode(t, controller.Health+"/readyz") != http.StatusOK }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return statusCode(t, controller.Health+"/readyz") != http.StatusOK }, time.Minute, harness.Poll)
 
 	r := requestMigration(t, tenant, tenant.Namespace+"/"+harness.ReleaseName)
 	scaledDown := func() bool {
@@ -61,7 +61,7 @@ func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	require.Eventually(t, func() bool {
 		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
 		return scaledDown() || err == nil && (r.Status.Phase.Terminal() || strings.Contains(r.Status.Message, "built-in driver"))
-	}, 2*time.Minute, 100*time.Millisecond)
+	}, 2*time.Minute, harness.Poll)
 	require.False(t, scaledDown(), r.Status.Message)
 	require.Contains(t, r.Status.Message, "built-in driver")
 }

@@ -107,7 +107,7 @@ func (o *offsiteStore) await(check func(*assert.CollectT, *mirrorv1alpha1.Backup
 		m := &mirrorv1alpha1.BackupMirror{}
 		require.NoError(c, platform.Client.Get(o.t.Context(), client.ObjectKey{Name: offsiteName}, m))
 		check(c, m)
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }
 
 // awaitCondition waits for a condition that describes the current spec. want is its status and its reason.
@@ -130,7 +130,7 @@ func (o *offsiteStore) awaitBackup(name, proof, state string) *backupsv1alpha1.B
 		require.NoError(c, platform.Client.Get(o.t.Context(), client.ObjectKey{Namespace: o.tenant.Namespace, Name: name}, b))
 		assert.Equal(c, proof+" "+state, b.Labels[backupsv1alpha1.LabelProof]+" "+b.Labels[mirrorv1alpha1.LabelMirror],
 			"%+v", b.Status.Conditions)
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	require.Equal(o.t, state == mirrorv1alpha1.StateCopied, meta.IsStatusConditionTrue(b.Status.Conditions, mirrorv1alpha1.ConditionMirrored))
 	return b
 }

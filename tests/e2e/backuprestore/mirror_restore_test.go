@@ -96,8 +96,8 @@ func (m *readOnlyMirror) write(t *testing.T, namespace string, snapshot []byte) 
 }
 
 func TestRestoreFromAMirror(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "from-mirror", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))

@@ -137,7 +137,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationRemove+`":"true"}}}`))))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(marked), marked))
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	o.backUp("b5", mirrorv1alpha1.StateLimited)
 	require.NoError(t, o.bucket.Check(ctx, first))
 
@@ -155,7 +155,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	require.Eventually(t, func() bool {
 		now, err := o.bucket.Stat(ctx, second.Name)
 		return err == nil && now.Data.Version != second.Data.Version
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	o.await(func(c *assert.CollectT, m *mirrorv1alpha1.BackupMirror) {
 		assert.Equal(c, []string{first.Name.String()}, m.Status.DamagedCopies)
 		assert.Zero(c, sample(c, controller, `cozy_etcd_mirror_condition{condition="Checked",mirror="offsite"}`))

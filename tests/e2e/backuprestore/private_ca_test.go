@@ -63,7 +63,7 @@ func awaitCAMounted(t *testing.T, want bool) {
 		pod := operatorPod(nil, agent("snapshot-agent", "/manager", "snapshot-agent", "https://s3.example"))
 		require.NoError(c, platform.Client.Create(t.Context(), pod, client.DryRunAll))
 		require.Equal(c, want, len(pod.Spec.Volumes) == 2)
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }
 
 func agent(name, program, command, endpoint string) corev1.Container {
@@ -176,7 +176,7 @@ func TestBackupAndRestoreWithAPrivateCA(t *testing.T) {
 		t.Helper()
 		require.Eventually(t, func() bool {
 			return platform.Client.Get(ctx, client.ObjectKeyFromObject(copied), copied) == nil && strings.HasPrefix(copied.Data[caKey], private)
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 		require.Greater(t, strings.Count(copied.Data[caKey], "BEGIN CERTIFICATE"), 50, "the public roots")
 	}
 
@@ -232,5 +232,5 @@ func TestBackupAndRestoreWithAPrivateCA(t *testing.T) {
 	require.NoError(t, platform.Client.Delete(ctx, policy.policy))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(copied), copied))
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }

@@ -8,10 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -19,8 +17,8 @@ import (
 
 // A restored cluster whose first member never starts is replaced by one with the data from just before the restore.
 func TestRestoreThatFailsIsRolledBack(t *testing.T) {
+	stage.Controller(t, platform) // a wait for the scratch space of other tests would count against the short timeout
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "rollback", 5*time.Minute, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
@@ -29,25 +27,18 @@ func TestRestoreThatFailsIsRolledBack(t *testing.T) {
 	live, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.FailSeed = func(namespace, name string) bool {
-			cluster := &etcdv1alpha2.EtcdCluster{}
-			if namespace != tenant.Namespace ||
-				platform.Client.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: name}, cluster) != nil {
-				return false
-			}
-			b := cluster.Spec.Bootstrap
-			return b != nil && b.Restore != nil && !strings.Contains(b.Restore.Source.S3.Key, "/r1-")
-		}
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	repair := stage.Inject(t, tenant, etcdoperator.Plan{FailSeed: func(string, string) bool {
+		cluster, err := tenant.Cluster(context.Background())
+		b := cluster.Spec.Bootstrap
+		return err == nil && b != nil && b.Restore != nil && !strings.Contains(b.Restore.Source.S3.Key, "/r1-")
+	}})
 	_, err = tenant.Restore(ctx, "r1", "b1", map[string]any{"restoreTimeoutSeconds": 40})
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "r1", 3*time.Minute)
 	require.Error(t, err, "the restore itself has failed")
 	require.Equal(t, backupsv1alpha1.ReasonRolledBack, meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
 		"%+v", job.Status)
-	platform.Operator.Faults.Clear()
+	repair()
 	_, err = tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)
 	got, err := harness.ReadKeys(ctx, c)

@@ -43,8 +43,8 @@ func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Pr
 
 // Temporary failures of the object store only delay a restore.
 func TestStoreFaultsDuringARestore(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "store-faults", time.Hour, harness.Quick(1))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 200))
@@ -88,7 +88,7 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			return strings.Contains(a.state(), ", 0 checkpoints,")
-		}, time.Minute, 50*time.Millisecond, "the checkpoint is deleted after the dry run")
+		}, time.Minute, harness.Poll, "the checkpoint is deleted after the dry run")
 	})
 	t.Run("a missing object, without s3:ListBucket", func(t *testing.T) {
 		a.t = t
@@ -133,7 +133,7 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 		require.Eventually(t, func() bool {
 			left = eventNote(t, tenant.Namespace, backupsv1alpha1.ReasonPreparedObjectLeft)
 			return left != ""
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 		stored, err := platform.S3.List(ctx, "example/"+tenant.Namespace+"/")
 		require.NoError(t, err)
 		var copies []string

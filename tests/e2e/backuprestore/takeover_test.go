@@ -97,7 +97,7 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	})
 	require.Eventually(t, func() bool {
 		return strings.Contains(out.String(), "waiting for RestoreJob handback/r (it has deleted its EtcdCluster and must recreate it)")
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	_, err = tenant.Backup(ctx, "late")
 	require.NoError(t, err)
 	select {
@@ -129,19 +129,19 @@ func TestRestoreFinishesAfterTheTakeoverPoliciesAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	defer builtIn.Stop()
 	stage.Controller(t, platform)
-	tenant := stage.Tenant(t, platform, "unfenced", time.Hour, harness.Quick(1))
+	tenant := stage.Tenant(t, platform, "policies-removed", time.Hour, harness.Quick(1))
 	stage.Backup(t, tenant, "b")
 	resume := restoreUntilDeletion(t, tenant, "b")
 	removeTakeoverPolicies(t)
 	require.Eventually(t, func() bool {
 		job, err := tenant.AwaitRestore(ctx, "r", time.Minute)
 		return err != nil && strings.Contains(job.Status.Message, "Another client set status.phase to Failed, but the restore continues")
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	resume()
 	require.Eventually(t, func() bool {
 		_, err := tenant.AwaitRestore(ctx, "r", time.Second)
 		return err == nil
-	}, 2*time.Minute, 100*time.Millisecond, "the checkpoint determines the outcome")
+	}, 2*time.Minute, harness.Poll, "the checkpoint determines the outcome")
 	requireHealthy(t, tenant)
 	_, err = tenant.Backup(ctx, "late")
 	require.NoError(t, err)
@@ -165,7 +165,7 @@ func restoreUntilDeletion(t *testing.T, tenant *harness.Tenant, backup string) (
 	require.Eventually(t, func() bool {
 		_, err := tenant.Cluster(ctx)
 		return apierrors.IsNotFound(err)
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	return func() {
 		require.NoError(t, platform.Client.Get(ctx, client.ObjectKeyFromObject(member), member))
 		member.Finalizers = slices.DeleteFunc(member.Finalizers, func(f string) bool { return f == "tests/hold" })
@@ -211,7 +211,7 @@ func removeTakeoverPolicies(t *testing.T) []*unstructured.Unstructured {
 	job.Spec.BackupClassName = "none"
 	require.Eventually(t, func() bool {
 		return driver.Create(t.Context(), job.DeepCopy(), client.DryRunAll) == nil
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	return policies
 }
 

@@ -28,14 +28,14 @@ import (
 
 // A release that is deleted while a restore has it suspended loses Flux's finalizer immediately, but is still uninstalled.
 func TestReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant, _ := backedUp(t, "uninstalled")
 	claim := blockClaimDeletion(t, tenant)
 	_, err := tenant.Restore(ctx, "r1", "b1", nil)
 	require.NoError(t, err)
 	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionDeleted, backupsv1alpha1.ReasonWaitingForDeletion)
-	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, harness.Poll)
 
 	helm := func() int {
 		secrets := &corev1.SecretList{}
@@ -49,7 +49,7 @@ func TestReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
 	require.NoError(t, platform.Client.Delete(ctx, hr))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr))
-	}, time.Minute, 20*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	require.Zero(t, helm(), "an uninstall deleted Helm's release Secrets")
 	unblockClaimDeletion(t, claim)
 	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionStalled, backupsv1alpha1.ReasonAborted)
@@ -88,7 +88,7 @@ func requireUninstalls(t *testing.T, tenant *harness.Tenant) {
 		}
 		last = left
 		return len(left) == 0
-	}, time.Minute, 100*time.Millisecond, "left: %v", &last)
+	}, time.Minute, harness.Poll, "left: %v", &last)
 	require.Empty(t, controllerFinalizers(t, tenant.Namespace))
 }
 

@@ -184,5 +184,5 @@ func merge(patch string) client.Patch {
 
 func eventually(t *testing.T, condition func() bool) {
 	t.Helper()
-	require.Eventually(t, condition, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, condition, time.Minute, harness.Poll)
 }

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -37,7 +36,7 @@ func writeAfterLastBackup(t *testing.T, tenant *harness.Tenant) {
 		keys, err := tenant.S3.List(ctx, "example/"+tenant.Namespace+"/etcd/changelog/")
 		require.NoError(c, err)
 		require.Contains(c, strings.Join(keys, " "), fmt.Sprintf("-%019d.", written.Header.Revision))
-	}, stepTimeout, 200*time.Millisecond)
+	}, stepTimeout, harness.Poll)
 	require.NoError(t, tenant.Client.Delete(ctx, plan))
 	awaitAnnotation(t, tenant, backupsv1alpha1.AnnotationChangeLog, `"cause"`)
 }
@@ -50,7 +49,7 @@ func awaitAnnotation(t *testing.T, tenant *harness.Tenant, annotation, text stri
 		require.NoError(c, tenant.Client.List(t.Context(), backups, client.InNamespace(tenant.Namespace)))
 		require.Len(c, backups.Items, 1)
 		require.Contains(c, backups.Items[0].Annotations[annotation], text, "%v", backups.Items[0].Status.Conditions)
-	}, stepTimeout, 100*time.Millisecond)
+	}, stepTimeout, harness.Poll)
 }
 
 // forgetChangeLogs deletes the heads and the signing keys, which a new cluster lacks. It returns a file with the public keys.

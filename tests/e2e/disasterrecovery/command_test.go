@@ -18,6 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -34,7 +35,7 @@ func (r recoverer) run(t *testing.T, code int, stdin string, args ...string) (ma
 	t.Helper()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), r.plugin, append([]string{"recover", "--kubeconfig=" + r.Kubeconfig, "--timeout=3m"}, args...)...)
-	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + r.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + r.S3.SecretKey, "TMPDIR=" + t.TempDir()}
+	cmd.Env = process.Environ("AWS_ACCESS_KEY_ID="+r.S3.AccessKey, "AWS_SECRET_ACCESS_KEY="+r.S3.SecretKey, "TMPDIR="+t.TempDir())
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
 	err := cmd.Run()
 	t.Logf("recover %s\n%s%s", strings.Join(args, " "), &stderr, &stdout)

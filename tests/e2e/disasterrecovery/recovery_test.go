@@ -26,6 +26,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
@@ -182,7 +183,7 @@ func importBackups(t *testing.T, p *harness.Platform, flags ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), p.Binary,
 		append([]string{"import", "--class=etcd-s3", "--kubeconfig=" + p.Kubeconfig}, flags...)...)
-	cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + p.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + p.S3.SecretKey}
+	cmd.Env = process.Environ("AWS_ACCESS_KEY_ID="+p.S3.AccessKey, "AWS_SECRET_ACCESS_KEY="+p.S3.SecretKey)
 	out, err := cmd.Output()
 	require.NoError(t, err, "%s", out)
 	return string(out)

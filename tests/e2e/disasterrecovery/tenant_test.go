@@ -140,7 +140,7 @@ func (o *tenant) withAPIServer(ctx context.Context, p *harness.Platform, use fun
 	if err := p.Client.Create(ctx, tcp); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, stepTimeout, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, harness.Poll, stepTimeout, true, func(ctx context.Context) (bool, error) {
 		return tcp.Status.Storage.Setup.Schema != "", p.Client.Get(ctx, client.ObjectKeyFromObject(tcp), tcp)
 	})
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 // A client would fill the quota in 128 seconds, as in the test on a real cluster, at a quarter of its sizes. It never sees NOSPACE. The
 // grown values then outlast a commit, a restore and the autoscaler.
 func TestAnEtcdGrowsWithItsData(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Operator.InstallStorageClasses(t.Context()))
 	v := values(3, true, map[string]any{
 		"changes": "Automatic", "storageClass": node.LimitedClass, "size": "448Mi", "quotaBackendBytes": "16Mi",

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -101,7 +101,7 @@ func (s *scenario) remove(e *gitopsv1alpha1.Etcd) {
 func (s *scenario) await(e *gitopsv1alpha1.Etcd, want gitopsv1alpha1.ChangeRequestStatus) {
 	s.Helper()
 	key, generation := client.ObjectKeyFromObject(e), e.Generation
-	err := wait.PollUntilContextTimeout(s.Context(), 50*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(s.Context(), harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := platform.Client.Get(ctx, key, e)
 		return e.Status.ObservedGeneration == generation && e.Status.GitOps.ChangeRequestStatus == want, err
 	})
@@ -138,31 +138,29 @@ func TestKilledAfterAWrite(t *testing.T) {
 	t.Logf("%d writes: %s", len(writes), strings.Join(writes, ", "))
 	require.Contains(t, want, "UpdateVersion Denied")
 	require.Contains(t, want, `"version":"3.6.11"`)
-	points, nth := []crash.Point{}, map[string]int{}
-	for _, write := range writes {
-		nth[write]++
-		points = append(points, crash.Point{Write: write, Nth: nth[write]})
-	}
-	if os.Getenv("CRASH_REPLAY") == "" {
-		created := slices.IndexFunc(points, func(p crash.Point) bool { return strings.HasPrefix(p.Write, "POST etcdclusters") })
-		changed := slices.IndexFunc(points, func(p crash.Point) bool {
+	kills := points.Of(writes)
+	if !points.All() {
+		created := slices.IndexFunc(kills, func(p crash.Point) bool { return strings.HasPrefix(p.Write, "POST etcdclusters") })
+		changed := slices.IndexFunc(kills, func(p crash.Point) bool {
 			return strings.HasPrefix(p.Write, "PATCH etcdclusters") && !strings.HasSuffix(p.Write, "/status")
 		})
-		points = []crash.Point{points[created], points[changed]}
+		kills = []crash.Point{kills[created], kills[changed]}
 	}
-	for i, at := range points {
-		t.Run(fmt.Sprintf("%02d %s", i+1, at.Write), func(t *testing.T) {
-			one := *s
-			one.T, one.n = t, s.n+i
-			got, _ := one.run(at)
-			require.Equal(t, want, got)
+	for _, at := range kills {
+		t.Run(at.String(), func(t *testing.T) {
+			s.T = t
+			points.Disturb(t, at, func(at crash.Point) ([]string, bool) {
+				got, writes := s.run(at)
+				require.Equal(t, want, got)
+				return writes, slices.Contains(points.Of(writes), at) // a kill during the cleanup does not count
+			})
 		})
 	}
 }
 
 // A commit that keeps a refused value is refused too, and the Etcd then settles.
 func TestNextCommitWithARefusedValueAlsoFails(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "gitops-again"))
 	s := &scenario{T: t}
 	e := singleMember("gitops-again")

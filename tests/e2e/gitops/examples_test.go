@@ -31,7 +31,7 @@ func example(t *testing.T, file string, where ...string) (o *unstructured.Unstru
 }
 
 func TestExampleForFlux(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "gitops-flux"))
 	tenant := &harness.Tenant{Platform: platform, Namespace: "gitops-flux"}
 	release, v := example(t, "flux.yaml", "spec", "values")
@@ -79,7 +79,7 @@ func (a *argo) sync(v map[string]any) {
 
 // An etcd that Argo CD has installed is handed over with two commits.
 func TestExampleForArgoCD(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "gitops-argocd"))
 	tenant := &harness.Tenant{Platform: platform, Namespace: "gitops-argocd"}
 	_, v := example(t, "argocd.yaml", "spec", "source", "helm", "valuesObject")

@@ -12,7 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,10 +45,8 @@ func install(t *testing.T, namespace string, v map[string]any) *harness.Tenant {
 func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeRequestStatus, generation int64) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
-	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 10*time.Minute, true, func(ctx context.Context) (bool, error) {
-		err := tenant.Client.Get(ctx, types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e)
-		return err == nil && e.Generation >= generation && e.Status.ObservedGeneration == e.Generation &&
-			e.Status.GitOps.ChangeRequestStatus == want, client.IgnoreNotFound(err)
+	err := tenant.Await(t.Context(), harness.ReleaseName, e, 10*time.Minute, func() bool {
+		return e.Generation >= generation && e.Status.ObservedGeneration == e.Generation && e.Status.GitOps.ChangeRequestStatus == want
 	})
 	require.NoError(t, err, "%+v", e.Status)
 	return e
@@ -59,10 +56,9 @@ func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeReque
 func awaitReason(t *testing.T, tenant *harness.Tenant, reason, text string) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
-	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
-		err := tenant.Client.Get(ctx, types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e)
+	err := tenant.Await(t.Context(), harness.ReleaseName, e, 3*time.Minute, func() bool {
 		c := meta.FindStatusCondition(e.Status.Conditions, "Ready")
-		return c != nil && c.ObservedGeneration == e.Generation && c.Reason == reason && strings.Contains(c.Message, text), err
+		return c != nil && c.ObservedGeneration == e.Generation && c.Reason == reason && strings.Contains(c.Message, text)
 	})
 	release := &fluxv2.HelmRelease{}
 	_ = tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(e), release)
@@ -107,12 +103,12 @@ func podsOf(t *testing.T, tenant *harness.Tenant) []types.UID {
 
 // The lifecycle of an etcd in GitOps mode: it is created, changed in one commit, given invalid changes, restored, and orphaned.
 func TestAnEtcdFollowsGit(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := install(t, "gitops-life", values(3, true, nil))
 	first := await(t, tenant, gitopsv1alpha1.Current, 1)
 	require.Eventually(t, func() bool {
 		return await(t, tenant, gitopsv1alpha1.Current, 1).Status.ReadyMembers == 3
-	}, time.Minute, 100*time.Millisecond, "the Etcd mirrors the status of the EtcdCluster")
+	}, time.Minute, harness.Poll, "the Etcd mirrors the status of the EtcdCluster")
 	require.Empty(t, first.Status.GitOps.Generations)
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
@@ -209,7 +205,7 @@ func requireRestores(t *testing.T, tenant *harness.Tenant) {
 	require.Eventually(t, func() bool {
 		e := await(t, tenant, gitopsv1alpha1.Current, 1)
 		return e.Status.GitOps.ClusterUID != "" && e.Status.GitOps.ClusterUID != old.UID
-	}, 2*time.Minute, 100*time.Millisecond)
+	}, 2*time.Minute, harness.Poll)
 }
 
 func awaitGone(t *testing.T, tenant *harness.Tenant, o client.Object) {
@@ -217,5 +213,5 @@ func awaitGone(t *testing.T, tenant *harness.Tenant, o client.Object) {
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName},
 			o))
-	}, time.Minute, 100*time.Millisecond, "%T", o)
+	}, time.Minute, harness.Poll, "%T", o)
 }

@@ -50,7 +50,7 @@ func manualRequestDenial(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.
 	require.NoError(t, tenant.Client.Create(t.Context(), r))
 	require.Eventually(t, func() bool {
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r) == nil && r.Status.Phase == opsv1alpha1.Denied
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	require.NoError(t, tenant.Client.Delete(t.Context(), r.DeepCopy()))
 	return r.Status.Message
 }
@@ -126,7 +126,7 @@ func TestCommitChangesTheStorageClass(t *testing.T) {
 
 // The Etcd is edited directly, because the chart has no values for either change.
 func TestCommitChangesPasswordAndCertificates(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	tenant := stage.Tenant(t, platform, "gitops-secrets", time.Hour, harness.Quick(1))
 	require.NoError(t, tenant.AskForPassword(t.Context(), 1, "the-first-secret"))
 	require.NoError(t, tenant.GrantPassword(t.Context()))
@@ -169,7 +169,7 @@ func TestCommitChangesPasswordAndCertificates(t *testing.T) {
 	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.RotateAuth, opsv1alpha1.ReconfigureTLS}, succeeded(e))
 	require.Equal(t, "peer-other", membersOf(t, tenant)[0].Spec.TLS.PeerSecretRef.Name)
 	hasPassword("the-second-secret")
-	output, err := json.Marshal([]any{e, requestsIn(t, tenant, opsv1alpha1.Successful), controller.LogTail(1 << 20)})
+	output, err := json.Marshal([]any{e, requestsIn(t, tenant, opsv1alpha1.Successful), controller.LogTail(1 << 24)})
 	require.NoError(t, err)
 	require.NotContains(t, string(output), "the-second-secret")
 	(&scenario{T: t}).remove(e)

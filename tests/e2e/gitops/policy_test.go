@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 func mergePatch(format string, args ...any) client.Patch {
@@ -78,7 +79,7 @@ func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 				require.NoError(ct, err)
 				require.Equal(ct, c.warns, strings.Contains(warned.String(), "may not be restorable"))
 			}
-		}, 30*time.Second, 50*time.Millisecond, "%+v", c)
+		}, 30*time.Second, harness.Poll, "%+v", c)
 		require.NoError(t, user.Delete(t.Context(), cluster))
 	}
 }

@@ -22,7 +22,7 @@ import (
 
 // With the example's health check, a release becomes Ready when the last member is updated, not when the EtcdCluster is written.
 func TestReleaseIsReadyAfterTheRollingUpdate(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "flux-roll"))
 	tenant := &harness.Tenant{Platform: platform, Namespace: "flux-roll"}
 	objects, err := harness.Example(platform.Root, "flux", "ready-after-the-roll.yaml")
@@ -47,7 +47,7 @@ func TestReleaseIsReadyAfterTheRollingUpdate(t *testing.T) {
 	// A scheduled time that has only just passed still starts a defragmentation.
 	values["defragment"] = map[string]any{"schedule": "* * * * *", "free": "1Ki"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 2*time.Minute, true,
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, 2*time.Minute, true,
 		func(ctx context.Context) (bool, error) {
 			requests := &opsv1alpha1.EtcdOpsRequestList{}
 			err := tenant.Client.List(ctx, requests, client.InNamespace(tenant.Namespace))
@@ -61,7 +61,7 @@ func TestReleaseIsReadyAfterTheRollingUpdate(t *testing.T) {
 func awaitRelease(t *testing.T, tenant *harness.Tenant, generation int64) {
 	t.Helper()
 	release := &fluxv2.HelmRelease{}
-	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 5*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(t.Context(), harness.Poll, 5*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.Get(ctx, client.ObjectKey{Namespace: tenant.Namespace, Name: harness.ReleaseName}, release)
 		ready := meta.FindStatusCondition(release.Status.Conditions, "Ready")
 		return err == nil && release.Generation >= generation && ready != nil && ready.ObservedGeneration == release.Generation &&

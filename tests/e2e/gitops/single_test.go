@@ -39,7 +39,7 @@ func autoscaler(t *testing.T, namespace string) *unstructured.Unstructured {
 		"metadata": map[string]any{"namespace": namespace, "name": "etcd"},
 		"spec":     map[string]any{"targetRef": map[string]any{"kind": "EtcdCluster", "name": harness.ReleaseName}},
 	}}
-	require.Eventually(t, func() bool { return platform.Client.Create(t.Context(), vpa) == nil }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return platform.Client.Create(t.Context(), vpa) == nil }, time.Minute, harness.Poll)
 	return vpa
 }
 
@@ -52,12 +52,12 @@ func awaitMembersCurrent(t *testing.T, tenant *harness.Tenant, reason string) {
 		}
 		c := meta.FindStatusCondition(cluster.Status.Conditions, "MembersCurrent")
 		return c != nil && c.ObservedGeneration == cluster.Generation && c.Reason == reason
-	}, time.Minute, 100*time.Millisecond, reason)
+	}, time.Minute, harness.Poll, reason)
 }
 
 // The controller must react to each step promptly, without waiting for the ten-minute resync or getting stuck.
 func TestSingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := install(t, "gitops-single", values(1, true, map[string]any{
 		"gitops": map[string]any{"enabled": true, "deletionPolicy": "Delete"},
 	}))

@@ -15,7 +15,7 @@ import (
 
 // A running release is switched to GitOps mode and back. Its EtcdCluster leaves the release and returns, and no member restarts.
 func TestSwitchingModesRestartsNoMember(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := install(t, "gitops-switch", values(1, false, nil))
 	cluster, err := tenant.AwaitWhole(t.Context(), 1, 2*time.Minute)
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestSwitchingModesRestartsNoMember(t *testing.T) {
 	require.NoError(t, tenant.SetValues(t.Context(), values(1, true, map[string]any{"progressDeadlineSeconds": 1900})))
 	await(t, tenant, gitopsv1alpha1.Current, e.Generation+1)
 	require.EqualValues(t, 1900, *same("the next upgrade").Spec.ProgressDeadlineSeconds)
-	require.Eventually(t, func() bool { return !inRelease(t, tenant, "EtcdCluster") }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return !inRelease(t, tenant, "EtcdCluster") }, time.Minute, harness.Poll)
 
 	require.NoError(t, tenant.SetValues(t.Context(), values(1, false, map[string]any{"progressDeadlineSeconds": 1900})))
 	awaitGone(t, tenant, &gitopsv1alpha1.Etcd{})
@@ -47,7 +47,7 @@ func TestSwitchingModesRestartsNoMember(t *testing.T) {
 	require.Eventually(t, func() bool {
 		now, err := tenant.Cluster(t.Context())
 		return err == nil && now.Annotations["cozy-etcd.io/changes"] == ""
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	same("switched back")
 
 	require.NoError(t, tenant.Uninstall(t.Context()))

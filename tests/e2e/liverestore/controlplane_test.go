@@ -18,6 +18,7 @@ import (
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // runningFinalizer keeps a Pod until the API server that it represents has stopped, as a kubelet does.
@@ -83,7 +84,7 @@ func startControlPlane(t *testing.T, namespace, dataStore string) *controlPlane 
 	require.NoError(t, p.server.StartControllers(ctx))
 	p.client, err = kubernetes.NewForConfig(p.server.Config)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return len(p.pods()) == 1 }, time.Minute, 50*time.Millisecond,
+	require.Eventually(t, func() bool { return len(p.pods()) == 1 }, time.Minute, harness.Poll,
 		platform.Kamaji.TenantError(namespace, controlPlaneName))
 	var loop sync.WaitGroup
 	stop := make(chan struct{})
@@ -92,7 +93,7 @@ func startControlPlane(t *testing.T, namespace, dataStore string) *controlPlane 
 			select {
 			case <-stop:
 				return
-			case <-time.After(50 * time.Millisecond):
+			case <-time.After(harness.Poll):
 				p.reconcileOwner()
 				p.syncAPIServer()
 			}

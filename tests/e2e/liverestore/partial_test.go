@@ -1,7 +1,6 @@
 package liverestore
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 // expose creates a Service and returns its cluster IP, which is allocated if ip is empty.
@@ -28,15 +28,9 @@ func (p *controlPlane) expose(namespace, name, ip string) (string, error) {
 
 // A deleted namespace comes back from a Backup, with its Pods, its Services and its retained disk. Later changes elsewhere remain.
 func TestOneNamespaceIsRestoredAlone(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	controller, err := platform.StartController(ctx)
-	require.NoError(t, err)
-	t.Cleanup(func() { controller.Stop(10 * time.Second) })
-	tenant, err := platform.InstallTenant(ctx, "part", time.Hour, harness.Quick(1))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
-	_, err = tenant.AwaitWhole(ctx, 1, stepTimeout)
-	require.NoError(t, err)
+	tenant := stage.Tenant(t, platform, "part", time.Hour, harness.Quick(1))
 	p := startControlPlane(t, "parta", tenant.Namespace)
 	core := p.client.CoreV1()
 	restore := func(name string, options map[string]any) *metav1.Condition {

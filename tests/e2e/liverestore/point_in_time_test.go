@@ -31,7 +31,6 @@ type logged struct {
 }
 
 func startLogged(t *testing.T) logged {
-	stage.Controller(t, platform)
 	writer, err := platform.StartWriter(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -136,6 +135,7 @@ func (l logged) deleteCluster() {
 }
 
 func TestPointInTimeRestores(t *testing.T) {
+	stage.Parallel(t, platform)
 	l := startLogged(t)
 	base := l.awaitBackup("the Plan takes a Backup", func(backupsv1alpha1.Backup) bool { return true })
 	l.write("/app", "good", 15)

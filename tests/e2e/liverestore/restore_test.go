@@ -30,7 +30,7 @@ const stepTimeout = 3 * time.Minute
 
 func eventually(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	require.Eventually(t, done, stepTimeout, 50*time.Millisecond, what)
+	require.Eventually(t, done, stepTimeout, harness.Poll, what)
 }
 
 // volume creates a bound volume whose disk is deleted with its claim.
@@ -167,21 +167,9 @@ func (p *controlPlane) load() (stop func() traffic) {
 // One control plane is restored under load, including Deployments, their Pods, and a volume whose disk survives. Another control plane on
 // the same etcd, also under load, sees no foreign event and no error.
 func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
+	controller := stage.Parallel(t, platform)
 	ctx := t.Context()
-	controller, err := platform.StartController(ctx)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		controller.Stop(10 * time.Second)
-		require.NotContains(t, controller.LogTail(1<<20), "is forbidden: User", "the chart's RBAC permissions must suffice")
-		if t.Failed() {
-			t.Logf("the controller's log ends with:\n%s", controller.LogTail(8192))
-		}
-	})
-	tenant, err := platform.InstallTenant(ctx, "live", time.Hour, harness.Quick(1))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
-	_, err = tenant.AwaitWhole(ctx, 1, stepTimeout)
-	require.NoError(t, err)
+	tenant := stage.Tenant(t, platform, "live", time.Hour, harness.Quick(1))
 	a, b := startControlPlane(t, "livea", tenant.Namespace), startControlPlane(t, "liveb", tenant.Namespace)
 
 	disks, err := os.MkdirTemp("/tmp", "live-disks-")

@@ -38,7 +38,7 @@ func migrate(class string, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) func(
 func confirm(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {
 	t.Helper()
 	confirmation := tenant.Namespace + "/" + harness.ReleaseName
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, time.Minute, true,
 		func(ctx context.Context) (bool, error) {
 			err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
 			return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"confirm":"`+confirmation+`"}}`), err
@@ -74,7 +74,7 @@ func awaitScaledUp(t *testing.T, observe func() (int32, int)) {
 	require.Eventually(t, func() bool {
 		replicas, pods := observe()
 		return replicas == 1 && pods == 1
-	}, time.Minute, 100*time.Millisecond, "the control plane is scaled up")
+	}, time.Minute, harness.Poll, "the control plane is scaled up")
 }
 
 // The members move to smaller volumes of another StorageClass and keep every acknowledged key; nothing is deleted while a client writes.
@@ -82,7 +82,6 @@ func awaitScaledUp(t *testing.T, observe func() (int32, int)) {
 // killed once after the Backup is created, and once after the RestoreJob.
 func TestStorageMigration(t *testing.T) {
 	controller := stage.Controller(t, platform)
-	require.NoError(t, platform.InstallBackupClass(t.Context()))
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-other"}, Provisioner: "cozy-etcd.test/loopback"}
 	require.NoError(t, platform.Client.Create(t.Context(), class))
 	values := harness.Quick(3)
@@ -122,7 +121,7 @@ func TestStorageMigration(t *testing.T) {
 	require.NoError(t, tenant.Client.Delete(t.Context(), r))
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
-	}, 3*time.Minute, 100*time.Millisecond)
+	}, 3*time.Minute, harness.Poll)
 	awaitScaledUp(t, controlPlane)
 
 	r = request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
@@ -169,8 +168,7 @@ func mustCluster(t *testing.T, tenant *harness.Tenant) *etcdv1alpha2.EtcdCluster
 
 // The members get peer certificates from another CA, which a rolling update cannot do.
 func TestReconfigureTLSWithAnotherCA(t *testing.T) {
-	stage.Controller(t, platform)
-	require.NoError(t, platform.InstallBackupClass(t.Context()))
+	stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-tls", 3, harness.Quick(3))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 20))

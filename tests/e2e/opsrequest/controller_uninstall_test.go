@@ -22,8 +22,7 @@ import (
 func TestUninstallWaitsForARestartingMember(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-leave", 3, harness.Quick(3))
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.Frozen = true }) // the Pod is not recreated
-	t.Cleanup(platform.Operator.Faults.Clear)
+	thaw := stage.Inject(t, tenant, etcdoperator.Plan{Frozen: true}) // the Pod is not recreated
 	r := request(t, tenant, opsv1alpha1.Restart)
 	inProgress := func() (names []string) {
 		for _, m := range membersOf(t, tenant) {
@@ -33,7 +32,7 @@ func TestUninstallWaitsForARestartingMember(t *testing.T) {
 		}
 		return names
 	}
-	require.Eventually(t, func() bool { return len(inProgress()) == 1 }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return len(inProgress()) == 1 }, time.Minute, harness.Poll)
 	restarting := inProgress()[0]
 
 	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
@@ -50,11 +49,11 @@ func TestUninstallWaitsForARestartingMember(t *testing.T) {
 		return platform.Client.DeleteAllOf(context.Background(), &batchv1.Job{}, client.InNamespace(harness.SystemNamespace))
 	}
 	t.Cleanup(func() { _ = cancelUninstall() })
-	require.Eventually(t, func() bool { return len(text()) > 0 }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return len(text()) > 0 }, time.Minute, harness.Poll)
 	require.Contains(t, text(), "waiting for EtcdMember ops-leave/"+restarting)
 	require.Empty(t, ended)
 
-	platform.Operator.Faults.Clear()
+	thaw()
 	require.NoError(t, <-ended, text())
 	require.Empty(t, inProgress())
 	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -27,11 +26,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// TestIncidents runs operations on clusters that are already broken. They mostly wait, so all run at once, whatever the number of cores.
+// TestIncidents runs operations on clusters that are already broken. One of them cordons a Node, so no other test runs meanwhile.
 func TestIncidents(t *testing.T) {
 	stage.Controller(t, platform)
-	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
-	var running sync.WaitGroup
 	for name, test := range map[string]func(*testing.T){
 		"a larger quota clears NOSPACE on three members":    func(t *testing.T) { largerQuotaClearsNoSpace(t, 3) },
 		"a larger quota clears NOSPACE on one member":       func(t *testing.T) { largerQuotaClearsNoSpace(t, 1) },
@@ -40,9 +37,11 @@ func TestIncidents(t *testing.T) {
 		"a member on a cordoned node is not evicted":        pinnedMemberIsNotEvicted,
 		"a corrupt member is replaced":                      corruptMemberIsReplaced,
 	} {
-		running.Go(func() { t.Run(name, test) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
 	}
-	running.Wait()
 }
 
 func largerQuotaClearsNoSpace(t *testing.T, replicas int) {
@@ -209,7 +208,7 @@ func corruptMemberIsReplaced(t *testing.T) {
 
 func eventually(t *testing.T, check func(*assert.CollectT)) {
 	t.Helper()
-	require.EventuallyWithT(t, check, 2*time.Minute, 200*time.Millisecond)
+	require.EventuallyWithT(t, check, 2*time.Minute, harness.Poll)
 }
 
 func awaitEnd(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {

@@ -3,6 +3,7 @@ package opsrequest
 
 import (
 	"context"
+	"errors"
 	"os"
 	"testing"
 
@@ -14,8 +15,8 @@ import (
 var platform *harness.Platform
 
 func TestMain(m *testing.M) {
-	os.Exit(stage.Main(m, "ops", func(_ context.Context, p *harness.Platform) error {
+	os.Exit(stage.Main(m, "ops", func(ctx context.Context, p *harness.Platform) error {
 		platform = p
-		return nil
+		return errors.Join(p.InstallBackupClass(ctx), p.Operator.InstallStorageClasses(ctx))
 	}))
 }

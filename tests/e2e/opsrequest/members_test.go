@@ -26,7 +26,7 @@ func withMember(name string) func(*opsv1alpha1.EtcdOpsRequest) {
 // ReplaceMember loses no write, MoveLeader changes the leader, and Compact removes old revisions. Requests for an unknown member are
 // denied.
 func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-one", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
 
 // After an upgrade to a larger size, volumes are expanded if their StorageClass allows it.
 func TestVolumeExpansion(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	class := &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "ops-grows"}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true),
 	}
@@ -86,7 +86,7 @@ func TestVolumeExpansion(t *testing.T) {
 		tenant := newTenant(t, c.class, 1, values)
 		values["size"] = "6Gi"
 		require.NoError(t, tenant.SetValues(t.Context(), values))
-		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, time.Minute, true,
 			func(ctx context.Context) (bool, error) {
 				cluster, err := tenant.Cluster(ctx)
 				return err == nil && cluster.Spec.Storage.Size.String() == "6Gi", err

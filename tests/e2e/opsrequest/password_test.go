@@ -19,7 +19,7 @@ import (
 // The root password is rotated while a client writes: to a generated one, to one that the user chose, and after a wrong password in the
 // Secret has locked clients out. No password appears in a status, event or log.
 func TestRotateAuth(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-password", 1, harness.Quick(1))
 	r := request(t, tenant, opsv1alpha1.RotateAuth)
 	await(t, tenant, r, opsv1alpha1.Denied)
@@ -72,7 +72,7 @@ func TestRotateAuth(t *testing.T) {
 	requests, events := &opsv1alpha1.EtcdOpsRequestList{}, &eventsv1.EventList{}
 	require.NoError(t, tenant.Client.List(t.Context(), requests, client.InNamespace(tenant.Namespace)))
 	require.NoError(t, tenant.Client.List(t.Context(), events, client.InNamespace(tenant.Namespace)))
-	output, err := json.Marshal([]any{requests, events, controller.LogTail(1 << 20)})
+	output, err := json.Marshal([]any{requests, events, controller.LogTail(1 << 24)})
 	require.NoError(t, err)
 	for _, password := range append(all, "the-wrong-secret") {
 		require.NotContains(t, string(output), password)

@@ -24,9 +24,8 @@ import (
 // All members lose power, and two lose their volumes. The third starts again, but does not respond without a quorum. The request reads
 // the volumes, and recovers the keys that the last Backup lacks.
 func TestRecoverFromAVolumeAfterAPowerCut(t *testing.T) {
+	stage.Parallel(t, platform)
 	ctx := t.Context()
-	stage.Controller(t, platform)
-	require.NoError(t, platform.InstallBackupClass(ctx))
 	tenant := newTenant(t, "ops-power-cut", 3, harness.Quick(3))
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "before", 10))
@@ -41,7 +40,7 @@ func TestRecoverFromAVolumeAfterAPowerCut(t *testing.T) {
 	require.Eventually(t, func() bool {
 		revisions, err := tenant.Revisions(ctx)
 		return err == nil && revisions[survivor] == last.Header.Revision
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	cutPower(t, tenant, survivor)
 
 	watcher, err := client.NewWithWatch(platform.Config, client.Options{Scheme: env.Scheme()})
@@ -57,7 +56,7 @@ func TestRecoverFromAVolumeAfterAPowerCut(t *testing.T) {
 	}
 
 	r := request(t, tenant, opsv1alpha1.RecoverFromQuorumLoss, func(r *opsv1alpha1.EtcdOpsRequest) { r.Spec.BackupClassName = "etcd-s3" })
-	require.NoError(t, wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	require.NoError(t, wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
 		return r.Status.Phase == opsv1alpha1.Proposed && len(r.Status.Volumes) == 3, err
 	}), "%+v", r)
@@ -94,10 +93,7 @@ func cutPower(t *testing.T, tenant *harness.Tenant, survivor string) {
 	for _, m := range membersOf(t, tenant) {
 		lost[m.Name] = m.Name != survivor
 	}
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldContainer = func(namespace, pod, _ string) bool { return namespace == tenant.Namespace && lost[pod] }
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return lost[pod] }})
 	for name := range lost {
 		require.NoError(t, platform.Operator.KillMember(tenant.Namespace, name))
 	}
@@ -116,5 +112,5 @@ func cutPower(t *testing.T, tenant *harness.Tenant, survivor string) {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: survivor}}
 		err := tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), pod)
 		return err == nil && pod.Status.ContainerStatuses[0].RestartCount > 0 && pod.Status.ContainerStatuses[0].State.Running != nil
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }

@@ -22,7 +22,6 @@ import (
 // recovers every acknowledged key. The controller is killed once after the Backup is created, and once after the RestoreJob.
 func TestRecoverFromQuorumLoss(t *testing.T) {
 	controller := stage.Controller(t, platform)
-	require.NoError(t, platform.InstallBackupClass(t.Context()))
 	tenant := newTenant(t, "ops-lost", 3, harness.Quick(3))
 	c := stage.Login(t, tenant)
 	ask := func(edits ...func(*opsv1alpha1.EtcdOpsRequest)) *opsv1alpha1.EtcdOpsRequest {
@@ -39,10 +38,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 
 	members := membersOf(t, tenant)
 	survivor, dead := members[1].Name, map[string]bool{members[0].Name: true, members[2].Name: true}
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldContainer = func(namespace, pod, _ string) bool { return namespace == tenant.Namespace && dead[pod] }
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return dead[pod] }})
 	for name := range dead {
 		require.NoError(t, platform.Operator.KillMember(tenant.Namespace, name))
 	}
@@ -50,7 +46,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 	require.NoError(t, err)
 	proposed := func() *opsv1alpha1.EtcdOpsRequest {
 		r := ask()
-		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+		require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, time.Minute, true,
 			func(ctx context.Context) (bool, error) {
 				err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
 				return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"member":"`+survivor+`"}}`), err

@@ -15,6 +15,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // forbiddenReaders maps the message of a policy to the changes of a reader Pod that it rejects.
@@ -90,7 +91,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	require.NoError(t, platform.Client.Create(ctx, &corev1.Namespace{ObjectMeta: restricted}))
 	require.EventuallyWithT(t, func(t *assert.CollectT) { // once the namespace has its ServiceAccount
 		require.NoError(t, controller.Create(ctx, reader(restricted.Name), client.DryRunAll))
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 
 	other := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: "data-mysql-0"}}
 	other.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
@@ -100,7 +101,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 		p := reader(created.Namespace)
 		p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = other.Name
 		return controller.Create(ctx, p, client.DryRunAll) != nil
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	require.NoError(t, controller.Create(ctx, reader(created.Namespace), client.DryRunAll))
 	for message, changes := range forbiddenReaders {
 		for i, change := range changes {

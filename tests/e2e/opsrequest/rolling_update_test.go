@@ -54,15 +54,12 @@ func request(
 
 func await(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest, phase opsv1alpha1.Phase) {
 	t.Helper()
-	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 4*time.Minute, true, func(ctx context.Context) (bool, error) {
-		err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
-		return r.Status.Phase.Terminal() && len(r.Finalizers) == 0, err
-	})
+	err := tenant.Await(t.Context(), r.Name, r, 4*time.Minute, func() bool { return r.Status.Phase.Terminal() && len(r.Finalizers) == 0 })
 	require.NoError(t, err, "%+v", r.Status)
 	require.Equal(t, phase, r.Status.Phase, "%+v", r.Status)
 }
 
-// writer puts a key every 10 ms and counts the writes that etcd acknowledged.
+// writer puts a key every 40 ms and counts the writes that etcd acknowledged.
 type writer struct {
 	acked, refused atomic.Int64
 	gap            atomic.Int64 // the longest time without an acknowledged write, in ms
@@ -78,7 +75,7 @@ func write(t *testing.T, c *clientv3.Client, stop <-chan struct{}) *writer {
 			select {
 			case <-stop:
 				return
-			case <-time.After(10 * time.Millisecond):
+			case <-time.After(40 * time.Millisecond):
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			_, err := c.Put(ctx, fmt.Sprintf("/written/%06d", w.acked.Load()), "v")
@@ -97,7 +94,7 @@ func write(t *testing.T, c *clientv3.Client, stop <-chan struct{}) *writer {
 
 // A chart upgrade changes only the EtcdCluster. Requests roll out its version, memory and options to the members, and no write is lost.
 func TestRequestsRollOutChanges(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-roll", 3, harness.Quick(3))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
@@ -107,7 +104,7 @@ func TestRequestsRollOutChanges(t *testing.T) {
 	values["version"] = "3.6.16"
 	values["resources"] = map[string]any{"memory": "700Mi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true,
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, time.Minute, true,
 		func(ctx context.Context) (bool, error) {
 			cluster, err := tenant.Cluster(ctx)
 			return err == nil && cluster.Spec.Version == "3.6.16", err
@@ -150,7 +147,7 @@ func TestRequestsRollOutChanges(t *testing.T) {
 
 // By default, changes are rolled out without a manual request.
 func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	values := harness.Quick(3)
 	delete(values, "changes")
 	tenant := newTenant(t, "ops-auto", 3, values)
@@ -158,7 +155,7 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	require.NoError(t, err)
 	values["version"], values["quotaBackendBytes"] = "3.6.16", "700Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 4*time.Minute, true,
+	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, 4*time.Minute, true,
 		func(context.Context) (bool, error) {
 			for _, m := range membersOf(t, tenant) {
 				if m.Status.Version != "3.6.16" || m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
@@ -175,14 +172,14 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 
 // A proposed request changes nothing until it is approved.
 func TestProposedRequestWaitsForApproval(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-manual", 3, harness.Quick(3))
 	before := membersOf(t, tenant)
 	values := harness.Quick(3)
 	values["resources"] = map[string]any{"memory": "700Mi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
 	r, list := &opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{}
-	err := wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(t.Context(), harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.List(ctx, list, client.InNamespace(tenant.Namespace))
 		if len(list.Items) == 1 {
 			r = &list.Items[0]
@@ -211,7 +208,7 @@ func membersOf(t *testing.T, tenant *harness.Tenant) []etcdv1alpha2.EtcdMember {
 
 // A database that was full of since-compacted revisions accepts writes again after a defragmentation.
 func TestDefragmentFreesSpace(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	values := harness.Quick(3)
 	values["quotaBackendBytes"] = "16Mi"
 	tenant := newTenant(t, "ops-defrag", 3, values)
@@ -236,7 +233,7 @@ func TestDefragmentFreesSpace(t *testing.T) {
 
 // An update to a version without an image stops at the first member, which is rolled back.
 func TestMemberThatDoesNotStartIsRolledBack(t *testing.T) {
-	stage.Controller(t, platform)
+	stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-bad", 3, harness.Quick(3))
 	before := membersOf(t, tenant)[0].Spec.Version
 	cluster, err := tenant.Cluster(t.Context())

@@ -21,7 +21,7 @@ func withReplicas(n int32) func(*opsv1alpha1.EtcdOpsRequest) {
 // Members are added and removed while a client writes, and no write is lost. The newest members are removed, and a leader among them
 // transfers leadership first.
 func TestHorizontalScaling(t *testing.T) {
-	controller := stage.Controller(t, platform)
+	controller := stage.Parallel(t, platform)
 	tenant := newTenant(t, "ops-scale", 1, harness.Quick(1))
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)

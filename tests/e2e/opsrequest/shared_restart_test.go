@@ -28,8 +28,7 @@ import (
 // An etcd in Git is scaled up, and then gets more memory, larger volumes, a larger quota and a patch version in one commit. Each member
 // restarts once. A client of the Service etcd-voters never reaches a learner, and loses no acknowledged write.
 func TestOneCommitRestartsEachMemberOnce(t *testing.T) {
-	stage.Controller(t, platform)
-	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
+	stage.Parallel(t, platform)
 	values := harness.Quick(1)
 	maps.Copy(values, map[string]any{"changes": "Automatic", "gitops": map[string]any{"enabled": true}, "storageClass": node.PinnedClass})
 	tenant := newTenant(t, "ops-commit", 1, values)
@@ -77,7 +76,7 @@ func commit(t *testing.T, tenant *harness.Tenant, values map[string]any, generat
 	t.Helper()
 	require.NoError(t, tenant.SetValues(t.Context(), values))
 	e := &gitopsv1alpha1.Etcd{}
-	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(t.Context(), harness.Poll, 3*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := tenant.Client.Get(ctx, client.ObjectKey{Namespace: tenant.Namespace, Name: harness.ReleaseName}, e)
 		return e.Status.ObservedGeneration >= generation && e.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Current, err
 	})

@@ -46,7 +46,7 @@ func TestTheInstalledScriptCompletesNames(t *testing.T) {
 	dir, u := t.TempDir(), admin(t, "default")
 	u.exits(0, "completion", "--install", dir)
 	script := exec.CommandContext(t.Context(), filepath.Join(dir, "kubectl_complete-cozy_etcd"), "status", "-n", "kube-sys")
-	script.Env = append(u.command().Env, "PATH="+filepath.Dir(pluginBinary())+string(os.PathListSeparator)+dir)
+	script.Env = append(u.command().Env, "PATH="+filepath.Dir(pluginBinary)+string(os.PathListSeparator)+dir)
 	out, err := script.Output()
 	require.NoError(t, err)
 	require.Equal(t, "kube-system\n:4\n", string(out))

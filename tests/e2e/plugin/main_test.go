@@ -22,6 +22,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -29,26 +30,25 @@ import (
 // platform is shared, and has the example's BackupClass. Each test uses its own namespace, and starts the controller if it needs one.
 var platform *harness.Platform
 
+var pluginBinary string
+
 func TestMain(m *testing.M) {
 	os.Exit(stage.Main(m, "plugin", func(ctx context.Context, p *harness.Platform) error {
 		platform = p
-		build := exec.CommandContext(ctx, "go", "build", "-o", pluginBinary(), "./controller/cmd/kubectl-cozy_etcd")
-		build.Dir = p.Root
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build the plugin: %w\n%s", err, out)
+		var err error
+		if pluginBinary, err = p.Plugin(ctx); err != nil {
+			return err
 		}
 		return p.InstallBackupClass(ctx)
 	}))
 }
-
-func pluginBinary() string { return filepath.Join(platform.Dir, "kubectl-cozy_etcd") }
 
 // user runs the plugin with one kubeconfig.
 type user struct {
 	t          *testing.T
 	kubeconfig string
 	stdin      string
-	variables  []string // the plugin gets no other environment variables
+	variables  []string // the plugin inherits none of the user's
 }
 
 // result is the outcome of one run of the plugin.
@@ -123,9 +123,9 @@ func (u user) with(variables ...string) user {
 
 // command prepares a run, for a test that needs the process. The process is killed when the test ends.
 func (u user) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(u.t.Context(), pluginBinary(), args...)
+	cmd := exec.CommandContext(u.t.Context(), pluginBinary, args...)
 	home := filepath.Dir(u.kubeconfig)
-	cmd.Env = append([]string{"KUBECONFIG=" + u.kubeconfig, "HOME=" + home, "TMPDIR=" + home}, u.variables...)
+	cmd.Env = append(process.Environ("KUBECONFIG="+u.kubeconfig, "HOME="+home, "TMPDIR="+home), u.variables...)
 	cmd.Stdin = strings.NewReader(u.stdin)
 	return cmd
 }

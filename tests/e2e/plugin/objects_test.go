@@ -26,6 +26,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
@@ -65,9 +66,9 @@ func withoutServerFields(t *testing.T, c client.Client, like *unstructured.Unstr
 }
 
 func TestObjectsOfARealControlPlane(t *testing.T) {
+	stage.Parallel(t, platform)
 	const namespace = "objects"
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, map[string]any{"replicas": 1})
 	stage.ControlPlane(t, tenant, "prod", "schema1")
 	cluster, err := platform.TenantAPIServer(ctx, "schema1", namespace, namespace)
@@ -78,7 +79,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 	applyEventually := func(manifest string) { // a new CRD is served after a moment
 		require.EventuallyWithT(t, func(collect *assert.CollectT) {
 			assert.NoError(collect, kubectlApply(t, cluster, manifest))
-		}, 2*time.Minute, 200*time.Millisecond)
+		}, 2*time.Minute, harness.Poll)
 	}
 
 	content, err := os.ReadFile("testdata/objects.yaml")
@@ -98,7 +99,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 		require.NoError(t, c.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 		require.Eventually(t, func() bool {
 			return apierrors.IsNotFound(c.Get(ctx, client.ObjectKeyFromObject(o), o.DeepCopy()))
-		}, 2*time.Minute, 50*time.Millisecond)
+		}, 2*time.Minute, harness.Poll)
 	}
 	stage.Backup(t, tenant, "after")
 	u := admin(t, namespace)
@@ -110,7 +111,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 	applyEventually(u.exits(0, "get", "before", "crd", "widgets.example.com").stdout)
 	require.Eventually(t, func() bool {
 		return c.Create(ctx, objects[len(objects)-1].DeepCopy(), client.DryRunAll, client.FieldValidation("Ignore")) == nil
-	}, 2*time.Minute, 50*time.Millisecond, "the CRD is not served again")
+	}, 2*time.Minute, harness.Poll, "the CRD is not served again")
 	applyEventually(u.exits(0, "get", "before", "cm/settings", "deploy/web", "wd/big", "-N", "shop", "--control-plane", "prod").stdout)
 	applyEventually(u.exits(0, "get", "before", "svc,jobs,ing,secrets", "-N", "shop", "-o", "json", "--show-secrets").stdout)
 	require.ErrorContains(t, kubectlApply(t, cluster, u.exits(0, "get", "before", "secret/password").stdout), "base64")
@@ -145,7 +146,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 		require.NoError(t, platform.Client.Delete(ctx, backup))
 		require.Eventually(t, func() bool {
 			return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(backup), backup))
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 		u := admin(t, namespace).with("AWS_ACCESS_KEY_ID="+platform.S3.AccessKey, "AWS_SECRET_ACCESS_KEY="+platform.S3.SecretKey)
 		assert.Contains(t, u.exits(0, "import", "--class", "etcd-s3", "-n", namespace).stdout, "1 imported, 1 already present")
 		u.exits(0, "get", "before", "cm/settings")

@@ -21,9 +21,9 @@ import (
 )
 
 func TestOpsOnOneMember(t *testing.T) {
+	stage.Parallel(t, platform)
 	const namespace = "plugin-ops-one"
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
 	u := tenantUser(t, namespace)
 	pod := func() (types.UID, string) {
@@ -70,12 +70,11 @@ func TestOpsOnOneMember(t *testing.T) {
 }
 
 func TestOpsOnBrokenMembers(t *testing.T) {
+	stage.Parallel(t, platform)
 	const namespace = "plugin-ops-three"
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(3))
 	u := admin(t, namespace)
-	t.Cleanup(platform.Operator.Faults.Clear)
 	members := func() (names []string) {
 		list := &etcdv1alpha2.EtcdMemberList{}
 		require.NoError(t, platform.Client.List(ctx, list, client.InNamespace(namespace)))
@@ -85,9 +84,7 @@ func TestOpsOnBrokenMembers(t *testing.T) {
 		return names
 	}
 	crash := func(names ...string) {
-		platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-			p.HoldContainer = func(ns, pod, _ string) bool { return ns == namespace && slices.Contains(names, pod) }
-		})
+		stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return slices.Contains(names, pod) }})
 		for _, name := range names {
 			require.NoError(t, platform.Operator.KillMember(namespace, name))
 		}

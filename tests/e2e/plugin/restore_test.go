@@ -93,14 +93,14 @@ func awaitJobReason(t *testing.T, namespace, name, reason string, job client.Obj
 			}
 		}
 		return false
-	}, 2*time.Minute, 50*time.Millisecond, "%s never had the reason %s", name, reason)
+	}, 2*time.Minute, harness.Poll, "%s never had the reason %s", name, reason)
 }
 
 // The steps share one etcd and one Backup. Most run with only the tenant's Role.
 func TestRestoreAndBackup(t *testing.T) {
+	stage.Parallel(t, platform)
 	const namespace = "plugin-restore"
 	ctx := t.Context()
-	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, namespace, time.Hour, harness.Quick(1))
 	etcd := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, etcd, "/prod/configmaps", "good", 20))
@@ -112,10 +112,7 @@ func TestRestoreAndBackup(t *testing.T) {
 	}
 	good := keys()
 	var held atomic.Bool
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldSnapshot = func(s *etcdv1alpha2.EtcdSnapshot) bool { return s.Namespace == namespace && held.Load() }
-	})
-	t.Cleanup(platform.Operator.Faults.Clear)
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldSnapshot: func(*etcdv1alpha2.EtcdSnapshot) bool { return held.Load() }})
 
 	require.Contains(t, logged(tenantUser(t, namespace), 2, "backup").stderr, "--class")
 	backup := strings.TrimSuffix(logged(tenantUser(t, namespace), 0, "backup", "--wait", "--class", "etcd-s3").stdout, "\n")
@@ -137,7 +134,7 @@ func TestRestoreAndBackup(t *testing.T) {
 		require.Eventually(t, func() bool {
 			jobs := &backupsv1alpha1.RestoreJobList{}
 			return platform.Client.List(ctx, jobs, client.InNamespace(namespace)) == nil && len(jobs.Items) == 0
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 		require.Empty(t, damaged.Diff(keys()))
 	})
 
@@ -178,7 +175,7 @@ func TestRestoreAndBackup(t *testing.T) {
 			pods := &corev1.PodList{}
 			return platform.Client.List(ctx, pods, client.InNamespace(namespace), client.MatchingLabels{"kamaji.clastix.io/name": "prod"}) == nil &&
 				len(pods.Items) == 1
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 		r := logged(tenantUser(t, namespace).typing(namespace+"/etcd\n"), 0, "restore", "backup/"+backup, "--control-plane", namespace+"/prod")
 		require.Contains(t, r.stdout, "10 objects to delete, 0 to create, 20 to update")
 		require.Contains(t, r.stderr, "This restores control plane "+namespace+"/prod")
@@ -188,7 +185,7 @@ func TestRestoreAndBackup(t *testing.T) {
 		require.NoError(t, platform.Client.Delete(ctx, plane))
 		require.Eventually(t, func() bool {
 			return platform.Client.Get(ctx, client.ObjectKeyFromObject(plane), plane) != nil
-		}, time.Minute, 50*time.Millisecond)
+		}, time.Minute, harness.Poll)
 	})
 
 	t.Run("a store without the bucket", func(t *testing.T) {
@@ -209,7 +206,7 @@ func TestRestoreAndBackup(t *testing.T) {
 		cluster, err := tenant.Cluster(ctx)
 		require.NoError(t, err)
 		require.NoError(t, platform.Client.Delete(ctx, cluster))
-		require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return err != nil }, time.Minute, 50*time.Millisecond)
+		require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return err != nil }, time.Minute, harness.Poll)
 		r := logged(tenantUser(t, namespace).typing(namespace+"/etcd\n"), 0, "restore", backup, "-o", "json")
 		require.Contains(t, r.stderr, "The current data could not be read")
 		require.Regexp(t, `\d\.\ds  Starting\n`, r.stderr)

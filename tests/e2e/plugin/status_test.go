@@ -93,8 +93,7 @@ func TestStatusAndBackups(t *testing.T) {
 	administrator.shows(3, "status", `Health: +Alarm`, `Alarms: +NOSPACE`, `ops defrag`)
 	restricted.shows(3, "status", `Health: +Unavailable`, `An alarm such as NOSPACE`)
 
-	t.Cleanup(platform.Operator.Faults.Clear)
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.HoldContainer = func(ns, _, _ string) bool { return ns == namespace } })
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, _, _ string) bool { return true }})
 	require.NoError(t, platform.Operator.KillMember(namespace, members.Items[0].Name))
 	administrator.shows(3, "status", `Health: +Alarm`, `Member `+members.Items[0].Name+`: .*exit code`, ` leader `)
 	require.NoError(t, platform.Operator.KillMember(namespace, members.Items[1].Name))
@@ -119,7 +118,7 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 	require.Eventually(t, func() bool {
 		return platform.Client.Get(t.Context(), client.ObjectKeyFromObject(plan), plan) == nil &&
 			meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention) != nil
-	}, time.Minute, 50*time.Millisecond)
+	}, time.Minute, harness.Poll)
 	for _, u := range []user{admin(t, tenant.Namespace), tenantUser(t, tenant.Namespace)} {
 		r := u.shows(0, "backups",
 			`second .*KiB +Verified +\w{8} \(current\) +keep: newest good Backup\nfirst .*delete in (9|10)d: othersMaxAge\n`)

@@ -32,5 +32,5 @@ func RequireActions(t *testing.T, c *harness.Controller, of client.Object, cause
 			found := slices.ContainsFunc(logged, func(s string) bool { return strings.HasPrefix(s, action) })
 			assert.True(t, found, "%q is not among %q", action, logged)
 		}
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }

@@ -27,7 +27,7 @@ func ControlPlane(t testing.TB, tenant *harness.Tenant, name, schema string) *ka
 	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), tcp)) })
 	require.Eventually(t, func() bool {
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp) == nil && tcp.Status.Storage.Setup.Schema != ""
-	}, time.Minute, 100*time.Millisecond, "the control plane's storage was not set up")
+	}, time.Minute, harness.Poll, "the control plane's storage was not set up")
 	return tcp
 }
 
@@ -48,5 +48,5 @@ func Certificate(t *testing.T, tenant *harness.Tenant, name, like, issuer string
 	require.Eventually(t, func() bool {
 		secret := &corev1.Secret{}
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(other), secret) == nil && len(secret.Data[corev1.TLSCertKey]) > 0
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }

@@ -3,7 +3,6 @@ package stage
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -75,7 +74,7 @@ func AwaitCopy(t *testing.T, tenant *harness.Tenant, name string) {
 		b := &backupsv1alpha1.Backup{}
 		require.NoError(c, tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: name}, b))
 		require.Equal(c, mirrorv1alpha1.StateCopied, b.Labels[mirrorv1alpha1.LabelMirror], "%v", b.Status.Conditions)
-	}, 2*time.Minute, 100*time.Millisecond)
+	}, 2*time.Minute, harness.Poll)
 }
 
 // Destroy deletes a tenant's control planes, release and namespace, and then all that the primary bucket has of it.
@@ -92,7 +91,7 @@ func Destroy(t *testing.T, tenant *harness.Tenant) {
 	for _, o := range append(objects, &fluxv2.HelmRelease{ObjectMeta: name}, namespace) {
 		require.NoError(t, client.IgnoreNotFound(tenant.Client.Delete(ctx, o)))
 		require.Eventually(t, func() bool { return apierrors.IsNotFound(tenant.Client.Get(ctx, client.ObjectKeyFromObject(o), o)) },
-			2*time.Minute, 100*time.Millisecond, "%T %s was not deleted", o, o.GetName())
+			2*time.Minute, harness.Poll, "%T %s was not deleted", o, o.GetName())
 	}
 	keys, err := tenant.S3.List(ctx, "example/"+tenant.Namespace+"/")
 	require.NoError(t, err)
@@ -104,13 +103,7 @@ func Destroy(t *testing.T, tenant *harness.Tenant) {
 // Plugin returns the plugin's binary: the one that COZY_ETCD_PLUGIN names, or else a new build.
 func Plugin(t *testing.T, p *harness.Platform) string {
 	t.Helper()
-	if path := os.Getenv("COZY_ETCD_PLUGIN"); path != "" {
-		return path
-	}
-	path := filepath.Join(t.TempDir(), "kubectl-cozy_etcd")
-	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", path, "./controller/cmd/kubectl-cozy_etcd")
-	build.Dir = p.Root
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	path, err := p.Plugin(t.Context())
+	require.NoError(t, err)
 	return path
 }

@@ -1,4 +1,5 @@
-// Package stage has shared setup for tests of the controller binary: one platform per package, and a controller and tenants per test.
+// Package stage has shared setup for tests of the controller binary: one platform per package, and tenants per test. Most tests run in
+// parallel under one controller (Parallel). Those that kill or reconfigure it run first, one at a time, with their own (Controller).
 package stage
 
 import (
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/klog/v2"
@@ -17,6 +17,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -24,13 +25,10 @@ import (
 func Main(m *testing.M, name string, ready func(context.Context, *harness.Platform) error) int {
 	Silence()
 	ctx := context.Background()
-	e, err := env.Start(ctx, env.Options{Name: name})
+	p, err := Start(ctx, name)
 	if err == nil {
-		defer e.Stop()
-		var p *harness.Platform
-		if p, err = harness.Prepare(ctx, e); err == nil {
-			err = ready(ctx, p)
-		}
+		defer p.Stop()
+		err = ready(ctx, p)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -39,25 +37,23 @@ func Main(m *testing.M, name string, ready func(context.Context, *harness.Platfo
 	return m.Run()
 }
 
+// Start starts an environment, and installs the controller's chart in it.
+func Start(ctx context.Context, name string) (*harness.Platform, error) {
+	e, err := env.Start(ctx, env.Options{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	p, err := harness.Prepare(ctx, e)
+	if err != nil {
+		e.Stop()
+	}
+	return p, err
+}
+
 // Silence discards library logs.
 func Silence() {
 	ctrl.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
-}
-
-// Controller runs the controller binary for one test, and prints its log if the test fails.
-func Controller(t *testing.T, p *harness.Platform, extra ...string) *harness.Controller {
-	t.Helper()
-	c, err := p.StartController(t.Context(), extra...)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		c.Stop(10 * time.Second)
-		assert.NotContains(t, c.LogTail(1<<20), "is forbidden: User", "the chart's RBAC permissions are insufficient")
-		if t.Failed() {
-			t.Logf("the controller's log ends with:\n%s", c.LogTail(16384))
-		}
-	})
-	return c
 }
 
 // Tenant installs an etcd, waits for its members, and uninstalls it when the test ends.
@@ -70,6 +66,13 @@ func Tenant(t *testing.T, p *harness.Platform, namespace string, interval time.D
 	_, err = tenant.AwaitWhole(t.Context(), int32(replicas), 2*time.Minute)
 	require.NoError(t, err)
 	return tenant
+}
+
+// Inject sets the operator's faults for one tenant, until remove is called or the test ends.
+func Inject(t testing.TB, tenant *harness.Tenant, faults etcdoperator.Plan) (remove func()) {
+	remove = tenant.Operator.Faults.Inject(tenant.Namespace, faults)
+	t.Cleanup(remove)
+	return remove
 }
 
 // Login returns a client built only from the tenant's DataStore. It is closed when the test ends.
