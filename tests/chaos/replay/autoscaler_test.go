@@ -34,7 +34,7 @@ func autoscaled(name, size string, compact bool, want string, requests ...opsv1a
 		name: name, values: values,
 		prepare: func(ctx context.Context, s *session) { raiseNoSpace(ctx, s, compact) },
 		create: func(ctx context.Context, s *session) error {
-			objects, err := harness.Example(platform.Root, "gitops", "autoscaler.yaml")
+			objects, err := harness.Example(s.tenant.Root, "gitops", "autoscaler.yaml")
 			if err != nil {
 				return err
 			}
@@ -65,7 +65,7 @@ func raiseNoSpace(ctx context.Context, s *session, compact bool) {
 func awaitAutoscaled(ctx context.Context, s *session, want string, types []opsv1alpha1.Type) error {
 	key := client.ObjectKey{Namespace: s.tenant.Namespace, Name: harness.ReleaseName}
 	a, e := &autoscalingv1alpha1.EtcdAutoscaler{}, &gitopsv1alpha1.Etcd{}
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := errors.Join(s.tenant.Client.Get(ctx, key, a), s.tenant.Client.Get(ctx, key, e))
 		ready := meta.FindStatusCondition(a.Status.Conditions, "Ready")
 		return ready != nil && ready.Reason == autoscalingv1alpha1.ReasonWatching &&
@@ -94,13 +94,11 @@ func awaitAutoscaled(ctx context.Context, s *session, want string, types []opsv1
 
 // The volume, the quota and the memory each grow by exactly one step.
 func TestAutoscalerGrowthDisturbedAtEachWrite(t *testing.T) {
-	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
-	replay(t, autoscaled("grow", "256Mi", false, "1Gi 16Mi 256Mi",
-		opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure), 0)
+	acquire(t).replay(t, autoscaled("grow", "256Mi", false, "1Gi 16Mi 256Mi",
+		opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure), 1)
 }
 
 // There is exactly one Defragment request, and nothing grows.
 func TestAutoscalerDefragmentDisturbedAtEachWrite(t *testing.T) {
-	require.NoError(t, platform.Operator.InstallStorageClasses(t.Context()))
-	replay(t, autoscaled("reclaim", "1Gi", true, "1Gi 4Mi 200Mi", opsv1alpha1.Defragment), 0)
+	acquire(t).replay(t, autoscaled("reclaim", "1Gi", true, "1Gi 4Mi 200Mi", opsv1alpha1.Defragment), 1)
 }

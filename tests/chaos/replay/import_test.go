@@ -11,24 +11,26 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // If an import is killed at any write, the next one completes it.
 func TestImportKilledAtEachWrite(t *testing.T) {
+	p := acquire(t)
 	ctx := t.Context()
-	journal.Arm(crash.Point{}, "", nil)
-	api, err := crash.NewAPI(platform.Config, platform.Token, journal)
+	api, err := crash.NewAPI(p.Config, p.Token, p.journal)
 	require.NoError(t, err)
 	defer api.Close()
-	config, err := platform.KubeconfigVia(api.URL)
+	config, err := p.KubeconfigVia(api.URL)
 	require.NoError(t, err)
-	tenant, err := platform.InstallTenant(ctx, "crash-import", time.Hour, harness.Quick(1))
+	tenant, err := p.InstallTenant(ctx, "crash-import", time.Hour, harness.Quick(1))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
 	_, err = tenant.AwaitWhole(ctx, 1, 2*time.Minute)
 	require.NoError(t, err)
-	s := &session{t: t, api: api, tenant: tenant, config: config}
+	s := &session{t: t, journal: p.journal, api: api, tenant: tenant, config: config}
 	s.start(ctx)
 	s.backUp(ctx)
 	_, err = tenant.Backup(ctx, "another")
@@ -36,33 +38,37 @@ func TestImportKilledAtEachWrite(t *testing.T) {
 	_, err = tenant.AwaitBackup(ctx, "another", time.Minute)
 	require.NoError(t, err)
 	require.NoError(t, tenant.AwaitProof(ctx, "another", backupsv1alpha1.ProofStored, time.Minute))
-	s.controller.Kill() // it would verify the imported Backups
+	s.controller.Kill()        // it would verify the imported Backups
+	defer s.deleteBackups(ctx) // or else the next test's journal would have their verification
 
 	want := s.reimport(ctx, crash.Point{})
-	writes, nth := journal.Writes(), map[string]int{}
+	writes := p.journal.Writes()
 	require.Greater(t, len(writes), 1)
-	for _, write := range writes {
-		nth[write]++
-		require.Empty(t, crash.Difference(want, s.reimport(ctx, crash.Point{Write: write, Nth: nth[write]})), "killed after %s", write)
+	for _, at := range points.Of(writes) {
+		require.Empty(t, crash.Difference(want, s.reimport(ctx, at)), "killed after %s", at)
 	}
+}
+
+func (s *session) deleteBackups(ctx context.Context) {
+	require.NoError(s.t, s.tenant.Client.DeleteAllOf(ctx, &backupsv1alpha1.Backup{}, client.InNamespace(s.tenant.Namespace)))
 }
 
 // reimport deletes the Backups and imports them. If the import is killed at a write, it is run again.
 func (s *session) reimport(ctx context.Context, killedAt crash.Point) []string {
 	s.t.Helper()
-	require.NoError(s.t, s.tenant.Client.DeleteAllOf(ctx, &backupsv1alpha1.Backup{}, client.InNamespace(s.tenant.Namespace)))
+	s.deleteBackups(ctx)
 	run := func(at crash.Point) (string, error) {
-		cmd := exec.CommandContext(ctx, platform.Binary, "import", "--class=etcd-s3", "--tenant="+s.tenant.Namespace,
+		cmd := exec.CommandContext(ctx, s.tenant.Binary, "import", "--class=etcd-s3", "--tenant="+s.tenant.Namespace,
 			"--kubeconfig="+s.config)
-		cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + platform.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + platform.S3.SecretKey}
-		journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
+		cmd.Env = process.Environ("AWS_ACCESS_KEY_ID="+s.tenant.S3.AccessKey, "AWS_SECRET_ACCESS_KEY="+s.tenant.S3.SecretKey)
+		s.journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
 	if killedAt.Nth > 0 {
 		out, err := run(killedAt)
 		require.Error(s.t, err, out)
-		require.True(s.t, journal.Disturbed())
+		require.True(s.t, s.journal.Disturbed())
 	}
 	out, err := run(crash.Point{})
 	require.NoError(s.t, err, out)

@@ -27,8 +27,7 @@ func addControlPlane(_ context.Context, s *session) {
 
 // The control plane is scaled back up, even if the controller dies while it is scaled to zero.
 func TestOneControlPlaneDisturbedAtEachWrite(t *testing.T) {
-	replay(t, liveOne, 2)
-	end := outcomes[liveOne.key()]
+	end := acquire(t).replay(t, liveOne, 2)
 	require.Contains(t, end.keys, "/later/00000", "keys outside the prefix must be kept")
 	require.Equal(t, "good-00000", end.keys["/registry/00000"])
 }
@@ -54,8 +53,7 @@ var liveAll = scenario{
 
 // The controller may die while only one of the control planes is scaled to zero.
 func TestAllControlPlanesDisturbedAtEachWrite(t *testing.T) {
-	replay(t, liveAll, 1)
-	end := outcomes[liveAll.key()]
+	end := acquire(t).replay(t, liveAll, 1)
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "bad-00000", "/later/00000": "bad-00000", "/since/00000": "worse-00000"})
 	require.NotContains(t, end.keys, "/later/00006")
 	require.Subset(t, end.writes, []string{"PATCH tenantcontrolplanes/kube", "PATCH tenantcontrolplanes/other-kube"})

@@ -4,11 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -33,11 +30,8 @@ func migrate() scenario {
 
 // After a migration, all keys are on the new volumes and the control plane is scaled back up.
 func TestMigrationDisturbedAtEachWrite(t *testing.T) {
-	if !everyWrite() {
+	if !points.All() {
 		t.Skip("each run is a full restore; use make crash-replay")
 	}
-	require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: migrationClass}, Provisioner: "cozy-etcd.test/loopback",
-	}))
-	replay(t, migrate(), 1)
+	acquire(t).replay(t, migrate(), 1)
 }

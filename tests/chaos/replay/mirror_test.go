@@ -53,20 +53,22 @@ type mirroring struct {
 	server   *envs3.Server
 	endpoint string
 	key      *age.X25519Identity
-	previous string // the namespace of the previous run
+	previous *session
 	log      *changelogtest.Log
 }
 
 func (m *mirroring) prepare(ctx context.Context, s *session) {
-	if m.previous != "" { // writes to its Backup would have the same name as those under test
-		require.NoError(s.t, s.tenant.Client.DeleteAllOf(ctx, &backupsv1alpha1.Backup{}, client.InNamespace(m.previous)))
+	// Writes to the Backup of an earlier run would have the same name as those under test.
+	if m.previous != nil {
+		m.previous.deleteBackups(ctx)
 	}
-	m.previous = s.tenant.Namespace
+	m.previous = s
+	s.t.Cleanup(func() { s.deleteBackups(context.Background()) })
 	dir := s.t.TempDir()
-	server, err := envs3.Start(ctx, envs3.Options{Dir: dir, Binary: filepath.Join(platform.Bin, "versitygw")})
+	server, err := envs3.Start(ctx, envs3.Options{Dir: dir, Binary: filepath.Join(s.tenant.Bin, "versitygw")})
 	require.NoError(s.t, err)
 	s.t.Cleanup(server.Stop)
-	front, err := crash.NewStore(server.Endpoint, journal)
+	front, err := crash.NewStore(server.Endpoint, s.journal)
 	require.NoError(s.t, err)
 	s.t.Cleanup(front.Close)
 	m.server, m.endpoint = server, front.URL
@@ -97,9 +99,9 @@ func (m *mirroring) prepare(ctx context.Context, s *session) {
 func (m *mirroring) writeLog(ctx context.Context, s *session) {
 	b := &backupsv1alpha1.Backup{}
 	require.NoError(s.t, s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b))
-	key, _ := platform.S3.Key(b.Status.Artifact.URI)
+	key, _ := s.tenant.S3.Key(b.Status.Artifact.URI)
 	id := changelog.Identity{Namespace: s.tenant.Namespace, Application: harness.ReleaseName, LogID: anyID}
-	m.log = changelogtest.New(s.t, changelog.Beside(storeOf(platform.S3), key), id, 100, b.Spec.TakenAt.Time)
+	m.log = changelogtest.New(s.t, changelog.Beside(storeOf(s.tenant.S3), key), id, 100, b.Spec.TakenAt.Time)
 	m.log.Base(path.Base(key), b.Status.Artifact.Checksum, 100, b.Spec.TakenAt.Time)
 	for _, n := range []int64{101, 102} {
 		m.log.Add(changelog.Revision{Number: n, Received: time.Now(), Events: []changelog.Event{changelogtest.Put("/k", "v", 101, n-100)}})
@@ -129,7 +131,7 @@ func storeOf(server *envs3.Server) *s3.Store {
 func (m *mirroring) awaitLog(ctx context.Context, s *session, bucket mirror.Bucket, name mirror.Name) error {
 	b := &backupsv1alpha1.Backup{}
 	var keys []string
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
+	err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
 		if err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b); err != nil {
 			return false, err
 		}
@@ -177,7 +179,7 @@ func (m *mirroring) await(ctx context.Context, s *session) error {
 	bucket := mirror.Bucket{Store: storeOf(m.server)}
 	b, status := &backupsv1alpha1.Backup{}, &mirrorv1alpha1.BackupMirror{}
 	var entries []mirror.Entry
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
+	err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (_ bool, err error) {
 		if entries, err = bucket.List(ctx, ""); err != nil {
 			return false, err
 		}
@@ -208,8 +210,8 @@ func TestMirrorDisturbedAtEachWrite(t *testing.T) {
 	require.NoError(t, err)
 	m := &mirroring{key: key}
 	d := scenario{name: "mirror", prepare: m.prepare, create: m.create, await: m.await}
-	replay(t, d, 1)
-	require.Subset(t, outcomes[d.key()].writes, []string{
+	end := acquire(t).replay(t, d, 1)
+	require.Subset(t, end.writes, []string{
 		"PUT s3 copy", "PUT s3 manifest of a copy", "DELETE s3 manifest of a copy", "DELETE s3 copy",
 		"PUT s3 public key", "PUT s3 copy of a base record", "PUT s3 copy of a segment",
 		"DELETE s3 copy of a segment", "DELETE s3 copy of a base record",

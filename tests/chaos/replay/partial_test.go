@@ -39,8 +39,8 @@ var livePart = scenario{
 
 // A controller that takes over keeps to the selection.
 func TestOneNamespaceDisturbedAtEachWrite(t *testing.T) {
-	replay(t, livePart, 1)
-	require.Subset(t, outcomes[livePart.key()].keys, harness.Keys{
+	end := acquire(t).replay(t, livePart, 1)
+	require.Subset(t, end.keys, harness.Keys{
 		"/registry/namespaces/shop": storedObject("1"), "/registry/configmaps/shop/a": storedObject("2"),
 		"/registry/configmaps/blog/a": storedObject("later"), "/registry/configmaps/blog/b": storedObject("newer"),
 	})

@@ -46,10 +46,10 @@ func (g *growingLog) prepare(ctx context.Context, s *session) {
 	require.NoError(s.t, s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b))
 	revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
 	require.NoError(s.t, err)
-	key, _ := platform.S3.Key(b.Status.Artifact.URI)
+	key, _ := s.tenant.S3.Key(b.Status.Artifact.URI)
 	bucket := s3.New(s3.Config{
-		Endpoint: platform.S3.Endpoint, Bucket: platform.S3.Bucket, Region: platform.S3.Region, ForcePathStyle: true,
-		AccessKeyID: platform.S3.AccessKey, SecretAccessKey: platform.S3.SecretKey,
+		Endpoint: s.tenant.S3.Endpoint, Bucket: s.tenant.S3.Bucket, Region: s.tenant.S3.Region, ForcePathStyle: true,
+		AccessKeyID: s.tenant.S3.AccessKey, SecretAccessKey: s.tenant.S3.SecretKey,
 	})
 	id := changelog.Identity{Namespace: s.tenant.Namespace, Application: harness.ReleaseName, Lineage: "l", ClusterID: "c1"}
 	g.log = changelogtest.New(s.t, changelog.Beside(bucket, key), id, revision, b.Spec.TakenAt.Time)
@@ -97,16 +97,14 @@ func (g *growingLog) await(ctx context.Context, s *session) error {
 // Whenever the controller dies, the restore ends with the state that its report describes.
 func TestLatestDisturbedAtEachWrite(t *testing.T) {
 	d := latest("latest", restore, map[string]any{"prefix": "/registry", "safetySnapshot": false})
-	replay(t, d, 1)
-	end := outcomes[d.key()]
+	end := acquire(t).replay(t, d, 1)
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "good-00000", "/registry/logged": "x", "/later/00000": "bad-00000"})
 	require.NotContains(t, end.keys, "/registry/too-late")
 }
 
 func TestLatestReplaceDisturbedAtEachWrite(t *testing.T) {
 	d := latest("latest-replace", restore, map[string]any{"method": "Replace"})
-	replay(t, d, 0)
-	end := outcomes[d.key()]
+	end := acquire(t).replay(t, d, 1)
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "good-00000", "/registry/logged": "x"})
 	require.NotContains(t, end.keys, "/registry/too-late")
 	require.NotContains(t, end.keys, "/later/00000")
@@ -115,8 +113,7 @@ func TestLatestReplaceDisturbedAtEachWrite(t *testing.T) {
 // The log is not applied to the safety snapshot.
 func TestLatestRollbackDisturbedAtEachWrite(t *testing.T) {
 	d := latest("latest-rollback", rollback, map[string]any{"method": "Replace"})
-	replay(t, d, 0)
-	end := outcomes[d.key()]
+	end := acquire(t).replay(t, d, 1)
 	require.Subset(t, end.keys, harness.Keys{"/registry/00000": "bad-00000", "/later/00000": "bad-00000"})
 	require.NotContains(t, end.keys, "/registry/logged")
 }

@@ -17,6 +17,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -35,48 +37,43 @@ var controlPlaneSecrets = []string{"kube-ca", "kube-sa-certificate"}
 
 // If the recover command is killed at any write, the same command completes the recovery, with one restore.
 func TestRecoverKilledAtEachWrite(t *testing.T) {
-	journal.Arm(crash.Point{}, "", nil)
-	stage.Controller(t, platform)
-	r := newRecovery(t)
-	points := []crash.Point{{Write: "POST restorejobs", Nth: 1}}
-	if everyWrite() {
+	p := acquire(t).Platform
+	stage.Controller(t, p)
+	r := newRecovery(t, p)
+	kills := []crash.Point{{Write: "POST restorejobs", Nth: 1}}
+	if points.All() {
 		r.replay(t, crash.Point{})
-		points = nil
-		nth := map[string]int{}
-		for _, write := range r.journal.Writes() {
-			nth[write]++
-			points = append(points, crash.Point{Write: write, Nth: nth[write]})
-		}
-		require.GreaterOrEqual(t, len(points), 10)
+		kills = points.Of(r.journal.Writes())
+		require.GreaterOrEqual(t, len(kills), 10)
 	}
-	for i, at := range points {
-		t.Run(fmt.Sprintf("kill %02d %s", i+1, at.Write), func(t *testing.T) { r.replay(t, at) })
+	for _, at := range kills {
+		t.Run(fmt.Sprint("kill ", at), func(t *testing.T) { r.replay(t, at) })
 	}
 }
 
-func newRecovery(t *testing.T) *recovery {
-	ctx, r := t.Context(), &recovery{plugin: stage.Plugin(t, platform), journal: &crash.Journal{}}
-	api, err := crash.NewAPI(platform.Config, platform.Config.BearerToken, r.journal)
+func newRecovery(t *testing.T, p *harness.Platform) *recovery {
+	ctx, r := t.Context(), &recovery{plugin: stage.Plugin(t, p), journal: &crash.Journal{}}
+	api, err := crash.NewAPI(p.Config, p.Config.BearerToken, r.journal)
 	require.NoError(t, err)
 	t.Cleanup(api.Close)
-	r.config, err = platform.KubeconfigVia(api.URL)
+	r.config, err = p.KubeconfigVia(api.URL)
 	require.NoError(t, err)
-	require.NoError(t, platform.CredentialsSecret(ctx, metav1.NamespaceDefault, "recover"))
-	r.tenant = stage.Tenant(t, platform, "crash-recover", time.Hour, harness.Quick(1))
-	r.offsite = stage.StartOffsite(t, platform, r.tenant.Namespace)
+	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, "recover"))
+	r.tenant = stage.Tenant(t, p, "crash-recover", time.Hour, harness.Quick(1))
+	r.offsite = stage.StartOffsite(t, p, r.tenant.Namespace)
 
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: r.tenant.Namespace, Name: "kube"}}
 	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema, tcp.Spec.Kubernetes.Version = r.tenant.Namespace, "registry", "v1.34.0"
 	tcp.Spec.NetworkProfile, tcp.Spec.ControlPlane.Service.ServiceType = &kamajiv1alpha1.NetworkProfile{}, "ClusterIP"
-	require.NoError(t, platform.Client.Create(ctx, tcp))
-	t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(platform.Client.Delete(context.Background(), tcp))) })
+	require.NoError(t, p.Client.Create(ctx, tcp))
+	t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(p.Client.Delete(context.Background(), tcp))) })
 	for _, name := range controlPlaneSecrets { // the fake Kamaji creates no keys
-		require.NoError(t, platform.Client.Create(ctx, &corev1.Secret{
+		require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: name}, StringData: map[string]string{"key": name},
 		}))
 	}
 	const status = `{"status":{"certificates":{"ca":{"secretName":"kube-ca"},"sa":{"secretName":"kube-sa-certificate"}}}}`
-	require.NoError(t, platform.Client.Status().Patch(ctx, tcp, client.RawPatch(types.MergePatchType, []byte(status))))
+	require.NoError(t, p.Client.Status().Patch(ctx, tcp, client.RawPatch(types.MergePatchType, []byte(status))))
 
 	etcd := stage.Login(t, r.tenant)
 	require.NoError(t, harness.Write(ctx, etcd, "/registry", "good", 10))
@@ -95,7 +92,7 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 	run := func(at crash.Point) (string, error) {
 		cmd := exec.CommandContext(ctx, r.plugin, "recover", "--kubeconfig="+r.config, "-n", namespace, "--mirror="+r.offsite.Name,
 			"--class=etcd-s3", "--identity="+r.offsite.IdentityFile, "--credentials=default/recover", "--apply", "--yes", "--timeout=2m")
-		cmd.Env = []string{}
+		cmd.Env = process.Environ()
 		r.journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
 		out, err := cmd.CombinedOutput()
 		return string(out), err
@@ -112,17 +109,17 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 	require.NoError(t, err)
 	require.Empty(t, r.keys.Diff(keys))
 	jobs, imported := &backupsv1alpha1.RestoreJobList{}, &backupsv1alpha1.BackupList{}
-	require.NoError(t, platform.Client.List(ctx, jobs, client.InNamespace(namespace)))
+	require.NoError(t, r.tenant.Client.List(ctx, jobs, client.InNamespace(namespace)))
 	require.Len(t, jobs.Items, 1)
-	require.NoError(t, platform.Client.List(ctx, imported, client.InNamespace(namespace), client.HasLabels{backupsv1alpha1.LabelImported}))
+	require.NoError(t, r.tenant.Client.List(ctx, imported, client.InNamespace(namespace), client.HasLabels{backupsv1alpha1.LabelImported}))
 	require.Len(t, imported.Items, 1)
 	secret, tcp := &corev1.Secret{}, &kamajiv1alpha1.TenantControlPlane{}
 	for _, name := range controlPlaneSecrets {
-		require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, secret))
+		require.NoError(t, r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, secret))
 		require.Equal(t, name, string(secret.Data["key"]))
 	}
-	require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "kube"}, tcp))
+	require.NoError(t, r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "kube"}, tcp))
 	require.Equal(t, "registry", tcp.Spec.DataStoreSchema)
-	err = platform.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: r.offsite.Name + "-identity"}, secret)
+	err = r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: r.offsite.Name + "-identity"}, secret)
 	require.True(t, apierrors.IsNotFound(err), "the private key must not stay in the cluster: %v", err)
 }

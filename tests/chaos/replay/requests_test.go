@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -37,7 +36,7 @@ func request(name string, values, edit map[string]any, spec opsv1alpha1.EtcdOpsR
 			require.Eventually(s.t, func() bool {
 				cluster, err := s.tenant.Cluster(ctx)
 				return err == nil && cluster.Generation > before.Generation
-			}, time.Minute, 100*time.Millisecond)
+			}, time.Minute, harness.Poll)
 		},
 		create: func(ctx context.Context, s *session) error {
 			r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "c"}, Spec: spec}
@@ -56,7 +55,7 @@ func request(name string, values, edit map[string]any, spec opsv1alpha1.EtcdOpsR
 		},
 		await: func(ctx context.Context, s *session) error {
 			r := &opsv1alpha1.EtcdOpsRequest{}
-			err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+			err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "c"}, r)
 				return r.Status.Phase.Terminal(), err
 			})
@@ -89,27 +88,24 @@ var (
 )
 
 // After a vertical scaling, the member has its new memory limit and no leftover annotations.
-func TestVerticalScalingDisturbedAtEachWrite(t *testing.T) { replay(t, verticalScaling, 2) }
+func TestVerticalScalingDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t, verticalScaling, 2) }
 
 func TestVolumeExpansionDisturbedAtEachWrite(t *testing.T) {
-	require.NoError(t, client.IgnoreAlreadyExists(platform.Client.Create(t.Context(), &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: expandableClass}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true),
-	})))
-	replay(t, volumeExpansion, 1)
+	acquire(t).replay(t, volumeExpansion, 1)
 }
 
 // One member is scaled to three.
 func TestHorizontalScalingDisturbedAtEachWrite(t *testing.T) {
-	if !everyWrite() {
+	if !points.All() {
 		t.Skip("each run needs three members; use make crash-replay")
 	}
-	replay(t, horizontalScaling, 1)
+	acquire(t).replay(t, horizontalScaling, 1)
 }
 
 // Exactly one member is removed and one is added.
 func TestReplacementDisturbedAtEachWrite(t *testing.T) {
-	if !everyWrite() {
+	if !points.All() {
 		t.Skip("each run needs three members; use make crash-replay")
 	}
-	replay(t, memberReplacement, 1)
+	acquire(t).replay(t, memberReplacement, 1)
 }

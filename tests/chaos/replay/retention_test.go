@@ -57,7 +57,7 @@ var retention = scenario{
 	await: func(ctx context.Context, s *session) error {
 		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: oldRun}
 		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
-			wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+			wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				return apierrors.IsNotFound(s.tenant.Client.Get(ctx, old, &backupsv1alpha1.Backup{})), nil
 			}), s.awaitRetention(ctx, "no Backups to delete"))
 	},
@@ -70,7 +70,7 @@ func (s *session) plan(ctx context.Context) (*backupsv1alpha1.Plan, *metav1.Cond
 }
 
 func (s *session) awaitRetention(ctx context.Context, suffix string) error {
-	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	return wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		_, c, err := s.plan(ctx)
 		return c != nil && strings.HasSuffix(c.Message, suffix), err
 	})
@@ -99,6 +99,6 @@ func (s *session) annotate(ctx context.Context, o client.Object, name, key, valu
 
 // Verification, retention and deletion remove exactly one Backup, with everything that belongs to it.
 func TestRetentionDisturbedAtEachWrite(t *testing.T) {
-	replay(t, retention, 1)
-	require.Contains(t, outcomes[retention.key()].writes, "DELETE s3 object")
+	end := acquire(t).replay(t, retention, 1)
+	require.Contains(t, end.writes, "DELETE s3 object")
 }

@@ -16,16 +16,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 // session is one run of a scenario in its own namespace: etcd is filled, backed up and damaged, and the job under test is disturbed.
 type session struct {
 	t            *testing.T
+	journal      *crash.Journal
 	api          *crash.API
 	tenant       *harness.Tenant
 	config       string // kubeconfig through the proxy
@@ -45,20 +46,19 @@ type outcome struct {
 type disturbance struct {
 	mode crash.Mode
 	at   crash.Point
-	n    int // of the write in the undisturbed run
 	// lag delays the caches, and conflicts rejects every other status write, for the whole job.
 	lag       time.Duration
 	conflicts bool
 }
 
-func (d disturbance) name() string {
+func (d disturbance) String() string {
 	switch {
 	case d.lag > 0:
 		return "lag"
 	case d.conflicts:
 		return "conflicts"
 	}
-	return fmt.Sprintf("%s-%d", d.mode, d.n)
+	return fmt.Sprint(d.mode, " ", d.at)
 }
 
 // scenario describes a job under test: how to start it and how to wait for its end.
@@ -66,6 +66,8 @@ type scenario struct {
 	name string
 	// builtinDriver, if set, is Cozystack's built-in driver, which runs throughout and must not touch the jobs.
 	builtinDriver *harness.Rival
+	// stale makes CRASH_REPLAY also run it with stale caches, and with a conflict at every other status write.
+	stale bool
 	// values of the tenant's release; nil means one member.
 	values map[string]any
 	// prepare, if set, runs before the job is created.
@@ -74,26 +76,20 @@ type scenario struct {
 	await   func(ctx context.Context, s *session) error
 }
 
-// key distinguishes the outcomes with and without the built-in driver, which leaves finalizers and credentials behind.
-func (d scenario) key() string { return fmt.Sprint(d.name, d.builtinDriver != nil) }
-
 func (s *session) start(ctx context.Context) {
 	c, err := s.tenant.StartController(ctx, "--kubeconfig="+s.config)
 	require.NoError(s.t, err)
 	s.controller = c
 }
 
-// sessions counts the runs, to give each its own namespace.
-var sessions int
-
-// runScenario runs a scenario once.
-func runScenario(t *testing.T, p *harness.Platform, d scenario, how disturbance) outcome {
+// run runs a scenario once. If the wanted objects are known, it does not wait longer than it takes to reach them.
+func (p *platform) run(t *testing.T, d scenario, how disturbance, want []string) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	sessions++
-	journal.Arm(crash.Point{}, "", nil)
-	api, err := crash.NewAPI(p.Config, p.Token, journal)
+	p.runs++
+	p.journal.Arm(crash.Point{}, "", nil)
+	api, err := crash.NewAPI(p.Config, p.Token, p.journal)
 	require.NoError(t, err)
 	defer api.Close()
 	config, err := p.KubeconfigVia(api.URL)
@@ -101,16 +97,16 @@ func runScenario(t *testing.T, p *harness.Platform, d scenario, how disturbance)
 	if d.values == nil {
 		d.values = harness.Quick(1)
 	}
-	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%s-%03d", d.name, how.name(), sessions), time.Hour, d.values)
+	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%03d", d.name, p.runs), time.Hour, d.values)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
-	s := &session{t: t, api: api, tenant: tenant, config: config}
+	s := &session{t: t, journal: p.journal, api: api, tenant: tenant, config: config}
 	s.start(ctx)
 	defer func() { s.controller.Kill() }()
-	return s.run(ctx, d, how)
+	return s.run(ctx, d, how, want)
 }
 
-func (s *session) run(ctx context.Context, d scenario, how disturbance) outcome {
+func (s *session) run(ctx context.Context, d scenario, how disturbance, want []string) outcome {
 	replicas, _ := d.values["replicas"].(int)
 	_, err := s.tenant.AwaitWhole(ctx, int32(replicas), 2*time.Minute)
 	require.NoError(s.t, err)
@@ -127,13 +123,13 @@ func (s *session) run(ctx context.Context, d scenario, how disturbance) outcome 
 		d.prepare(ctx, s)
 	}
 	err = s.disturb(ctx, d, how)
-	require.NoError(s.t, err, "writes: %v\nthe controller's log ends with:\n%s", journal.Writes(), s.controller.LogTail(8192))
+	require.NoError(s.t, err, "writes: %v\nthe controller's log ends with:\n%s", s.journal.Writes(), s.controller.LogTail(8192))
 	if how.conflicts {
 		require.Greater(s.t, s.api.Conflicts(), 3)
 	}
 	var o outcome
-	o.objects = s.settled(ctx, outcomes[d.key()].objects)
-	o.writes = journal.Writes()
+	o.objects = s.settled(ctx, want)
+	o.writes = s.journal.Writes()
 	if d.builtinDriver != nil {
 		require.Empty(s.t, d.builtinDriver.WorkedOn("BackupJob", s.tenant.Namespace, "b")+
 			d.builtinDriver.WorkedOn("RestoreJob", s.tenant.Namespace, "r"), "the built-in driver touched the job")
@@ -174,7 +170,7 @@ func (s *session) disturb(ctx context.Context, d scenario, how disturbance) erro
 		s.controller.Kill()
 		s.start(ctx)
 	}
-	journal.Arm(how.at, how.mode, func() { victim.Kill(); close(killed) })
+	s.journal.Arm(how.at, how.mode, func() { victim.Kill(); close(killed) })
 	require.NoError(s.t, d.create(ctx, s))
 	go func() { ended <- d.await(ctx, s) }()
 	select {
@@ -196,7 +192,7 @@ func (s *session) replace(ctx context.Context, killed <-chan struct{}) {
 		case <-killed:
 			s.start(ctx)
 			return
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(harness.Poll):
 		case <-ctx.Done():
 			return
 		}
@@ -224,7 +220,7 @@ func (s *session) finalized(ctx context.Context) bool {
 func (s *session) settled(ctx context.Context, want []string) []string {
 	var now []string
 	steady := 0 // consecutive polls without a change, one per second
-	require.Eventually(s.t, func() bool { return s.finalized(ctx) }, time.Minute, 100*time.Millisecond,
+	require.Eventually(s.t, func() bool { return s.finalized(ctx) }, time.Minute, harness.Poll,
 		"the job's finalizer was not removed")
 	require.Eventually(s.t, func() bool {
 		before := now
@@ -257,7 +253,7 @@ func createRestore(ctx context.Context, s *session) error {
 }
 
 var restore = scenario{
-	name:   "restore",
+	name: "restore", stale: true,
 	create: createRestore,
 	await: func(ctx context.Context, s *session) error {
 		_, err := s.tenant.AwaitRestore(ctx, "r", 2*time.Minute)
@@ -266,17 +262,16 @@ var restore = scenario{
 }
 
 // abort deletes the RestoreJob before anything else is deleted: the restore stops and leaves the cluster unchanged.
-var abort = scenario{name: "abort", prepare: deleteAfter("PATCH helmreleases"), create: createRestore, await: awaitGone}
+var abort = scenario{name: "abort", stale: true, prepare: deleteAfter("PATCH helmreleases"), create: createRestore, await: awaitGone}
 
 // deleted deletes the RestoreJob after the cluster's deletion: the restore completes and then removes its finalizer.
-var deleted = scenario{name: "deleted", prepare: deleteAfter("DELETE etcdclusters"), create: createRestore, await: awaitGone}
+var deleted = scenario{name: "deleted", stale: true, prepare: deleteAfter("DELETE etcdclusters"), create: createRestore, await: awaitGone}
 
 // rollback is a restore whose cluster never starts: the operator gives up on its seed, and the previous state is restored.
 var rollback = scenario{
-	name: "rollback",
+	name: "rollback", stale: true,
 	prepare: func(_ context.Context, s *session) {
-		platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.FailSeed, p.GiveUp = s.startsFromBackup, s.startsFromBackup })
-		s.t.Cleanup(platform.Operator.Faults.Clear)
+		stage.Inject(s.t, s.tenant, etcdoperator.Plan{FailSeed: s.startsFromBackup, GiveUp: s.startsFromBackup})
 	},
 	create: createRestore,
 	await: func(ctx context.Context, s *session) error {
@@ -290,19 +285,15 @@ var rollback = scenario{
 }
 
 // startsFromBackup reports whether a cluster starts from the Backup, not from the safety snapshot, whose key begins with the job's name.
-func (s *session) startsFromBackup(namespace, name string) bool {
-	cluster := &etcdv1alpha2.EtcdCluster{}
-	if s.tenant.Client.Get(context.Background(), client.ObjectKey{Namespace: namespace, Name: name}, cluster) != nil ||
-		namespace != s.tenant.Namespace {
-		return false
-	}
+func (s *session) startsFromBackup(_, _ string) bool {
+	cluster, err := s.tenant.Cluster(context.Background())
 	b := cluster.Spec.Bootstrap
-	return b != nil && b.Restore != nil && !strings.Contains(b.Restore.Source.S3.Key, "/r-")
+	return err == nil && b != nil && b.Restore != nil && !strings.Contains(b.Restore.Source.S3.Key, "/r-")
 }
 
 func deleteAfter(write string) func(context.Context, *session) {
 	return func(ctx context.Context, s *session) {
-		journal.On(write, func() {
+		s.journal.On(write, func() {
 			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "r"}}
 			if err := s.tenant.Client.Delete(ctx, job); err != nil {
 				s.t.Errorf("delete the RestoreJob: %v", err)
@@ -313,7 +304,7 @@ func deleteAfter(write string) func(context.Context, *session) {
 
 func awaitGone(ctx context.Context, s *session) error {
 	job := &backupsv1alpha1.RestoreJob{}
-	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+	return wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "r"}, job)
 		return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 	})

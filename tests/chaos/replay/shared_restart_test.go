@@ -8,9 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,9 +17,6 @@ import (
 
 // An edit of size, memory, quota and patch version is approved automatically, and restarts the member exactly once.
 func TestSharedRestartDisturbedAtEachWrite(t *testing.T) {
-	require.NoError(t, client.IgnoreAlreadyExists(platform.Client.Create(t.Context(), &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: expandableClass}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true),
-	})))
 	values := expandableValues()
 	values["changes"], values["allowDowntime"] = "Automatic", true
 	edited := maps.Clone(values)
@@ -30,7 +24,7 @@ func TestSharedRestartDisturbedAtEachWrite(t *testing.T) {
 		"size": "6Gi", "resources": map[string]any{"memory": "600Mi"}, "quotaBackendBytes": "1Gi", "version": "3.6.16",
 	})
 	var restarts func() map[string]int
-	replay(t, scenario{
+	acquire(t).replay(t, scenario{
 		name: "shared", values: values,
 		create: func(ctx context.Context, s *session) (err error) {
 			if restarts, err = harness.CountRestarts(ctx, s.tenant.Client, s.tenant.Namespace); err != nil {
@@ -41,7 +35,7 @@ func TestSharedRestartDisturbedAtEachWrite(t *testing.T) {
 		await: func(ctx context.Context, s *session) error {
 			list := &opsv1alpha1.EtcdOpsRequestList{}
 			pending := func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Status.Phase != opsv1alpha1.Successful }
-			err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+			err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				err := s.tenant.Client.List(ctx, list, client.InNamespace(s.tenant.Namespace))
 				return len(list.Items) == 4 && !slices.ContainsFunc(list.Items, pending), err
 			})

@@ -15,8 +15,10 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 // volumeRecovery recreates a cluster from the volume of its only member, which no longer starts.
@@ -37,7 +39,7 @@ func volumeRecovery() scenario {
 // confirmRecovery waits for the proposal, and names the member whose volume was read.
 func confirmRecovery(ctx context.Context, s *session) error {
 	r := &opsv1alpha1.EtcdOpsRequest{}
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, harness.Poll, time.Minute, true, func(ctx context.Context) (bool, error) {
 		err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "c"}, r)
 		return r.Status.Phase == opsv1alpha1.Proposed && len(r.Status.Volumes) == 1, err
 	})
@@ -55,10 +57,7 @@ func stopOnlyMember(ctx context.Context, s *session) {
 	require.NoError(s.t, s.tenant.Client.List(ctx, members, client.InNamespace(s.tenant.Namespace)))
 	member := &members.Items[0]
 	name := member.Name
-	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldContainer = func(namespace, pod, _ string) bool { return namespace == s.tenant.Namespace && pod == name }
-	})
-	s.t.Cleanup(platform.Operator.Faults.Clear)
+	stage.Inject(s.t, s.tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return pod == name }})
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
 	require.NoError(s.t, s.tenant.Client.Delete(ctx, pod))
 	require.Eventually(s.t, func() bool {
@@ -66,13 +65,13 @@ func stopOnlyMember(ctx context.Context, s *session) {
 		return s.tenant.Client.Get(ctx, key, pod) == nil && s.tenant.Client.Get(ctx, key, member) == nil &&
 			len(pod.Status.ContainerStatuses) > 0 && pod.Status.ContainerStatuses[0].RestartCount > 0 &&
 			!meta.IsStatusConditionTrue(member.Status.Conditions, etcdv1alpha2.ConditionReady)
-	}, time.Minute, 100*time.Millisecond)
+	}, time.Minute, harness.Poll)
 }
 
 // After a recovery from a volume, all keys are back and no reader Pod is left.
 func TestVolumeRecoveryDisturbedAtEachWrite(t *testing.T) {
-	if !everyWrite() {
+	if !points.All() {
 		t.Skip("each run is a full restore; use make crash-replay")
 	}
-	replay(t, volumeRecovery(), 1)
+	acquire(t).replay(t, volumeRecovery(), 1)
 }
