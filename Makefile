@@ -13,8 +13,31 @@ LINK := -ldflags=-w
 # Shell code that sets $version, and the linker flag that puts it into a program.
 SET_VERSION := version=$$(hack/version.sh)
 STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
-# The slowest packages mostly wait for etcd, so they start first.
-LONGEST := ./tests/e2e/backuprestore ./tests/e2e/opsrequest ./tests/e2e/disasterrecovery ./tests/e2e/cozystack ./tests/contract ./controller/internal/controllers/restorejob ./tests/chaos/replay ./tests/chaos/disturb ./tests/env ./tests/conformance ./tests/env/helmcontroller ./controller/internal/controllers/backupjob
+
+# The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
+FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
+FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
+# Each list starts with its slowest packages, so that none of them runs alone at the end.
+UNIT := ./controller/internal/controllers/{restorejob,opsrequest,backupjob} ./controller/... ./backupstrategy/... ./docs
+E2E := ./tests/chaos/replay ./tests/e2e/{opsrequest,backuprestore} ./tests/contract ./tests/chaos/... ./tests/e2e/... ./tests/env/...
+# Whatever is not in E2E, so that a new package cannot be forgotten.
+LIST_OTHERS = $(GO) list ./... | grep -vxFf <($(GO) list $(E2E))
+
+# Three packages with two tests each keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
+PACKAGES_AT_ONCE ?= 3
+# Test binaries are kept there, about 7 GB, and are linked again only when their sources change. Empty keeps none.
+TEST_BINARIES ?= $(BIN)/tests
+# The controller and the plugin that the tests run.
+PROGRAMS := $(BIN)/programs
+# Batch scheduling halves the context switches between the tests' servers.
+BATCH := $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
+# Go's cached results would miss a change of those programs, hence -count=1. `make lint` runs go vet.
+GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
+  $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(PACKAGES_AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
+  $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
+# Dozens of servers share the cores, so each gets one thread and collects garbage rarely. The race detector needs several threads.
+GOTEST_E2E = $(if $(RACE),,GOMAXPROCS=1 GOGC=400) $(GOTEST) -parallel 2
+REPORT = tee $(BIN)/$@.json | $(GO) run ./hack/testreport
 
 .DEFAULT_GOAL := help
 
@@ -36,14 +59,23 @@ env: tools ## Run the local environment until Ctrl-C
 	$(BIN)/env
 
 ##@ Test
-.PHONY: test
-test: tools chart-tools ## All tests
-	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	$(GO) test $(LINK) -p 3 -timeout $(GOTEST_TIMEOUT) $(LONGEST) ./...
-
 .PHONY: test-unit
 test-unit: ## Tests that need no servers
-	$(GO) test $(LINK) -short ./controller/... ./backupstrategy/... ./docs
+	@mkdir -p $(BIN)
+	@$(GOTEST) -json -short $(UNIT) | $(REPORT)
+
+.PHONY: test
+test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
+	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
+	@others=$$($(LIST_OTHERS)); { $(GOTEST) -json $(UNIT) $$others && $(GOTEST_E2E) -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
+
+.PHONY: test-e2e
+test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
+	@$(GOTEST_E2E) -json -skip '$(FEATURES)' $(E2E) | $(REPORT)
+
+.PHONY: programs
+programs:
+	@$(GO) build $(RACE) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
 
 .PHONY: test-monitoring
 test-monitoring: tools ## Test the alert rules with promtool, and the dashboards against a real Prometheus
@@ -51,13 +83,19 @@ test-monitoring: tools ## Test the alert rules with promtool, and the dashboards
 	PROMETHEUS_BIN=$(BIN) $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./tests/monitoring/...
 
 .PHONY: test-race
-test-race: tools ## All Go tests with the race detector
-	CGO_ENABLED=1 $(GO) test -race -timeout 60m ./...
+test-race: tools chart-tools ## make test and make test-e2e with the race detector, also in the controller and the plugin
+	@rm -rf $(BIN)/races; mkdir -p $(BIN)/races
+	@# A race in a child process fails no test, so all processes write their reports to files.
+	@status=0; CGO_ENABLED=1 GORACE=log_path=$(BIN)/races/report $(MAKE) -k $(or $(SUITES),test test-e2e) \
+	  RACE=-race PROGRAMS=$(PROGRAMS)-race TEST_BINARIES= PACKAGES_AT_ONCE=2 GOTEST_TIMEOUT=120m || status=$$?; \
+	  if cat $(BIN)/races/* 2>/dev/null; then echo "the race detector reported the races above"; exit 1; fi; exit $$status
 
 .PHONY: crash-replay
-crash-replay: tools ## Inject a crash, a lost response and an error at each write; the result must not change (CRASH_REPLAY=kill: crashes only)
-	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 60m -run DisturbedAtEachWrite -v ./controller/internal/...
-	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GO) test $(LINK) -count=1 -timeout 300m -v ./tests/chaos/replay
+crash-replay: GOTEST_TIMEOUT = 300m
+crash-replay: tools programs ## Inject a crash, a lost response and an error at each write; the result must not change (CRASH_REPLAY=kill: crashes only)
+	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GOTEST) -v -run DisturbedAtEachWrite ./controller/internal/controllers/{backupjob,restorejob}
+	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GOTEST_E2E) -v -run TestKilledAfterAWrite ./tests/e2e/gitops
+	CRASH_REPLAY=$${CRASH_REPLAY:-all} $(GOTEST_E2E) -parallel 5 -v ./tests/chaos/replay
 
 .PHONY: disturb
 disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under load and on simulated ones at each write
@@ -150,10 +188,11 @@ verify: generate lint ## Generated files are current, lint is clean
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 
 .PHONY: lint
-lint: ## golangci-lint, actionlint and the size check
+lint: ## go vet, golangci-lint, actionlint and the size check
 	@hack/build-tools.sh lint
 	hack/check-sizes.sh
 	$(BIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
+	$(GO) vet ./...
 	$(BIN)/golangci-lint run ./...
 
 .PHONY: clean

@@ -99,9 +99,9 @@ func TestWorkflowsOnlyCallMakeTargets(t *testing.T) {
 		require.NoError(t, err)
 		for _, match := range regexp.MustCompile(`(?m)^[ -]+run: (.*)$`).FindAllStringSubmatch(string(text), -1) {
 			commands = append(commands, match[1])
-			require.Regexp(t, `^make [a-z-]+$`, match[1], workflow)
+			require.Regexp(t, `^make [a-z0-9-]+$`, match[1], workflow)
 			assert.Contains(t, string(makefile), "\n"+strings.TrimPrefix(match[1], "make ")+":", workflow)
 		}
 	}
-	assert.Subset(t, commands, []string{"make ci", "make publish"})
+	assert.Subset(t, commands, []string{"make ci", "make publish", "make test-e2e", "make test-race"})
 }

@@ -1,0 +1,44 @@
+name: Scheduled
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  # CI always draws the same sample. To repeat a failure, set both seeds to the ID of the run.
+  crash-replay:
+    name: crash replay with seed ${{ github.run_id }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      CRASH_SEED: ${{ github.run_id }}
+      HISTORY_SEED: ${{ github.run_id }}
+      TEST_BINARIES: ""
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make test
+      - run: make test-e2e
+        if: ${{ !cancelled() }}
+
+  race:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make test-race
