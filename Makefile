@@ -67,7 +67,8 @@ test-unit: ## Tests that need no servers
 .PHONY: test
 test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@others=$$($(LIST_OTHERS)); { $(GOTEST) -json $(UNIT) $$others && $(GOTEST_E2E) -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
+	@# Most packages have only one test in FEATURES, so more of them run at once.
+	@others=$$($(LIST_OTHERS)); { $(GOTEST) -json $(UNIT) $$others && $(GOTEST_E2E) -p 5 -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
 
 .PHONY: test-e2e
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
