@@ -53,11 +53,15 @@ func (s *site) sites() sites {
 func sum(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
 
 func (s *site) publishKube(arch, name, version string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	path := fmt.Sprintf("/release/%s/bin/linux/%s/%s", version, arch, name)
 	s.files[path], s.files[path+".sha256"] = "the published "+name, sum("the published "+name)
 }
 
 func (s *site) publishEtcd(t *testing.T, arch, version string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	name := fmt.Sprintf("etcd-%s-linux-%s", version, arch)
 	var archive bytes.Buffer
 	zipped := gzip.NewWriter(&archive)
