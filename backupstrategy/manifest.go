@@ -73,6 +73,8 @@ type ManifestControlPlane struct {
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// HalfRestored means that a restore had written only some of its keys. It must not be started on this data.
 	HalfRestored bool `json:"halfRestored,omitempty"`
+	// Deleting means that its deletion had begun by the time the snapshot was stored, so the snapshot may lack its data.
+	Deleting bool `json:"deleting,omitempty"`
 }
 
 // NewManifest describes a Backup whose snapshot has this key. The control planes are used only if the Backup does not list its own.

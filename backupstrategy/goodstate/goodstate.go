@@ -1,0 +1,149 @@
+// Package goodstate decides which stored state of an etcd is the newest good one. Whatever picks a state for a user, or deletes states,
+// asks Choose, so that retention keeps what a recovery needs.
+package goodstate
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// Grace is how long an etcd must go on serving other control planes before the deletion of one counts as intended.
+const Grace = 7 * 24 * time.Hour
+
+// Flaw is why an intact snapshot is not a good state. Its values are stored in mirrors.
+type Flaw string
+
+// Values of Flaw.
+const (
+	// Safety is the state that a user decided to leave with a restore.
+	Safety Flaw = "safety"
+	// HalfRestored has a control plane of which a restore had written only some keys.
+	HalfRestored Flaw = "half-restored"
+)
+
+// Describe completes the sentence "it is …".
+func (f Flaw) Describe() string {
+	if f == Safety {
+		return "the safety snapshot of a restore"
+	}
+	return "half restored"
+}
+
+// State describes one snapshot.
+type State struct {
+	// Name identifies it to the caller.
+	Name string
+	Time time.Time
+	Flaw Flaw
+	// ControlPlanes has the UID of each control plane whose data it holds, by namespace/name. It is nil if they were not recorded.
+	ControlPlanes map[string]string
+}
+
+// New describes a snapshot from the fields of its manifest.
+func New(name string, at time.Time, safetyFor string, controlPlanes []backupstrategy.ManifestControlPlane) State {
+	s := State{Name: name, Time: at}
+	switch {
+	case safetyFor != "":
+		s.Flaw = Safety
+	case len(backupstrategy.HalfRestored(controlPlanes)) > 0:
+		s.Flaw = HalfRestored
+	}
+	if controlPlanes != nil {
+		s.ControlPlanes = make(map[string]string, len(controlPlanes))
+	}
+	for _, p := range controlPlanes {
+		if !p.Deleting {
+			s.ControlPlanes[p.Namespace+"/"+p.Name] = p.UID
+		}
+	}
+	return s
+}
+
+// OfBackup describes a Backup, under its name.
+func OfBackup(b *backupsv1alpha1.Backup) State {
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
+	return New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
+}
+
+// Loss is a control plane whose data an earlier state has, and the newest lacks. Kamaji deletes the data with the control plane.
+type Loss struct {
+	ControlPlane string
+	// Last is the newest good state of that control plane.
+	Last State
+	// Recreated means that the newest state has another control plane of the same name.
+	Recreated bool
+}
+
+// Choice is the result of Choose.
+type Choice struct {
+	// Newest is the newest state without a flaw, or nil. It is good for all control planes but the lost ones.
+	Newest *State
+	// PassedOver are the states after it, newest first.
+	PassedOver []State
+	// Lost are the control planes whose deletion may be an accident, the most recent first.
+	Lost []Loss
+}
+
+// Choose judges the intact states of one lineage, which may be in any order.
+//
+// A deleted control plane is lost until two later states have other control planes, one of them a Grace after its own last state. So the
+// last control planes of an etcd stay lost, however many snapshots of the emptied etcd follow.
+func Choose(states []State) Choice {
+	var c Choice
+	var current map[string]string // the newest record of control planes
+	var served []time.Time        // the times of the states so far that have control planes
+	for _, s := range slices.SortedFunc(slices.Values(states), newestFirst) {
+		switch {
+		case s.Flaw != "" && c.Newest == nil:
+			c.PassedOver = append(c.PassedOver, s)
+			continue
+		case s.Flaw != "":
+			continue
+		case c.Newest == nil:
+			c.Newest = &s
+		case len(served) > 1 && served[0].Sub(s.Time) > Grace:
+			return c
+		}
+		if current == nil {
+			current = s.ControlPlanes
+		}
+		c.addLosses(s, current)
+		if len(s.ControlPlanes) > 0 {
+			served = append(served, s.Time)
+		}
+	}
+	return c
+}
+
+func newestFirst(a, b State) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Name, a.Name)) }
+
+func (c *Choice) addLosses(s State, current map[string]string) {
+	known := len(c.Lost)
+	for name, uid := range s.ControlPlanes {
+		now, exists := current[name]
+		same := exists && (now == uid || now == "" || uid == "") // earlier releases recorded no UID
+		if !same && !slices.ContainsFunc(c.Lost[:known], func(l Loss) bool { return l.ControlPlane == name && l.Last.ControlPlanes[name] == uid }) {
+			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: exists})
+		}
+	}
+	slices.SortFunc(c.Lost[known:], func(a, b Loss) int { return cmp.Compare(a.ControlPlane, b.ControlPlane) })
+}
+
+// Needs reports whether a state is the newest good one, of the etcd or of a lost control plane. Retention must keep it.
+func (c Choice) Needs(name string) bool {
+	return c.Newest != nil && c.Newest.Name == name || c.LostIn(name) != ""
+}
+
+// LostIn returns a lost control plane whose newest good state has this name, or "".
+func (c Choice) LostIn(name string) string {
+	for _, l := range c.Lost {
+		if l.Last.Name == name {
+			return l.ControlPlane
+		}
+	}
+	return ""
+}
