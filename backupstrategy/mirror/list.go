@@ -21,6 +21,8 @@ type Entry struct {
 	Complete  bool
 	SizeBytes int64     // of the encrypted snapshot
 	Written   time.Time // when the later object was written, by the store's clock
+	// Summary is empty until Summarize has read it.
+	Summary string
 }
 
 // List returns the copies of a namespace, or of all if it is empty, newest first. It ignores all other objects.

@@ -1,13 +1,18 @@
 package mirror_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
 const day = 24 * time.Hour
@@ -69,4 +74,41 @@ func TestWrittenSince(t *testing.T) {
 		entry("a", 0), entry("b", 0, incomplete), entry("backdated", 30, writtenAgo(time.Hour)), entry("old", 2), entry("c", 0, ofTenantB),
 	}
 	require.Equal(t, 3, mirror.WrittenSince(entries, "tenant-a", created.Add(-day)))
+}
+
+func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	with := func(p ...backupstrategy.ManifestControlPlane) backupstrategy.Manifest {
+		return backupstrategy.Manifest{ControlPlanes: append([]backupstrategy.ManifestControlPlane{}, p...)}
+	}
+	kube, other := backupstrategy.ManifestControlPlane{Name: "kube"}, backupstrategy.ManifestControlPlane{Name: "other"}
+	for name, newest := range map[string]backupstrategy.Manifest{
+		"a safety snapshot":         {SafetyFor: "job", ControlPlanes: with(kube).ControlPlanes},
+		"half restored":             with(backupstrategy.ManifestControlPlane{Name: "kube", HalfRestored: true}),
+		"taken during the deletion": with(backupstrategy.ManifestControlPlane{Name: "kube", Deleting: true}),
+		"emptied":                   with(),
+		"only a neighbour is left":  with(other),
+	} {
+		bucket, retention := mirror.Bucket{Store: storetest.NewMemory()}, mirror.Retention{MaxAge: 7 * day}
+		for i, m := range []backupstrategy.Manifest{with(kube), with(kube), newest} {
+			_, err := bucket.Write(t.Context(), mirror.Request{
+				Name: entry(fmt.Sprintf("%016d", i), 30-i).Name, Snapshot: strings.NewReader("x"), SizeBytes: 1,
+				Checksum: "sha256:" + strings.Repeat("0", 64), Backup: m, Recipients: []age.Recipient{identity.Recipient()},
+			})
+			require.NoError(t, err)
+		}
+		entries, err := bucket.List(t.Context(), "")
+		require.NoError(t, err)
+		for i := range entries {
+			entries[i].Written = entries[i].Name.Time
+		}
+		require.NoError(t, bucket.Summarize(t.Context(), entries, nil, retention, created))
+		require.Equal(t, entries[2:], mirror.Expired(entries, retention, created), name)
+
+		earlier := slices.Clone(entries)
+		entries[0].Summary = ""
+		require.NoError(t, mirror.Bucket{}.Summarize(t.Context(), entries, earlier, retention, created), "nothing is read twice")
+		require.Equal(t, earlier, entries)
+	}
 }

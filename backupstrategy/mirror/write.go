@@ -27,6 +27,7 @@ const (
 	metadataDataVersion  = "cozy-etcd-data-version"
 	metadataDataSize     = "cozy-etcd-data-size"
 	metadataDataChecksum = "cozy-etcd-data-checksum"
+	metadataSummary      = "cozy-etcd-summary"
 )
 
 // window is how far back the compressor looks, and so about the memory that a decompressor needs.
@@ -151,7 +152,7 @@ func (b Bucket) writeManifest(ctx context.Context, r Request, attempt string, da
 	sum := newDigest()
 	_, _ = sum.Write(sealed.Bytes())
 	metadata := map[string]string{
-		metadataAttempt: attempt, metadataChecksum: sum.checksum(),
+		metadataAttempt: attempt, metadataChecksum: sum.checksum(), metadataSummary: summaryOf(r.Backup),
 		metadataDataSize: strconv.FormatInt(data.SizeBytes, 10), metadataDataChecksum: data.Checksum,
 	}
 	if data.Version != "" {

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -57,8 +57,7 @@ func IsUsable(b *backupsv1alpha1.Backup) bool {
 
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
 func CanReplaceOlder(b *backupsv1alpha1.Backup) bool {
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	return IsUsable(b) && !backupsv1alpha1.IsImported(b) && len(backupstrategy.HalfRestored(controlPlanes)) == 0
+	return IsUsable(b) && !backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
 }
 
 // IsVerified reports whether a Backup's object was read and found intact.

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -28,6 +29,9 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 	c.Name, c.TakenAt, c.Protected = b.Name, b.Spec.TakenAt.Time, s.protection(b, restores)
 	c.Usable, c.Verified, c.HeldUntil = deletionmark.IsUsable(b), deletionmark.IsVerified(b), offsite.HoldUntil(b)
 	c.Good = deletionmark.CanReplaceOlder(b) && s.current(b) // a released lineage can be deleted, but never displaces the current one
+	if c.Good {
+		c.ControlPlanes = goodstate.OfBackup(b).ControlPlanes
+	}
 	if ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil &&
 		ready.Status == metav1.ConditionFalse {
 		c.FailedAt = ready.LastTransitionTime.Time

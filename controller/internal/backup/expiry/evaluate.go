@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 )
 
 // failureGrace is how long a Backup stays after a failed verification. The verification is repeated and may pass,
@@ -29,6 +30,8 @@ type Candidate struct {
 	Protected string    // why no rule may delete it, if so: a restore may need it, or it is pinned or exempt
 	HeldUntil time.Time // until when it waits for a copy in a mirror; zero if it waits for none
 	MarkedBy  string    // the Plan that marked it for deletion; Evaluate ignores it
+	// ControlPlanes are those of its goodstate.State, if it is good.
+	ControlPlanes map[string]string
 }
 
 // Evaluation is the result of applying a retention policy.
@@ -53,12 +56,12 @@ type Verdict struct {
 const noRule = "no rule applies"
 
 // Evaluate applies a Plan's policy to one application's Backups: the Plan's own, and manual ones. A Backup expires only if a newer one is
-// good, so the last good one and the last verified one always stay. Only good Backups displace others.
+// good, so the newest good ones and the last verified one always stay. Only good Backups displace others.
 func Evaluate(policy backupstrategy.Retention, plan string, candidates []Candidate, now time.Time) Evaluation {
 	candidates = slices.Clone(candidates)
 	slices.SortFunc(candidates, func(a, b Candidate) int { return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(b.Name, a.Name)) })
 	result := Evaluation{Verdicts: make(map[string]Verdict, len(candidates))}
-	w := walk{policy: policy, plan: plan, now: now, periods: periodsOf(policy)}
+	w := walk{policy: policy, plan: plan, now: now, periods: periodsOf(policy), good: newestGood(candidates, now)}
 	for _, c := range candidates {
 		v := w.next(c)
 		result.Verdicts[c.Name] = v
@@ -75,12 +78,23 @@ func Evaluate(policy backupstrategy.Retention, plan string, candidates []Candida
 	return result
 }
 
+func newestGood(candidates []Candidate, now time.Time) goodstate.Choice {
+	var states []goodstate.State
+	for _, c := range candidates {
+		if c.Good && !c.TakenAt.After(now) {
+			states = append(states, goodstate.State{Name: c.Name, Time: c.TakenAt, ControlPlanes: c.ControlPlanes})
+		}
+	}
+	return goodstate.Choose(states)
+}
+
 // walk judges Backups from the newest to the oldest.
 type walk struct {
 	policy  backupstrategy.Retention
 	plan    string
 	now     time.Time
 	periods periods
+	good    goodstate.Choice
 
 	successor     string // the newest good Backup so far
 	newerVerified bool   // a good Backup so far was verified
@@ -99,6 +113,8 @@ func (w *walk) next(c Candidate) Verdict {
 		v = Verdict{Reason: "newest good Backup"}
 	case w.successor == "":
 		v = Verdict{Reason: "no newer good Backup"}
+	case w.good.Needs(c.Name) && !v.Expires.IsZero():
+		v = Verdict{Reason: "newest good Backup of deleted control plane " + w.good.LostIn(c.Name)}
 	case c.Good && c.Verified && !w.newerVerified:
 		v = Verdict{Reason: "newest verified Backup"}
 	case !v.Expires.IsZero() && c.HeldUntil.After(v.Expires):

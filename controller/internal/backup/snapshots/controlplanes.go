@@ -3,7 +3,9 @@ package snapshots
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -56,6 +58,28 @@ func (m Manager) controlPlanes(ctx context.Context, namespace, cluster string) (
 		})
 	}
 	return controlPlanes, nil
+}
+
+// markDeleting updates a value of Facts.ControlPlanes after the snapshot was stored. The list is older than the snapshot, and Kamaji may
+// have deleted a control plane's keys in between. Its API server then writes a few of them again, so the data do not show that.
+func (m Manager) markDeleting(ctx context.Context, recorded string) string {
+	var listed []backupstrategy.ManifestControlPlane
+	if json.Unmarshal([]byte(recorded), &listed) != nil || len(listed) == 0 {
+		return recorded
+	}
+	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
+	defer cancel()
+	all, err := (&kamaji.Finder{Reader: m.Reader, AllowStale: true}).AllControlPlanes(ctx)
+	if err != nil {
+		log.FromContext(ctx).Error(err, "cannot check whether the Backup's control planes are being deleted")
+		return recorded
+	}
+	for i := range listed {
+		listed[i].Deleting = !slices.ContainsFunc(all, func(p kamajiv1alpha1.TenantControlPlane) bool {
+			return string(p.UID) == listed[i].UID && p.DeletionTimestamp.IsZero()
+		})
+	}
+	return backupstrategy.EncodeControlPlanes(listed)
 }
 
 // halfRestored reports whether a control plane is annotated as half restored, or was left scaled to zero by a job that has ended.

@@ -145,6 +145,7 @@ func IsBackupOf(b *backupsv1alpha1.Backup, snapshot string) bool {
 // CreateBackup creates the Backup, or completes an existing one of the same snapshot: if the CRD has a status subresource, a create drops
 // the status. On success the Backup is Ready.
 func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.BackupRequest) error {
+	request.Facts.ControlPlanes = m.markDeleting(ctx, request.Facts.ControlPlanes)
 	backup, err := backupstrategy.NewBackup(request)
 	if err != nil {
 		return err

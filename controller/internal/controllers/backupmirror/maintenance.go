@@ -83,8 +83,9 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 	changed, began := r.lanes.of(m).takeChange(), r.Now()
 	previous, _ := r.listings.Load(m.Name)
 	var logs backoff
+	var earlier []mirror.Entry
 	if l, ok := previous.(*listing); ok && l.uid == m.UID && l.generation == m.Generation {
-		logs = l.logs
+		logs, earlier = l.logs, l.entries
 		if changed && l.earliest.Before(l.due) {
 			l.due = l.earliest
 		}
@@ -102,7 +103,9 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 	l := &listing{uid: m.UID, generation: m.Generation, due: now.Add(listInterval), earliest: now.Add(listShare * now.Sub(began))}
 	var pruneErr error
 	if l.entries = entries; !open.ReadOnly {
-		l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, now)
+		if pruneErr = open.Bucket.Summarize(ctx, entries, earlier, open.Retention, now); pruneErr == nil {
+			l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, now)
+		}
 		if l.logs = logs; !now.Before(logs.until) || len(l.entries) < len(entries) {
 			l.logs = r.pruneLogs(ctx, open, l.entries, now)
 		}
@@ -218,7 +221,7 @@ func (r *Reconciler) reportListing(
 				"expired copies remain, and are tried again every hour. Copying is not affected: %s", pruneErr)
 		default:
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
-				"copies older than %s are deleted, except the newest of each lineage", maxAgeOf(m))
+				"copies older than %s are deleted, except the newest good ones of each lineage", maxAgeOf(m))
 		}
 	})
 }
