@@ -6,15 +6,12 @@
 package changelog
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"regexp"
 	"time"
-
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
 // formatVersion is the version of segment headers and base records.
@@ -81,28 +78,6 @@ type Revision struct {
 	// NotBefore is the earliest time at which it can have happened. It is zero if that is the time of receipt.
 	NotBefore time.Time
 	Events    []Event
-}
-
-// Ignored reports whether a key is never recorded, because it is runtime state of a control plane. The key includes its prefix.
-func Ignored(key []byte) bool {
-	rest, rooted := bytes.CutPrefix(key, []byte("/"))
-	_, below, nested := bytes.Cut(rest, []byte("/"))
-	if nested {
-		return rooted && keyspace.OfServers(below)
-	}
-	return !rooted && keyspace.OfServers(key)
-}
-
-// Filter returns what the log records for an event, or false for nothing. Leased keys are not restored, so a put with a lease is recorded
-// as a deletion, unless it creates the key.
-func Filter(e Event, leased bool) (Event, bool) {
-	switch {
-	case Ignored(e.Key), leased && !e.Deleted && e.Version == 1:
-		return Event{}, false
-	case leased, e.Deleted:
-		return Event{Key: e.Key, Deleted: true}, true
-	}
-	return e, true
 }
 
 // Head is how far a log has been written. It is kept outside the store, so that a reader notices when the last segments are missing.

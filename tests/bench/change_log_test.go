@@ -25,11 +25,11 @@ func BenchmarkWatchedEtcds(b *testing.B) {
 	g := newLoggedPlatform(b, envInt(b, "BENCH_ETCDS", 1_000), time.Minute, true)
 	g.watch(b, g.startEtcd(b))
 	write := func(i int) {
-		key := fmt.Sprint("/a/pods/default/web-", i%50)
+		key, value := fmt.Sprint("/a/pods/default/web-", i%50), object()
 		if i%3 >= recorded {
-			key = fmt.Sprint("/a/leases/kube-node-lease/node-", i%50)
+			key, value = fmt.Sprint("/a/leases/kube-node-lease/node-", i%50), "k8s\x00"+value
 		}
-		_, err := g.etcd.Put(b.Context(), key, object())
+		_, err := g.etcd.Put(b.Context(), key, value)
 		require.NoError(b, err)
 	}
 	w := g.startWriter(b)

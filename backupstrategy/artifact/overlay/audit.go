@@ -57,8 +57,8 @@ func (d *Difference) add(c keyspace.Change) {
 	d.Examples = append(d.Examples, key)
 }
 
-// Audit compares the previous base plus the log with the next base, on all keys that a live restore writes: those without a lease that
-// the log does not ignore. The log's target must be the revision of the next base.
+// Audit compares the previous base plus the log with the next base, on all keys without a lease that the log's filter does not
+// leave out. The log's target must be the revision of the next base.
 func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Difference, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = os.TempDir()
@@ -71,7 +71,7 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	if _, err := Write(ctx, out, previous, log, o); err != nil {
 		return Difference{}, err
 	}
-	logged := keyspace.Options{SpillDir: o.SpillDir, Keep: func(key []byte) bool { return !changelog.Ignored(key) }}
+	logged := keyspace.Options{SpillDir: o.SpillDir}
 	got, err := keyspace.Read(ctx, out, logged)
 	if err != nil {
 		return Difference{}, err
@@ -83,23 +83,35 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	}
 	defer func() { _ = want.Close() }()
 	var d Difference
-	for c, err := range keyspace.Compare(unleased(ctx, want), unleased(ctx, got), sameWrite) {
+	for c, err := range keyspace.Compare(comparedKeys(ctx, want, o.Filter.Omits), comparedKeys(ctx, got, nil), sameWrite) {
 		if err != nil {
 			return Difference{}, err
 		}
-		d.add(c)
+		if !o.Filter.Omits(c.Key, nil) { // its deletion
+			d.add(c)
+		}
 	}
 	return d, nil
 }
 
-// unleased yields the keys without a lease. Compare would skip a key that is leased on one side, but the log must have deleted it.
-func unleased(ctx context.Context, s *keyspace.Snapshot) iter.Seq2[keyspace.Entry, error] {
+// comparedKeys yields the keys without a lease. Compare would skip a key that is leased on one side, but the log must have deleted it.
+// A key whose last write the log has left out is marked as leased, so that Compare does skip it. omits may be nil.
+func comparedKeys(ctx context.Context, s *keyspace.Snapshot, omits func(key, value []byte) bool) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
 		for e, err := range s.Range(nil, nil) {
 			if err == nil {
 				err = ctx.Err()
 			}
-			if (err != nil || !e.Leased) && !yield(e, err) {
+			omitted := false
+			if err == nil && omits != nil && changelog.Ignored(e.Key) {
+				var value []byte
+				value, err = e.Value()
+				omitted = omits(e.Key, value)
+			}
+			if err == nil && e.Leased && !omitted {
+				continue
+			}
+			if e.Leased = omitted; !yield(e, err) {
 				return
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 )
 
 func TestAudit(t *testing.T) {
@@ -43,4 +45,17 @@ func TestDifferenceIsShortAndHasNoValues(t *testing.T) {
 	require.Less(t, len(d.String()), 600)
 	require.NotContains(t, d.String(), "password")
 	require.NotContains(t, d.String(), "\n")
+}
+
+func TestAuditUsesTheFilterThatWroteTheLog(t *testing.T) {
+	previous := fakeSnapshot(t, stored(2, 0, "/dhcp/leases/old", "1", 0))
+	next := fakeSnapshot(t, stored(4, 0, "/dhcp/leases/new", "1", 0), stored(5, 0, "/prod/leases/a/b", "k8s\x00", 0),
+		stored(6, 0, "/prod/leases/a/c", "k8s:enc:aescbc:", 0), stored(7, 0, "compact_rev_key", "5", 0))
+	for filter, want := range map[changelog.FilterVersion][]string{
+		changelog.FilterByKey: nil, changelog.FilterByValue: {`"/dhcp/leases/new"`, `"/dhcp/leases/old"`},
+	} {
+		got, err := Audit(t.Context(), previous, next, fakeLog(7), Options{SpillDir: t.TempDir(), Filter: filter})
+		require.NoError(t, err)
+		require.Equal(t, want, got.Examples)
+	}
 }

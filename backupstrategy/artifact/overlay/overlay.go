@@ -34,6 +34,8 @@ type Options struct {
 	SpillDir string
 	// Reserve, if set, is called as the spool and the result grow, with the total size that they are about to have. Its error ends the work.
 	Reserve func(bytes int64) error
+	// Filter is the one that wrote the log. Only Audit uses it.
+	Filter changelog.FilterVersion
 
 	spoolLimit int64 // 0 means defaultSpoolLimit
 }

@@ -18,6 +18,7 @@ func setupChangeLogs(mgr ctrl.Manager, o options, v *verifier.Verifier, download
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Namespace: o.namespace,
 		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live}, Store: v, Credentials: v.Credentials,
 		Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Concurrency: o.concurrency, Wrap: downloads.Wrap,
+		Kamaji: len(missingKinds(mgr.GetRESTMapper(), kamajiKinds)) == 0,
 	}
 	downloads.MayBeBase = r.MayBeBase
 	return add(mgr, "change logs", r)

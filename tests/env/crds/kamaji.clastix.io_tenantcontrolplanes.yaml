@@ -136,12 +136,18 @@ spec:
                 properties:
                   ca:
                     properties:
+                      lastUpdate:
+                        format: date-time
+                        type: string
                       secretName:
                         type: string
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   sa:
                     properties:
+                      lastUpdate:
+                        format: date-time
+                        type: string
                       secretName:
                         type: string
                     type: object

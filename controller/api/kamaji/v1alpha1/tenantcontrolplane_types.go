@@ -179,6 +179,9 @@ type KeyPairStatus struct {
 	// SecretName of the pair.
 	// +optional
 	SecretName string `json:"secretName,omitempty"`
+	// LastUpdate is when Kamaji last wrote the Secret.
+	// +optional
+	LastUpdate *metav1.Time `json:"lastUpdate,omitempty"`
 }
 
 // StorageStatus describes the DataStore that is currently in use.

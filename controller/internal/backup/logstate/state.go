@@ -20,7 +20,10 @@ const (
 	CauseClusterChanged     = "ClusterChanged"
 	CauseDestinationChanged = "DestinationChanged"
 	CauseCompacted          = "Compacted"
-	CauseAuthChanged        = "AuthChanged"
+	// CauseAuthChanged is found only in logs of earlier releases, which ended when etcd's users changed.
+	CauseAuthChanged = "AuthChanged"
+	// CauseSegmentsMissing means that the log continues, but the store lacks its next segments.
+	CauseSegmentsMissing = "SegmentsMissing"
 	// CauseLagging means that the log is open, but its head has fallen behind.
 	CauseLagging = "Lagging"
 	// CauseAuditMismatch means that the log continues, but failed an audit from there on.
@@ -33,6 +36,8 @@ const (
 	// maxEnded bounds the heads of ended logs. The newest keepEnded always stay, because the writer's backoff counts them.
 	maxEnded  = 32
 	keepEnded = 8
+	// maxAuthChanges bounds Log.AuthChanges.
+	maxAuthChanges = 16
 	// idleInterval is how often the writer moves the head of a log with nothing to record.
 	idleInterval = time.Minute
 )
@@ -92,9 +97,49 @@ type Log struct {
 	Head        changelog.Head `json:"head"`
 	ClusterUID  string         `json:"clusterUID"`
 	Destination Destination    `json:"destination"`
-	// Auth identifies the state of etcd's users and roles when the log started. Only the writer interprets it.
-	Auth  string `json:"auth,omitempty"`
-	Cause string `json:"cause,omitempty"` // empty while the log is open
+	// Filter is the one that the log started with.
+	Filter changelog.FilterVersion `json:"filter,omitempty"`
+	// Auth identifies the state of etcd's users and roles at the head. Only the writer interprets it.
+	Auth string `json:"auth,omitempty"`
+	// AuthChanges are the periods in which users or roles changed while authentication was on, oldest first. The log lacks such changes.
+	AuthChanges []Period `json:"authChanges,omitempty"`
+	// Last identifies the head's revision, so that the writer recognizes another history that has reached the same number.
+	Last  Fingerprint `json:"last,omitzero"`
+	Cause string      `json:"cause,omitempty"` // empty while the log is open
+}
+
+// Period is a span of time.
+type Period struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Fingerprint has checksums of the unfiltered events of one revision. Each is 0 if there are no such events.
+type Fingerprint struct {
+	Revision int64  `json:"revision"`
+	Puts     uint32 `json:"puts,omitempty"`
+	Deletes  uint32 `json:"deletes,omitempty"`
+}
+
+// WithAuthChange returns the log with another change of users or roles. If there are too many, it joins the oldest two.
+func (l Log) WithAuthChange(p Period) Log {
+	changes := append(slices.Clone(l.AuthChanges), p)
+	if len(changes) > maxAuthChanges {
+		changes[1].From = changes[0].From
+		changes = changes[1:]
+	}
+	l.AuthChanges = changes
+	return l
+}
+
+// AuthChangeBetween returns the last period in which users or roles may have changed after a base and before a target.
+func (l Log) AuthChangeBetween(base, target time.Time) (Period, bool) {
+	for _, p := range slices.Backward(l.AuthChanges) {
+		if p.To.After(base) && p.From.Before(target) {
+			return p, true
+		}
+	}
+	return Period{}, false
 }
 
 // ID returns the ID of the log.
@@ -104,7 +149,7 @@ func (l Log) ID() string { return l.Head.LogID }
 type Ledger struct {
 	// Plans are the Plans whose Backups become bases.
 	Plans []string `json:"plans,omitempty"`
-	// Requests are the BackupJobs that were recently requested for a log without a base, oldest first.
+	// Requests are the BackupJobs that were recently requested to take a base, oldest first.
 	Requests []Request `json:"requests,omitempty"`
 	// Swept are the ended logs of which nothing is left in the store.
 	Swept []string `json:"swept,omitempty"`
@@ -112,6 +157,17 @@ type Ledger struct {
 	Mismatches []Mismatch `json:"mismatches,omitempty"`
 	// AuditFailed means that the last audit found a mismatch. It outlasts the deletion of the bases.
 	AuditFailed bool `json:"auditFailed,omitempty"`
+	// Holes are the ranges that the store lacked when it was last listed, in the order of each log.
+	Holes []Hole `json:"holes,omitempty"`
+	// KeysChanged is when a control plane last joined the etcd, or got a new CA or service-account key.
+	KeysChanged time.Time `json:"keysChanged,omitzero"`
+}
+
+// Hole is a range of a log whose segments are missing.
+type Hole struct {
+	LogID string `json:"logID"`
+	changelog.Hole
+	Found time.Time `json:"found"`
 }
 
 // Request is the intent to create a BackupJob for a log.
@@ -119,6 +175,8 @@ type Request struct {
 	LogID string    `json:"logID"`
 	Job   string    `json:"job"`
 	At    time.Time `json:"at"`
+	// Refresh means that the log had a base, but its keys or users were outdated.
+	Refresh bool `json:"refresh,omitempty"`
 }
 
 // Mismatch says that the base at revision From plus the log differs from the base at revision To.

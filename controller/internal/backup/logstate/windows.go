@@ -52,7 +52,12 @@ func Windows(bases []Base, through time.Time) []Window {
 
 // includes reports whether a later base continues the window.
 func (w Window) includes(b Base) bool {
-	return w.LogID == b.LogID && (w.Cause != CauseAuditMismatch || b.Revision <= w.EndRevision)
+	return w.LogID == b.LogID && (!Interrupted(w.Cause) || b.Revision <= w.EndRevision)
+}
+
+// Interrupted reports whether a window ends although its log continues, so that only a later base reaches the rest of the log.
+func Interrupted(cause string) bool {
+	return cause == CauseAuditMismatch || cause == CauseSegmentsMissing
 }
 
 // String returns the period, and why it ends.
@@ -91,12 +96,17 @@ func Pick(windows []Window, target changelog.Target) (Base, error) {
 		return Base{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
 			"no Backup of this etcd is the base of a change log: see condition %s of its Plan", backupsv1alpha1.ConditionChangeLog)
 	}
+	followed := false // by a window that starts before the target
 	for _, w := range slices.Backward(windows) {
+		if w.Cause == CauseSegmentsMissing && !followed {
+			w.Cause = "" // a mirror may have the segments, which only the restore can tell
+		}
 		for _, b := range slices.Backward(w.Bases) {
 			if w.reaches(b, target) {
 				return b, nil
 			}
 		}
+		followed = followed || !w.Start.After(target.Time)
 	}
 	return Base{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "%s is outside the restorable windows. %s",
 		target, nearest(windows, target))

@@ -24,7 +24,8 @@ func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source lo
 // Audit downloads two bases, and compares the first plus the log with the second. It calls start for the log once it has
 // scratch space. Verifications and copies to mirrors go on meanwhile. It returns context.Canceled if other work needs the space.
 func (v *Verifier) Audit(
-	ctx context.Context, namespace string, previous, next location.Source, start func(context.Context) (overlay.Log, error),
+	ctx context.Context, namespace string, previous, next location.Source,
+	start func(context.Context) (overlay.Log, changelog.FilterVersion, error),
 ) (d overlay.Difference, err error) {
 	ctx, w, err := v.Scratch.BorrowSpare(ctx, previous.SizeBytes+2*next.SizeBytes)
 	if err != nil {
@@ -36,7 +37,7 @@ func (v *Verifier) Audit(
 		}
 		_ = w.Close()
 	}()
-	log, err := start(ctx)
+	log, filter, err := start(ctx)
 	if err != nil {
 		return d, err
 	}
@@ -55,5 +56,5 @@ func (v *Verifier) Audit(
 			return d, err
 		}
 	}
-	return overlay.Audit(ctx, files[0], files[1], log, overlay.Options{SpillDir: w.Dir, Reserve: w.Need})
+	return overlay.Audit(ctx, files[0], files[1], log, overlay.Options{SpillDir: w.Dir, Reserve: w.Need, Filter: filter})
 }

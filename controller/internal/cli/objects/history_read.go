@@ -94,14 +94,14 @@ func (h *history) readLogs(ctx context.Context, q catalog.Query) (err error) {
 	return nil
 }
 
-// readLog reads a log to its end, or up to the part that failed its audit.
+// readLog reads a log to its end, or up to the part that is missing or failed its audit.
 func (h *history) readLog(ctx context.Context, s span) error {
 	reader, err := h.log.From(ctx, h.log.Backup(s.Bases[0].Backup))
 	if err != nil {
 		return err
 	}
 	target := changelog.Target{Latest: true}
-	if s.Cause == logstate.CauseAuditMismatch {
+	if logstate.Interrupted(s.Cause) {
 		target = changelog.Target{Revision: max(s.EndRevision, reader.Base.Revision)}
 	}
 	h.recorder.Begin(reader.Base.TakenBy)

@@ -111,9 +111,10 @@ func (a *audit) compare(ctx context.Context) (finding string, damaged bool, err 
 	if err != nil {
 		return "", false, err
 	}
-	difference, err := a.Store.Audit(ctx, a.key.Namespace, previous, next, func(ctx context.Context) (overlay.Log, error) {
+	start := func(ctx context.Context) (overlay.Log, changelog.FilterVersion, error) {
 		return a.start(ctx, previous, next)
-	})
+	}
+	difference, err := a.Store.Audit(ctx, a.key.Namespace, previous, next, start)
 	switch {
 	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrUnreachable), errors.Is(err, changelog.ErrNoLog):
 		return status.Brief(err.Error()), true, nil
@@ -134,42 +135,42 @@ func (a *audit) source(ctx context.Context, name string) (location.Source, error
 }
 
 // start counts the attempt, so that the next leader knows if this one is killed during it, and opens the log between the two bases.
-func (a *audit) start(ctx context.Context, previous, next location.Source) (overlay.Log, error) {
+func (a *audit) start(ctx context.Context, previous, next location.Source) (overlay.Log, changelog.FilterVersion, error) {
 	a.started = true
 	if err := a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = a.previous.AuditAttempts + 1 }); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	keys, err := logstate.TrustedKeys(ctx, a.Reader, a.Namespace)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	dir, err := a.Store.LogDirectory(ctx, a.key.Namespace, previous)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	from, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, previous.Checksum)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	to, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, next.Checksum)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if from.LogID != to.LogID || to.Revision < from.Revision {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the two Backups are not successive bases of one log")
+		return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the two Backups are not successive bases of one log")
 	}
 	a.confirmed.LogID, a.confirmed.From, a.confirmed.To = from.LogID, from.Revision, to.Revision
 	s, _, err := logstate.Get(ctx, a.Reader, a.Namespace, a.key.Namespace, a.key.Name)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	l, known := s.Log(from.LogID)
 	if !known {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the head of the log is lost")
+		return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the head of the log is lost")
 	}
 	return func(each func(changelog.Revision) error) (changelog.Point, error) {
 		return changelog.Read(ctx, dir, keys, a.key.Namespace, from, &l.Head, changelog.Target{Revision: to.Revision}, each)
-	}, nil
+	}, l.Filter, nil
 }
 
 func (a *audit) pass(ctx context.Context) error {

@@ -135,9 +135,10 @@ func withEnd(b logstate.Base, s logstate.State, lagging bool) logstate.Base {
 		b.End, b.EndRevision, b.Cause = at.UTC(), revision, cause
 		return b
 	}
+	hole, holed := holeAfter(b, s)
 	for _, m := range s.Ledger.Mismatches {
 		switch {
-		case m.LogID != b.LogID || m.To <= b.Revision:
+		case m.LogID != b.LogID || m.To <= b.Revision, holed && hole.After < m.From && b.Revision < m.From:
 		case m.From <= b.Revision:
 			b.Audit, b.AuditAttempts = logstate.AuditMismatch, 0
 			return ends(b.Start, b.Revision, logstate.CauseAuditMismatch)
@@ -149,6 +150,10 @@ func withEnd(b logstate.Base, s logstate.State, lagging bool) logstate.Base {
 	switch {
 	case b.Cause == logstate.CauseAuditMismatch: // the ledger is bounded
 		return b
+	case holed && (hole.After <= b.Revision || hole.Since.Before(b.Start)):
+		return ends(b.Start, b.Revision, logstate.CauseSegmentsMissing)
+	case holed:
+		return ends(hole.Since, hole.After, logstate.CauseSegmentsMissing)
 	case !known && b.Cause == "":
 		return ends(b.Start, b.Revision, logstate.CauseHeadLost)
 	case !known && b.Cause == logstate.CauseLagging:

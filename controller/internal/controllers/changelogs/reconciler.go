@@ -1,6 +1,7 @@
 // Package changelogs runs the controller's side of change logs. For each etcd it tells the writer what to record (assign.go), records
-// Backups as bases (bases.go), requests a base for a log without one (request.go), and reports the windows (report.go). A single worker
-// audits the logs (audit.go), and deletes what no base needs (sweep.go).
+// Backups as bases (bases.go), requests a base when the log has none or an outdated one (request.go), and reports the windows
+// (report.go). A single worker audits the logs (audit.go), and deletes what no base needs (sweep.go). Two small controllers note in the
+// ledger when a control plane gets new keys (keys.go), and which segments are missing (holes.go).
 package changelogs
 
 import (
@@ -34,8 +35,8 @@ const recheck = time.Minute
 type Store interface {
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
 	// Audit calls start once it has scratch space, before it downloads the snapshots.
-	Audit(ctx context.Context, namespace string, previous, next location.Source, start func(context.Context) (overlay.Log, error)) (
-		overlay.Difference, error)
+	Audit(ctx context.Context, namespace string, previous, next location.Source,
+		start func(context.Context) (overlay.Log, changelog.FilterVersion, error)) (overlay.Difference, error)
 }
 
 // Reconciler reconciles the change log of one etcd. Its requests name the application.
@@ -51,6 +52,8 @@ type Reconciler struct {
 	Events      events.EventRecorder
 	Now         func() time.Time
 	Concurrency int
+	// Kamaji means that the API server serves TenantControlPlanes.
+	Kamaji bool
 	// Wrap is optional middleware around each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
@@ -80,6 +83,8 @@ type etcd struct {
 	memory  *memory
 	// crowded means that the request for a base waits for those of other etcds.
 	crowded bool
+	// outdated means that the open log has a base, but none with the current keys and users.
+	outdated bool
 }
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;backupjobs;backups,verbs=get;list;watch
@@ -102,6 +107,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	case !slices.ContainsFunc(e.plans, planSettings.concerned):
 		r.memories.Delete(e.key)
 		return reconcile.Result{}, nil
+	case e.outdated:
+		return reconcile.Result{RequeueAfter: settleTime}, nil
 	case h.reason == backupsv1alpha1.ReasonChangeLogCurrent:
 		return reconcile.Result{RequeueAfter: e.lagsAt().Sub(e.now) + time.Second}, nil
 	}
@@ -160,6 +167,6 @@ func bases(backups []metav1.PartialObjectMetadata, read func(metav1.Object) (log
 // hasBase reports whether a restore can reach the end of the log from one of its bases.
 func (e *etcd) hasBase(logID string) bool {
 	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool {
-		return b.LogID == logID && b.Cause != logstate.CauseAuditMismatch
+		return b.LogID == logID && !logstate.Interrupted(b.Cause)
 	})
 }

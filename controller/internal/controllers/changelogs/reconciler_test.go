@@ -16,6 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -155,9 +156,10 @@ type interrupted struct {
 }
 
 func (s interrupted) Audit(
-	ctx context.Context, namespace string, previous, next location.Source, start func(context.Context) (overlay.Log, error),
+	ctx context.Context, namespace string, previous, next location.Source,
+	start func(context.Context) (overlay.Log, changelog.FilterVersion, error),
 ) (overlay.Difference, error) {
-	return s.Store.Audit(ctx, namespace, previous, next, func(ctx context.Context) (overlay.Log, error) {
+	return s.Store.Audit(ctx, namespace, previous, next, func(ctx context.Context) (overlay.Log, changelog.FilterVersion, error) {
 		defer s.during(ctx)
 		return start(ctx)
 	})

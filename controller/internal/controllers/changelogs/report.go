@@ -35,6 +35,9 @@ func (e *etcd) health(failure error) health {
 	if failure != nil && !apierrors.IsConflict(failure) && !apierrors.IsAlreadyExists(failure) {
 		h.message += ". Retrying after an error: " + status.Brief(failure.Error())
 	}
+	if e.outdated {
+		h.message += ". A new base is due, because a control plane has new keys or etcd's users have changed"
+	}
 	audited := slices.DeleteFunc(bases(e.backups, logstate.BaseOf), func(b logstate.Base) bool { return b.Audit == "" })
 	if n := len(audited); n > 0 && audited[n-1].Audit == logstate.AuditSkipped {
 		h.message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited[n-1].Backup)
@@ -49,6 +52,7 @@ func (e *etcd) diagnose() (reason, message string) {
 	if problem := e.state.Logs.Problem; problem != "" {
 		why = "The writer reports: " + status.Brief(problem)
 	}
+	hole, holed := e.recentHole()
 	switch {
 	case len(e.plans) == 0 || !e.plans[0].Enabled:
 		return backupsv1alpha1.ReasonChangeLogOff, "nothing is recorded"
@@ -62,6 +66,9 @@ func (e *etcd) diagnose() (reason, message string) {
 		return backupsv1alpha1.ReasonChangeLogLagging, fmt.Sprintf("changes since %s are not stored yet. %s", formatTime(l.Head.Through), why)
 	case !e.hasBase(l.ID()):
 		return backupsv1alpha1.ReasonWaitingForBase, e.describeRequest(l)
+	case holed:
+		return backupsv1alpha1.ReasonChangeLogMismatch, fmt.Sprintf("the store lacks the segments with revisions %d to %d of log %s. "+
+			"Check that no lifecycle rule of the bucket deletes objects under changelog/", hole.After+1, hole.To, hole.LogID)
 	case ledger.AuditFailed && len(ledger.Mismatches) > 0:
 		m := ledger.Mismatches[len(ledger.Mismatches)-1]
 		return backupsv1alpha1.ReasonChangeLogMismatch, fmt.Sprintf("the log failed its audit between revisions %d and %d, after %s: %s",
@@ -80,7 +87,7 @@ func (e *etcd) describeRequest(l *logstate.Log) string {
 	if n := len(requests); n > 0 && requests[n-1].LogID == l.ID() {
 		return message + fmt.Sprintf(": see BackupJob %q and its Backup", requests[n-1].Job)
 	}
-	if next := nextRequest(requests, l.ID(), e.now); next.After(e.now) {
+	if next := nextRequest(e.countedRequests(l, false), l.ID(), e.now); next.After(e.now) {
 		return message + ". After repeated gaps, the next one is requested at " + formatTime(next)
 	}
 	return message
@@ -165,7 +172,7 @@ func (e *etcd) gauges(h health) map[*prometheus.GaugeVec]gauge {
 	gauges := map[*prometheus.GaugeVec]gauge{
 		metrics.ChangeLogStatus: {1, h.reason}, metrics.ChangeLogWindows: {value: int64(len(h.windows))},
 	}
-	if e.state.Ledger.AuditFailed {
+	if _, holed := e.recentHole(); holed || e.state.Ledger.AuditFailed {
 		gauges[metrics.ChangeLogAuditFailed] = gauge{value: 1}
 	}
 	if len(h.windows) > 0 {

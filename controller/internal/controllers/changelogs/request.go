@@ -26,6 +26,14 @@ const (
 	retryPause = time.Minute
 )
 
+// The pace of bases that replace an outdated one.
+const (
+	// settleTime collects the changes that come together, as when Kamaji creates a control plane.
+	settleTime    = 30 * time.Second
+	freeRefreshes = 12
+	refreshPause  = 10 * time.Minute
+)
+
 // maxQueued is the number of namespaces whose bases of one BackupClass may wait for a snapshot slot. An outage ends all logs at once, and
 // the deadline of a BackupJob, also of a scheduled one, runs while it waits behind the others.
 const maxQueued = 50
@@ -33,33 +41,82 @@ const maxQueued = 50
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/finalizers,verbs=update
 
-// requestBase creates a BackupJob for an open log that has no base and none on its way. The request is saved first, so that a kill
+// requestBase creates a BackupJob for an open log that needs a base and has none on its way. The request is saved first, so that a kill
 // neither loses nor repeats it.
 func (r *Reconciler) requestBase(ctx context.Context, e *etcd) error {
 	l := e.openLog()
-	if l == nil || len(e.plans) == 0 || !e.plans[0].Enabled || e.lagging() || e.scaledToZero() || e.hasBase(l.ID()) {
+	if l == nil || len(e.plans) == 0 || !e.plans[0].Enabled || e.lagging() || e.scaledToZero() {
 		return nil
 	}
 	var jobs backupsv1alpha1.BackupJobList
 	if err := r.List(ctx, &jobs, client.InNamespace(e.key.Namespace)); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)
 	}
+	next := nextRequest(e.countedRequests(l, false), l.ID(), e.now)
+	if e.hasBase(l.ID()) {
+		changed := e.lastChange(l)
+		if e.outdated = !e.hasBaseAfter(changed, l, jobs.Items); !e.outdated {
+			return nil
+		}
+		next = nextRefresh(e.countedRequests(l, true), changed, e.now)
+	}
 	if e.baseExpected(l, jobs.Items) {
 		return nil
 	}
-	plan, requests := e.plans[0].plan, e.state.Ledger.Requests
 	var last logstate.Request
-	if len(requests) > 0 {
+	if requests := e.state.Ledger.Requests; len(requests) > 0 {
 		last = requests[len(requests)-1]
 	}
-	if e.now.Before(nextRequest(requests, l.ID(), e.now)) {
-		created := slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return j.Name == last.Job })
-		if created || last.LogID != l.ID() || e.now.Sub(last.At) >= retryPause {
-			return nil
-		}
-		return r.createJob(ctx, plan, last.Job)
+	created := slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return j.Name == last.Job })
+	switch {
+	case !e.now.Before(next):
+		return r.newRequest(ctx, e, l.ID(), last)
+	case created || last.LogID != l.ID() || e.now.Sub(last.At) >= retryPause:
+		return nil
 	}
-	return r.newRequest(ctx, e, l.ID(), last)
+	return r.createJob(ctx, e.plans[0].plan, last.Job)
+}
+
+// lastChange returns when something last changed that only a base stores: the keys of control planes, or etcd's users.
+func (e *etcd) lastChange(l *logstate.Log) time.Time {
+	changed := e.state.Ledger.KeysChanged
+	if n := len(l.AuthChanges); n > 0 && l.AuthChanges[n-1].To.After(changed) {
+		return l.AuthChanges[n-1].To
+	}
+	return changed
+}
+
+// hasBaseAfter reports whether a base was begun after a change. A job lists the control planes when it starts, not when it ends.
+func (e *etcd) hasBaseAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool {
+		return b.LogID == l.ID() && b.Start.After(changed) && !slices.ContainsFunc(jobs, func(j backupsv1alpha1.BackupJob) bool {
+			ofBase := j.Name == b.Backup || j.Status.BackupRef != nil && j.Status.BackupRef.Name == b.Backup
+			return ofBase && j.Status.StartedAt != nil && !j.Status.StartedAt.After(changed)
+		})
+	})
+}
+
+// countedRequests returns the requests that delay the next one of a kind. Those for previous EtcdClusters do not, because a restore is
+// deliberate.
+func (e *etcd) countedRequests(open *logstate.Log, refresh bool) []logstate.Request {
+	return slices.DeleteFunc(slices.Clone(e.state.Ledger.Requests), func(r logstate.Request) bool {
+		l, known := e.state.Log(r.LogID)
+		return r.Refresh != refresh || known && l.ClusterUID != open.ClusterUID
+	})
+}
+
+// nextRefresh returns the earliest time to replace a base that is outdated since a change.
+func nextRefresh(requests []logstate.Request, changed, now time.Time) time.Time {
+	// Rounding down keeps changes that never stop from postponing the base for good.
+	next := changed.Truncate(2 * settleTime).Add(settleTime)
+	if requests = recent(requests, now); len(requests) == 0 {
+		return next
+	}
+	pause := retryPause
+	if len(requests) >= freeRefreshes {
+		pause = refreshPause
+	}
+	return slices.MaxFunc([]time.Time{next, requests[len(requests)-1].At.Add(pause)}, time.Time.Compare)
 }
 
 func (r *Reconciler) newRequest(ctx context.Context, e *etcd, logID string, last logstate.Request) error {
@@ -71,12 +128,12 @@ func (r *Reconciler) newRequest(ctx context.Context, e *etcd, logID string, last
 	if e.crowded = queued(jobs.Items, plan.Spec.BackupClassName, e.now) >= maxQueued; e.crowded {
 		return nil
 	}
-	request := logstate.Request{LogID: logID, Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC()}
+	request := logstate.Request{LogID: logID, Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC(), Refresh: e.outdated}
 	s.Ledger.Requests = append(recent(s.Ledger.Requests, e.now), request)
 	if err := r.save(ctx, e, s); err != nil {
 		return err
 	}
-	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != logID {
+	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != logID && !e.outdated {
 		previous := ended[len(ended)-1]
 		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonChangeLogGap, "ChangeLog",
 			"The change log ended at %s (%s). BackupJob %q takes the base of the next one", formatTime(previous.Head.Through), previous.Cause,

@@ -20,12 +20,13 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager adds the reconciler and the worker. The manager's cache must select the state ConfigMaps.
+// SetupWithManager adds the controllers of this package. The manager's cache must select the state ConfigMaps.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	enqueue, all := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.allApplications)
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
@@ -49,7 +50,20 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	worker := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
 		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
+	holes := ctrl.NewControllerManagedBy(mgr).Named("change-log-segments").
+		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
+		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.plannedIn), builder.WithPredicates(predicate.Funcs{
+			CreateFunc: func(event.CreateEvent) bool { return false }, UpdateFunc: restoreEnded,
+		}))
+	if r.Kamaji {
+		keys := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
+			For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: keysChanged}))
+		if err := ratelimit.Complete(keys, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.noteKeys))); err != nil {
+			return err
+		}
+	}
 	return errors.Join(
+		ratelimit.Complete(holes, controller.Options{MaxConcurrentReconciles: 2}, r.wrap(reconcile.Func(r.findHoles))),
 		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r)),
 		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.work))),
 	)

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -148,6 +149,9 @@ func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (new
 		if b := &backups[i]; b.Name != r.backup && deletionmark.IsUsable(b) && b.Spec.TakenAt.After(newest) {
 			newest = b.Spec.TakenAt.Time
 			newer = fmt.Sprintf(". Backup %q of %s is newer, and can be restored without a recovery target", b.Name, checkpoint.FormatTime(newest))
+			if flaw := goodstate.OfBackup(b).Flaw; flaw != "" {
+				newer += ", but it is " + flaw.Describe()
+			}
 		}
 	}
 	return newer, nil
@@ -212,6 +216,11 @@ func (r resolver) warnings(point location.LogPoint, newer string, half []string)
 		"the change log ends at %s, %s before this restore began. Anything that etcd accepted since is not restored%s",
 		at, max(age, 0).Round(time.Second), newer)
 	add(len(half) > 0, "at %s, a live restore had not finished writing %s. Choose a time before or after that restore", at, joinNames(half))
+	l, _ := r.logs.Log(point.LogID)
+	change, changed := l.AuthChangeBetween(r.cp.TakenAt.Time, point.Time)
+	add(changed && !r.cp.Live(), "etcd's users, passwords and roles return to those of Backup %q, because the change log does not record them. "+
+		"They changed between %s and %s: repeat that change afterwards, or restore from a later Backup",
+		r.backup, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To))
 	add(!r.cp.Live(), "keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
 	return warnings
 }

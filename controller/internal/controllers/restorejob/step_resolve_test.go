@@ -205,6 +205,12 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 			b.Name, b.Spec.TakenAt = "manual", metav1.NewTime(now)
 			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
 		}},
+		"but it is the safety snapshot of a restore": {latestOf("b"), func(c *resolverCase) {
+			b := newBackup()
+			b.Name, b.Spec.TakenAt = "safety", metav1.NewTime(now)
+			b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataSafetyFor: "restore"}
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
+		}},
 		"had not finished writing tenant/a": {func(c *resolverCase) {
 			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
 		}},
@@ -220,6 +226,19 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 		require.Len(t, r.cp.RecoveryWarnings, 1, want)
 		require.Contains(t, r.cp.RecoveryWarnings[0], want)
 		require.Len(t, r.cp.HalfRestored, len(r.lock.Writes), want)
+	}
+}
+
+func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
+	for _, c := range []struct {
+		prefix string
+		ago    time.Duration
+		warns  bool
+	}{{"", 90 * time.Minute, true}, {"/a/", 90 * time.Minute, false}, {"", 3 * time.Hour, false}, {"", time.Minute, false}} {
+		r := newResolverCase()
+		r.cp.Prefix, r.cp.TakenAt = c.prefix, metav1.NewTime(now.Add(-2*time.Hour))
+		r.logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
+		require.Equal(t, c.warns, strings.Contains(strings.Join(r.warnings(r.point, "", nil), " "), "passwords"), "%+v", c)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -29,8 +30,9 @@ const (
 	requestTimeout = 5 * time.Second
 )
 
-// ErrTooLarge means that a single event exceeds the size of a message.
-var ErrTooLarge = errors.New("an event is larger than 4 MiB")
+// ErrTooLarge means that a message exceeds the limit. It has a single event, or is the start of a backlog: etcd does not fragment the
+// events that are ready before it has confirmed the watch.
+var ErrTooLarge = errors.New("a message of the watch is larger than 4 MiB")
 
 // Position is a point in the history of a cluster.
 type Position struct {
@@ -97,6 +99,9 @@ func (m *Member) Auth(ctx context.Context) (string, error) {
 	// Enabling authentication does not raise the revision.
 	return fmt.Sprintf("%t/%d", response.GetEnabled(), response.GetAuthRevision()), nil
 }
+
+// AuthEnabled reports whether a result of Auth is of an etcd with authentication on.
+func AuthEnabled(auth string) bool { return strings.HasPrefix(auth, "true/") }
 
 // Watch yields the events of all keys from a revision on. It always ends with an error, which may be etcd.ErrCompacted or ErrTooLarge.
 func (m *Member) Watch(ctx context.Context, from int64) iter.Seq2[Batch, error] {

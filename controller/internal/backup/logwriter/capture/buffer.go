@@ -28,15 +28,20 @@ type buffer struct {
 	through time.Time
 	// moved is when this buffer last moved the head.
 	moved time.Time
+	// last is the fingerprint of revision, if that is known.
+	last logstate.Fingerprint
+	// oversized counts the watches in a row that ended with too large a message.
+	oversized int
 
 	partial      changelog.Revision // its Number is zero between revisions
+	partialPrint logstate.Fingerprint
 	partialBytes int64
 }
 
 func newBuffer(open logstate.Log, budget *Budget) *buffer {
 	return &buffer{
 		stored: open, builder: changelog.NewBuilder(open.Head), share: share{Budget: budget},
-		revision: open.Head.Revision, through: open.Head.Through,
+		revision: open.Head.Revision, through: open.Head.Through, last: open.Last,
 	}
 }
 
@@ -58,8 +63,11 @@ func (b *buffer) add(ctx context.Context, e *mvccpb.Event) error {
 	if number := kv.GetModRevision(); number != b.revision+1 {
 		return &gap{CauseRevisionMissing, fmt.Sprintf("etcd sent revision %d after %d", number, b.revision)}
 	}
-	b.partial.Number = b.revision + 1
-	event, recorded := changelog.Filter(changelog.Event{
+	if b.dropsData(kv) {
+		return &gap{CauseFilterChanged, "the filter of this log leaves out a key that no API server has written"}
+	}
+	b.partial.Number, b.partialPrint = b.revision+1, withEvent(b.partialPrint, e)
+	event, recorded := b.stored.Filter.Filter(changelog.Event{
 		Key: kv.GetKey(), Value: kv.GetValue(), CreateRevision: kv.GetCreateRevision(), Version: kv.GetVersion(),
 		Deleted: e.GetType() == mvccpb.Event_DELETE,
 	}, kv.GetLease() != 0)
@@ -80,6 +88,21 @@ func (b *buffer) add(ctx context.Context, e *mvccpb.Event) error {
 	return nil
 }
 
+// dropsData reports whether the log has an earlier filter, and would lose a put that a new log records. A deletion does not show who wrote
+// the key, and a key with a lease is not restored.
+func (b *buffer) dropsData(kv *mvccpb.KeyValue) bool {
+	key, value := kv.GetKey(), kv.GetValue()
+	return kv.GetVersion() > 0 && kv.GetLease() == 0 && b.stored.Filter.Omits(key, value) && !changelog.FilterByValue.Omits(key, value)
+}
+
+// noteAuth records a change of etcd's users or roles. Without authentication they have no effect, and Kamaji recreates those it needs.
+func (b *buffer) noteAuth(auth string, now time.Time) {
+	if before := b.stored.Auth; auth != before && (watch.AuthEnabled(before) || watch.AuthEnabled(auth)) {
+		b.stored = b.stored.WithAuthChange(logstate.Period{From: b.stored.Head.Through, To: now.UTC()})
+	}
+	b.stored.Auth = auth
+}
+
 func (b *buffer) tooLarge() error {
 	return &gap{CauseRevisionTooLarge, fmt.Sprintf("revision %d needs more than %d MiB", b.revision+1, b.share.maxRevision()>>20)}
 }
@@ -95,13 +118,13 @@ func (b *buffer) complete(received time.Time, late bool) error {
 	} else if err != nil {
 		return err
 	}
-	b.revision = b.partial.Number
+	b.revision, b.last, b.oversized = b.partial.Number, b.partialPrint, 0
 	b.dropPartial()
 	return nil
 }
 
 func (b *buffer) dropPartial() {
-	b.partial, b.partialBytes = changelog.Revision{}, 0
+	b.partial, b.partialPrint, b.partialBytes = changelog.Revision{}, logstate.Fingerprint{}, 0
 	b.account()
 }
 

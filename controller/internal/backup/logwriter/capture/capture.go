@@ -3,6 +3,7 @@
 //   - capture.go connects, retries, and starts and ends logs.
 //   - session.go follows one watch, and decides when to flush.
 //   - buffer.go turns events into whole revisions, and flush.go stores them and moves the head.
+//   - history.go checks that a new watch continues the recorded history.
 //   - budget.go bounds the memory of all captures of a process.
 package capture
 
@@ -28,6 +29,8 @@ const (
 	CauseRevisionMissing = "RevisionMissing"
 	// CauseRevisionTooLarge means that one revision did not fit into the writer's memory.
 	CauseRevisionTooLarge = "RevisionTooLarge"
+	// CauseFilterChanged means that a log of an earlier release would have left out an application's key.
+	CauseFilterChanged = "FilterChanged"
 )
 
 const (
@@ -176,7 +179,7 @@ func (c *Capture) prepare(ctx context.Context) error {
 	if c.log != nil && c.log.full() {
 		return errBufferFull // and etcd is left alone until the store has taken it
 	}
-	if at := nextStart(c.state.Logs.Ended, c.LogDelay, time.Now()); c.log == nil && time.Now().Before(at) {
+	if at := nextStart(c.state.Logs.Ended, c.assignment.ClusterUID, c.LogDelay, time.Now()); c.log == nil && time.Now().Before(at) {
 		return fmt.Errorf("the log has ended more than %d times within an hour, last with %s; the next one starts at %s",
 			freeLogs, newest(c.state.Logs.Ended).Cause, at.UTC().Format(time.RFC3339))
 	}
@@ -264,7 +267,8 @@ func (c *Capture) startLog(ctx context.Context, member Member, first probe) erro
 	}
 	open := logstate.Log{
 		Head: changelog.NewHead(identity, first.Revision, first.at), ClusterUID: c.assignment.ClusterUID,
-		Destination: c.assignment.Destination, Auth: auth,
+		Destination: c.assignment.Destination, Auth: auth, Filter: changelog.FilterByValue,
+		Last: readFingerprint(ctx, member, first.Revision),
 	}
 	c.log = newBuffer(open, c.Budget)
 	if err := c.moveHead(ctx); err != nil {
@@ -289,10 +293,11 @@ func (c *Capture) endLog(ctx context.Context, g *gap) error {
 }
 
 // nextStart returns when the next log may start. Each log costs a snapshot, so an etcd that keeps causing gaps gets only a few an hour.
-func nextStart(ended []logstate.Log, delay time.Duration, now time.Time) time.Time {
+// The logs of previous EtcdClusters do not count, because a restore is deliberate.
+func nextStart(ended []logstate.Log, clusterUID string, delay time.Duration, now time.Time) time.Time {
 	recent := 0
 	for i := range ended {
-		if now.Sub(ended[i].Head.Started) < time.Hour {
+		if ended[i].ClusterUID == clusterUID && now.Sub(ended[i].Head.Started) < time.Hour {
 			recent++
 		}
 	}

@@ -61,7 +61,7 @@ func TestOnlyWhatARestoreWritesIsRecorded(t *testing.T) {
 		require.NoError(t, err)
 		return response.Header.Revision
 	}
-	do(clientv3.OpPut("/a/leases/kube-system/scheduler", "held"))
+	do(clientv3.OpPut("/a/leases/kube-system/scheduler", serverValue))
 	idle := r.awaitHead(do(clientv3.OpPut("/a/events/x", "seen", clientv3.WithLease(lease.ID))))
 	require.Empty(t, r.bucket.Keys(), "an interval with nothing to record stores nothing")
 	r.await("an idle log is complete through a later time", func(l logstate.Logs) bool { return l.Open.Head.Through.After(idle.Head.Through) })
@@ -290,7 +290,7 @@ func TestFailsOverAndLogsInAgain(t *testing.T) {
 
 	_, err = r.etcd.AuthEnable(ctx)
 	require.NoError(t, err)
-	r.await("a second log has started", func(logs logstate.Logs) bool { return len(logs.Ended) == 1 && logs.Open != nil })
+	r.await("the change is noted", func(logs logstate.Logs) bool { return len(logs.Open.AuthChanges) == 1 })
 
 	target := r.etcd.target()
 	target.User, target.Password = "root", "first"
@@ -301,8 +301,12 @@ func TestFailsOverAndLogsInAgain(t *testing.T) {
 	logs := r.await("the problem is reported", func(logs logstate.Logs) bool { return logs.Problem != "" })
 	assert.NotContains(t, logs.Problem, "first")
 	password.Store("second")
-	logs = r.await("a third log has started", func(logs logstate.Logs) bool { return len(logs.Ended) == 2 && logs.Open != nil })
-	assert.Equal(t, []string{logstate.CauseAuthChanged, logstate.CauseAuthChanged}, []string{logs.Ended[0].Cause, logs.Ended[1].Cause})
+	logs = r.await("the next change is noted", func(logs logstate.Logs) bool { return len(logs.Open.AuthChanges) == 2 })
+	assert.Empty(t, logs.Ended)
+	_, crossed := logs.Open.AuthChangeBetween(logs.Open.Head.Started, time.Now())
+	assert.True(t, crossed)
+	_, crossed = logs.Open.AuthChangeBetween(time.Now(), time.Now())
+	assert.False(t, crossed, "a later base has the new users")
 }
 
 func TestAFullEtcdIsStillWatched(t *testing.T) {

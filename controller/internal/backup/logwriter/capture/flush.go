@@ -68,7 +68,7 @@ func (c *Capture) storeSegment(ctx context.Context) error {
 			return errors.New(strings.ReplaceAll(err.Error(), segment.Name, head.LogID+"/…"))
 		}
 	}
-	c.log.stored.Head, c.log.builder = head, changelog.NewBuilder(head)
+	c.log.stored.Head, c.log.stored.Last, c.log.builder = head, c.log.last, changelog.NewBuilder(head)
 	c.log.account()
 	return nil
 }

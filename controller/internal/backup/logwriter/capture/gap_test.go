@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,6 +55,74 @@ func (r *rig) deleteMany(mebibytes int) int64 {
 	return deleted.Header.Revision
 }
 
+// rewrite replaces etcd with one that has the same cluster ID and another history, up to some revisions after the head.
+func (r *rig) rewrite(beyond int64) {
+	r.etcd = startServer(r.t)
+	for r.put("/a/before", "other") < r.heads.get().Logs.Open.Head.Revision+beyond {
+	}
+}
+
+// oversized is a real member whose watches end with too large a message, as long as left is positive.
+type oversized struct {
+	Member
+	left *atomic.Int32
+}
+
+func (o oversized) Watch(ctx context.Context, from int64) iter.Seq2[watch.Batch, error] {
+	if o.left.Add(-1) < 0 {
+		return o.Member.Watch(ctx, from)
+	}
+	return func(yield func(watch.Batch, error) bool) { yield(watch.Batch{}, watch.ErrTooLarge) }
+}
+
+func (r *rig) oversize(watches int32) {
+	left := &atomic.Int32{}
+	left.Store(watches)
+	r.dials = func() []Dial {
+		return []Dial{func(ctx context.Context) (Member, error) {
+			member, err := dialTo(r.etcd.target())(ctx)
+			return oversized{member, left}, err
+		}}
+	}
+}
+
+func TestNewUsersAndAnUnfragmentedBacklogAreNoGap(t *testing.T) {
+	r := newRig(t, startServer(t), often)
+	stop := r.start()
+	_, err := r.etcd.UserAddWithOptions(t.Context(), "prod", "", &clientv3.UserAddOptions{NoPassword: true})
+	require.NoError(t, err)
+	r.requireComplete(r.put("/prod/1", "x"))
+	assert.Empty(t, r.heads.get().Logs.Open.AuthChanges, "authentication is off")
+
+	stop()
+	last := r.put("/prod/2", "x")
+	r.oversize(1)
+	r.start()
+	r.requireComplete(last)
+}
+
+func TestALogWithTheEarlierFilterEndsOnlyWhenItWouldLoseData(t *testing.T) {
+	r := newRig(t, startServer(t), often)
+	r.start()()
+	r.heads.edit(func(s *logstate.State) {
+		s.Logs.Open = new(*s.Logs.Open)
+		s.Logs.Open.Filter = changelog.FilterByKey
+	})
+	r.start()
+	r.awaitHead(r.put("/prod/leases/kube-system/a", serverValue))
+	require.Empty(t, r.heads.get().Logs.Ended)
+	r.put("/dhcp/leases/x", "10.0.0.1")
+	logs := r.await("the next log is open", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
+	assert.Equal(t, CauseFilterChanged, logs.Ended[0].Cause)
+
+	r.want = nil
+	r.put("/dhcp/leases/y", "10.0.0.2")
+	deleted, err := r.etcd.Delete(t.Context(), "/dhcp/leases/x")
+	require.NoError(t, err)
+	assert.Equal(t, append(r.want, fmt.Sprint(deleted.Header.Revision, " delete /dhcp/leases/x")),
+		r.recorded(r.awaitHead(deleted.Header.Revision)))
+}
+
 // Each case happens while the writer is down.
 func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 	shared := startServer(t)
@@ -78,12 +147,10 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 		"another destination": {logstate.CauseDestinationChanged, func(r *rig) {
 			r.reassign(func(a *logstate.Assignment) { a.Destination.Bucket = "other" })
 		}},
-		"a new role": {logstate.CauseAuthChanged, func(r *rig) {
-			_, err := r.etcd.RoleAdd(r.t.Context(), "new")
-			require.NoError(r.t, err)
-		}},
+		"volumes rolled back, and the same revision reached again": {logstate.CauseClusterChanged, func(r *rig) { r.rewrite(0) }},
+		"volumes rolled back, and a higher revision reached":       {logstate.CauseClusterChanged, func(r *rig) { r.rewrite(2) }},
 		"a hole in the watch, of a key that would be filtered": {CauseRevisionMissing, func(r *rig) {
-			r.put("/a/leases/x", "lost")
+			r.put("/a/leases/x", serverValue)
 			r.put("/a/after", "x")
 			r.dials = func() []Dial {
 				return []Dial{func(ctx context.Context) (Member, error) {
@@ -156,17 +223,14 @@ func TestSwitchingOffEndsTheLogWithAllThatWasReceived(t *testing.T) {
 
 func TestGapsWithoutEndStartOnlyAFewLogs(t *testing.T) {
 	r := newRig(t, startServer(t), often)
+	r.oversize(1000)
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, LogDelay: time.Minute})
-	roles := 0
 	logs := r.await("the next log is delayed", func(logs logstate.Logs) bool {
-		roles++
-		_, err := r.etcd.RoleAdd(t.Context(), fmt.Sprint("role-", roles))
-		require.NoError(t, err)
-		return logs.Problem != "" || len(logs.Ended) > freeLogs+1
+		return strings.Contains(logs.Problem, "starts at") || len(logs.Ended) > freeLogs+1
 	})
 	assert.Len(t, logs.Ended, freeLogs+1)
 	assert.Nil(t, logs.Open)
-	assert.Contains(t, logs.Problem, "last with AuthChanged; the next one starts at")
+	assert.Contains(t, logs.Problem, "last with RevisionTooLarge; the next one starts at")
 }
 
 func TestTheDelayOfTheNextLogDoubles(t *testing.T) {
@@ -176,7 +240,8 @@ func TestTheDelayOfTheNextLogDoubles(t *testing.T) {
 		for range recent {
 			ended = append(ended, logstate.Log{Head: changelog.Head{Started: now}})
 		}
-		assert.Equal(t, now.Add(want), nextStart(ended, time.Minute, now), recent)
-		assert.Zero(t, nextStart(ended[:freeLogs+1], time.Minute, now))
+		assert.Equal(t, now.Add(want), nextStart(ended, "", time.Minute, now), recent)
+		assert.Zero(t, nextStart(ended[:freeLogs+1], "", time.Minute, now))
+		assert.Zero(t, nextStart(ended, "restored", time.Minute, now), "a restore is not delayed")
 	}
 }

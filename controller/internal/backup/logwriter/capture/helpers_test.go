@@ -33,6 +33,8 @@ const (
 	never = 10_000 * time.Hour
 
 	namespace = "tenant-a"
+	// serverValue is a value in an API server's encoding.
+	serverValue = "k8s\x00lease"
 )
 
 // server is a real etcd that can be restarted. It then listens on another port.

@@ -51,7 +51,7 @@ type runningWriter struct {
 type keyStates map[string]string
 
 func (s keyStates) add(kv *mvccpb.KeyValue) {
-	if key := string(kv.Key); !strings.Contains(key, "/leases/") {
+	if key := string(kv.Key); !strings.HasPrefix(key, "/a/leases/") {
 		s[key] = fmt.Sprintf("%q created %d modified %d version %d lease %d", kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 	}
 }
@@ -154,11 +154,14 @@ func (h *history) head() changelog.Head {
 	return open.Head
 }
 
-// folders do not overlap, because a transaction may write a key only once. The log ignores those with Leases.
+// folders do not overlap, because a transaction may write a key only once. An API server writes /a/leases/.
 var folders = []string{"/a/pods/x/", "/a/pods/y/", "/a/leases/x/", "/b/secrets/x/", "/b/leases/y/", "flat-\xff"}
 
 func (h *history) change(folder string) clientv3.Op {
 	key, value := fmt.Sprint(folder, h.random.IntN(6)), strings.Repeat(fmt.Sprint(h.random.IntN(1000)), h.random.IntN(4))
+	if folder == "/a/leases/x/" {
+		value = serverValue + value
+	}
 	switch n := h.random.IntN(20); {
 	case n < 1:
 		return clientv3.OpDelete(folder, clientv3.WithPrefix())

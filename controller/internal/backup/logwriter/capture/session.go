@@ -26,6 +26,8 @@ const (
 	youth = 2 * time.Minute
 	// stallTimeout ends a watch that is behind and gets no further revision. etcd takes many seconds to fragment a large deletion.
 	stallTimeout = 3 * time.Minute
+	// maxOversized is the number of watches in a row that must end with too large a message before that is a gap; see watch.ErrTooLarge.
+	maxOversized = 3
 )
 
 // probe is the result of a linearizable read that began at a time. Every later revision happened after that time, so the log is complete
@@ -46,8 +48,9 @@ type session struct {
 	*Capture
 	member    Member
 	clusterID uint64
-	// known is the last revision that the log had when the watch began.
-	known int64
+	// replaying is set while the watch repeats the log's last revision, and replayed is the fingerprint of what it has sent of it.
+	replaying bool
+	replayed  logstate.Fingerprint
 	// pending is the probe whose revision has not arrived yet.
 	pending *probe
 	// behind is set until a probe is confirmed promptly.
@@ -70,19 +73,20 @@ func (s *session) follow(ctx context.Context, first probe) error {
 	defer reader.Wait()
 	defer cancel()
 	from, admitted := s.log.revision+1, func() {}
-	if first.Revision > s.log.revision {
+	// The last revision is repeated to compare it, and because old releases omit the deletions of the compacted revision instead of
+	// refusing to start there (etcd issue 18089). Without a backlog, only its puts are certain to arrive.
+	if s.replaying = first.Revision > s.log.revision || s.log.last.Puts != 0; s.replaying {
 		var err error
 		if admitted, err = s.Budget.admit(ctx); err != nil {
 			return err
 		}
-		// Old releases omit the deletions of the compacted revision instead of refusing to start there (etcd issue 18089).
 		from--
 	}
 	messages := make(chan message)
 	reader.Go(func() { s.read(ctx, from, admitted, messages) })
 
 	now := time.Now()
-	s.known, s.pending, s.behind = s.log.revision, &first, true
+	s.pending, s.behind = &first, true
 	s.began, s.advanced, s.flushAt = now, now, s.nextFlush(now)
 	s.schedule(now)
 	timer := time.NewTimer(probeInterval)
@@ -132,6 +136,9 @@ func (s *session) receive(ctx context.Context, m message) error {
 	case errors.Is(m.err, etcd.ErrCompacted):
 		return &gap{logstate.CauseCompacted, fmt.Sprintf("etcd no longer has revision %d", s.log.revision)}
 	case errors.Is(m.err, watch.ErrTooLarge):
+		if s.log.oversized++; s.log.oversized < maxOversized {
+			return m.err
+		}
 		return &gap{CauseRevisionTooLarge, m.err.Error()}
 	case m.err != nil:
 		return m.err
@@ -140,8 +147,12 @@ func (s *session) receive(ctx context.Context, m message) error {
 	}
 	for _, e := range m.Events {
 		number := e.GetKv().GetModRevision()
-		if number == s.known && s.log.revision == s.known && s.log.partial.Number == 0 {
+		if s.replaying && number == s.log.revision {
+			s.replayed = withEvent(s.replayed, e)
 			continue
+		}
+		if err := s.checkReplay(); err != nil {
+			return err
 		}
 		if number != s.log.partial.Number {
 			if err := s.complete(ctx); err != nil {
@@ -154,6 +165,9 @@ func (s *session) receive(ctx context.Context, m message) error {
 	}
 	if m.Fragment {
 		return nil
+	}
+	if err := s.checkReplay(); err != nil {
+		return err
 	}
 	return s.complete(ctx)
 }
@@ -221,7 +235,7 @@ func (s *session) wake(ctx context.Context) error {
 
 // confirm ends the pending probe if its revision has arrived, and then flushes if that is due.
 func (s *session) confirm(ctx context.Context) error {
-	if s.pending == nil || s.log.revision < s.pending.Revision {
+	if s.pending == nil || s.replaying || s.log.revision < s.pending.Revision {
 		return nil
 	}
 	p, now := *s.pending, time.Now()
@@ -252,9 +266,7 @@ func (s *session) flushIfDue(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if auth != log.stored.Auth {
-		return &gap{logstate.CauseAuthChanged, "etcd's users, passwords or roles have changed"}
-	}
+	log.noteAuth(auth, time.Now())
 	return s.flushOrRetry(ctx)
 }
 
