@@ -186,4 +186,23 @@ func TestPointInTimeRestores(t *testing.T) {
 	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
 	require.Contains(t, l.restore("gap", base, unreachable, map[string]any{"recoveryTime": gap}), "Nearest reachable: ")
 	require.Contains(t, l.restore("outdated", base, unreachable, map[string]any{"recoveryTime": "latest"}), next)
+
+	t.Log("a new control plane gets a base without a gap")
+	l.requireNewControlPlaneKeepsTheLog(next)
+}
+
+// requireNewControlPlaneKeepsTheLog creates a control plane, for which Kamaji adds an etcd user and a role.
+func (l logged) requireNewControlPlaneKeepsTheLog(first string) {
+	t := l.t
+	stage.ControlPlane(t, l.Tenant, "newcomer", "newcomer")
+	second := l.awaitBackup("a base that lists the control plane", func(b backupsv1alpha1.Backup) bool {
+		return isBase(b) && strings.Contains(b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes], "newcomer")
+	})
+	var bases [2]struct{ LogID, Cause string }
+	for i, name := range []string{first, second} {
+		b := &backupsv1alpha1.Backup{}
+		require.NoError(t, l.Client.Get(t.Context(), client.ObjectKey{Namespace: l.Namespace, Name: name}, b))
+		require.NoError(t, json.Unmarshal([]byte(b.Annotations[backupsv1alpha1.AnnotationChangeLog]), &bases[i]))
+	}
+	require.Equal(t, bases[1], bases[0], "both are bases of one log")
 }
