@@ -112,7 +112,7 @@ func (k Importer) namespaceExists(ctx context.Context, namespace string) (bool, 
 	return err == nil, nil
 }
 
-// ensureCredentials reports whether the Secret exists or was created. The copy of the platform's credentials is left to the controller.
+// ensureCredentials reports whether the Secret exists or was created.
 func (k Importer) ensureCredentials(ctx context.Context, key client.ObjectKey) (bool, error) {
 	err := k.Client.Get(ctx, key, &corev1.Secret{})
 	switch {
@@ -120,11 +120,14 @@ func (k Importer) ensureCredentials(ctx context.Context, key client.ObjectKey) (
 		return false, fmt.Errorf("read Secret %s: %w", key, err)
 	case err == nil:
 		return true, nil
-	case k.DryRun || k.Credentials == nil || key.Name == credentials.SecretName:
+	case k.DryRun || k.Credentials == nil:
 		return false, nil
 	}
-	err = k.Client.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Data: k.Credentials})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Data: k.Credentials}
+	if key.Name == credentials.SecretName { // without the label, the platform could never replace it with its own copy
+		secret.Labels = map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
+	}
+	if err = k.Client.Create(ctx, secret); err != nil && !apierrors.IsAlreadyExists(err) {
 		return false, fmt.Errorf("create Secret %s: %w", key, err)
 	}
 	return true, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -63,10 +64,13 @@ type Item struct {
 	mirrored *mirrored
 }
 
-// Usable reports whether the snapshot can be imported, and is neither a safety snapshot nor half restored.
-func (i *Item) Usable() bool {
-	return i.Outcome != Refused && i.SafetyFor == "" && len(backupstrategy.HalfRestored(i.ControlPlanes)) == 0
+// State describes the snapshot, under its key.
+func (i *Item) State() goodstate.State {
+	return goodstate.New(i.Key, i.TakenAt, i.SafetyFor, i.ControlPlanes)
 }
+
+// Usable reports whether the snapshot can be imported, and has no flaw.
+func (i *Item) Usable() bool { return i.Outcome != Refused && i.State().Flaw == "" }
 
 // NeverWritten reports whether the snapshot is of an etcd that had not had a single write.
 func (i *Item) NeverWritten() bool { return i.request.Facts.Revision == "1" }
@@ -109,6 +113,8 @@ type Inventory struct {
 	Destinations Destinations
 	// Newest limits the snapshots of each lineage, and skips safety snapshots and half-restored ones; 0 means all.
 	Newest int
+	// KeepFlawed also returns those snapshots. They do not count for Newest.
+	KeepFlawed bool
 	// Namespace, if set, selects one namespace.
 	Namespace string
 	// Lineage, if set, selects one lineage.

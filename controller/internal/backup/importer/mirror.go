@@ -61,7 +61,13 @@ func (v *Inventory) findCopies(ctx context.Context) ([]*Item, error) {
 	group.SetLimit(concurrentReads)
 	for _, items := range lineages {
 		all = append(all, items...)
-		group.Go(func() error { return v.readNewest(ctx, items) })
+		size := len(items)
+		if v.Newest == 0 { // all are read, so their order does not matter
+			size = 1
+		}
+		for part := range slices.Chunk(items, size) {
+			group.Go(func() error { return v.readNewest(ctx, part) })
+		}
 	}
 	return all, group.Wait()
 }

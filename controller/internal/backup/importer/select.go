@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
@@ -49,9 +48,11 @@ func (v *Inventory) choose(items []*Item) []*Item {
 			return ""
 		case v.Lineage != "" && !lineage.Matches(v.Lineage, item.Lineage):
 			return otherLineage
+		case !item.Usable() && v.KeepFlawed:
+			return ""
 		case v.Newest > 0 && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
-		case v.Newest > 0 && len(backupstrategy.HalfRestored(item.ControlPlanes)) > 0:
+		case v.Newest > 0 && !item.Usable():
 			return "contains half-restored control planes; omit --newest to import it"
 		}
 		return v.count(counts, strings.Join([]string{item.Namespace, item.Application, item.Lineage}, "/"))

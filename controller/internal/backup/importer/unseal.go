@@ -34,6 +34,9 @@ type ControlPlaneSecret struct {
 	content sealing.Secret
 }
 
+// CACertificate returns the certificate in the Secret of a CA.
+func (s *ControlPlaneSecret) CACertificate() []byte { return s.content.Data["ca.crt"] }
+
 func (s *ControlPlaneSecret) refuse(format string, args ...any) {
 	s.Outcome, s.Problem = Refused, fmt.Sprintf(format, args...)
 }

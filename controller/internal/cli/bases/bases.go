@@ -18,6 +18,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -48,21 +49,25 @@ func Load(ctx context.Context, env *command.Env, etcd string) (*Set, error) {
 	if s.Etcd, err = command.FindEtcd(ctx, c, namespace, etcd); err != nil {
 		return nil, err
 	}
-	err = command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
+	return s, s.read(ctx, c)
+}
+
+func (s *Set) read(ctx context.Context, c client.Client) error {
+	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		ours := backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) && b.Spec.ApplicationRef.Name == s.Etcd
-		if ours && deletionmark.IsUsable(b) && !meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) {
+		if ours && deletionmark.IsUsable(b) {
 			s.Backups = append(s.Backups, b.DeepCopy())
 		}
-	}, client.InNamespace(namespace))
+	}, client.InNamespace(s.Namespace))
 	if err != nil {
-		return nil, fmt.Errorf("list Backups: %w", err)
+		return fmt.Errorf("list Backups: %w", err)
 	}
 	slices.SortStableFunc(s.Backups, func(a, b *backupsv1alpha1.Backup) int { return a.Spec.TakenAt.Compare(b.Spec.TakenAt.Time) })
-	s.cluster, err = lineage.RunningCluster(ctx, c, namespace, s.Etcd)
+	s.cluster, err = lineage.RunningCluster(ctx, c, s.Namespace, s.Etcd)
 	if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
-		return nil, err
+		return err
 	}
-	return s, nil
+	return nil
 }
 
 // Backup returns the Backup with this name, or nil.
@@ -90,11 +95,22 @@ func (s *Set) Imported() []*backupsv1alpha1.Backup {
 
 func isUnrecorded(b *backupsv1alpha1.Backup) bool {
 	_, annotated := logstate.BaseOf(b)
-	return !annotated && backupsv1alpha1.IsImported(b) && !isSafetySnapshot(b)
+	return !annotated && backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
 }
 
-func isSafetySnapshot(b *backupsv1alpha1.Backup) bool {
-	return b.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""
+// windows returns the restorable windows, whose open one has no known end here: a restore waits for the log, or refuses. A half-restored
+// base is left out if an earlier one reaches the same times. Otherwise the other control planes still need it.
+func (s *Set) windows() []logstate.Window {
+	windows := logstate.Windows(s.Recorded(), time.Time{})
+	for i := range windows {
+		covered := false
+		windows[i].Bases = slices.DeleteFunc(windows[i].Bases, func(b logstate.Base) bool {
+			flawed := goodstate.OfBackup(s.Backup(b.Backup)).Flaw != ""
+			covered = covered || !flawed
+			return flawed && covered
+		})
+	}
+	return windows
 }
 
 // Lineage returns the lineage of a Backup, and whether it is known to differ from that of the running cluster.
@@ -105,8 +121,7 @@ func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 
 // Choose returns the base for a target. suggest returns the user's command with a Backup as its base, for the errors that offer a choice.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
-	// The open window has no known end here: a restore waits for the log, or refuses.
-	windows, imported := logstate.Windows(s.Recorded(), time.Time{}), s.Imported()
+	windows, imported := s.windows(), s.Imported()
 	if len(windows)+len(imported) == 0 {
 		return nil, s.NoLog()
 	}
@@ -218,13 +233,17 @@ func (s *Set) describe(b *backupsv1alpha1.Backup) string {
 func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup string) string) error {
 	recorded, _ := logstate.BaseOf(base)
 	chosen, _ := s.Lineage(base)
-	for _, b := range slices.Backward(s.Backups) {
-		newer := b != base && !recorded.End.IsZero() && b.Spec.TakenAt.After(recorded.End)
-		if id, _ := s.Lineage(b); newer && id == chosen && !isSafetySnapshot(b) {
-			return command.Errorf(command.ExitFailed, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
-				"Use that Backup without a target. For the end of the log, run: %s",
-				moment.Format(recorded.End), recorded.Cause, b.Name, moment.Format(b.Spec.TakenAt.Time), suggest(base.Name))
+	var states []goodstate.State
+	for _, b := range s.Backups {
+		if id, _ := s.Lineage(b); id == chosen {
+			states = append(states, goodstate.OfBackup(b))
 		}
 	}
-	return nil
+	newest := goodstate.Choose(states).Newest
+	if newest == nil || newest.Name == base.Name || recorded.End.IsZero() || !newest.Time.After(recorded.End) {
+		return nil
+	}
+	return command.Errorf(command.ExitFailed, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
+		"Use that Backup without a target. For the end of the log, run: %s",
+		moment.Format(recorded.End), recorded.Cause, newest.Name, moment.Format(newest.Time), suggest(base.Name))
 }

@@ -5,10 +5,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -88,5 +92,26 @@ func TestChoose(t *testing.T) {
 		} else if assert.NoError(t, err, name) {
 			assert.Equal(t, c.want, b.Name, name)
 		}
+	}
+}
+
+func TestAHalfRestoredBaseIsUsedOnlyWhereNoOtherReaches(t *testing.T) {
+	half := func(b *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = `[{"name":"broken","halfRestored":true},{"name":"healthy"}]`
+		b.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue}}
+		return b
+	}
+	builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
+	for _, b := range (backups{base("whole", "old", 1, 4), half(base("covered", "old", 2, 4)), half(base("only", "old", 6, 0))}) {
+		b.Namespace, b.Spec.ApplicationRef.Kind, b.Spec.ApplicationRef.Name = "a", "Etcd", "etcd"
+		b.Status.Phase = backupsv1alpha1.BackupReady
+		builder.WithObjects(b)
+	}
+	s := &Set{Namespace: "a", Etcd: "etcd"}
+	require.NoError(t, s.read(t.Context(), builder.Build()))
+	for hour, want := range map[int]string{3: "whole", 7: "only"} {
+		b, err := s.Choose(changelog.Target{Time: at(hour)}, nil)
+		require.NoError(t, err)
+		require.Equal(t, want, b.Name)
 	}
 }

@@ -3,12 +3,12 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -27,8 +27,7 @@ const (
 type position struct {
 	base changelog.Base
 	changelog.Point
-	// deleted has the control planes whose data the log deletes, and when.
-	deleted map[string]time.Time
+	changes changes
 	// missedThrough is the end of the log according to its head, if the mirror has less.
 	missedThrough time.Time
 }
@@ -102,13 +101,17 @@ func (s *session) trustKeys(ctx context.Context, t *tenant) error {
 // choosePosition verifies the change log up to the target. It may replace the snapshot by an older one of the same lineage, which is the
 // log's base. A log that exists and cannot be used refuses the etcd.
 func (s *session) choosePosition(ctx context.Context, t *tenant) error {
-	if s.target.IsZero() || t.resumed() {
+	if t.resumed() {
+		s.resumePosition(ctx, t)
 		return nil
 	}
-	item, base, err := s.findBase(ctx, t)
+	if s.target.IsZero() {
+		return nil
+	}
+	item, base, err := s.findBase(ctx, t, t.item, s.target)
 	var p *position
 	if err == nil {
-		p, err = s.readLog(ctx, t, item, base)
+		p, err = s.readLog(ctx, t, item, base, s.target)
 	}
 	switch {
 	case errors.Is(err, errNoBase) && s.to == "":
@@ -128,7 +131,25 @@ func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 		return fmt.Errorf("its change log cannot be used: %w. To recover the snapshot alone, use --to %s", err, toSnapshot)
 	}
 	t.item, t.position = item, p
-	return s.checkPosition(t, p)
+	s.warnOfPosition(t, p)
+	return nil
+}
+
+// resumePosition reads the log up to the revision of an earlier run's restore, which decides the keys and specs of the control planes.
+func (s *session) resumePosition(ctx context.Context, t *tenant) {
+	var options struct {
+		Revision int64 `json:"recoveryRevision"`
+	}
+	if raw := t.job.Spec.Options; raw == nil || json.Unmarshal(raw.Raw, &options) != nil || options.Revision == 0 {
+		return
+	}
+	base, err := s.baseOf(ctx, t.item)
+	if err == nil {
+		t.position, err = s.readLog(ctx, t, t.item, base, changelog.Target{Revision: options.Revision})
+	}
+	if err != nil {
+		t.warnf("its keys and specs are those of the snapshot, and may be outdated, because the change log cannot be read again: %v", err)
+	}
 }
 
 var (
@@ -136,11 +157,13 @@ var (
 	errNoBase     = errors.New("the source has segments of a change log, but no snapshot of this lineage is their base")
 )
 
-// findBase returns the newest snapshot of the chosen lineage that a log follows, and that is not after the target.
-func (s *session) findBase(ctx context.Context, t *tenant) (*importer.Item, changelog.Base, error) {
-	item := t.item
+// findBase returns the newest snapshot of the chosen lineage that a log follows, and that is after neither an item nor the target.
+func (s *session) findBase(
+	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target,
+) (*importer.Item, changelog.Base, error) {
+	item := newest
 	base, err := s.baseOf(ctx, item)
-	if s.backup != "" || !s.needsOlderBase(base, err) {
+	if s.backup != "" || !needsOlderBase(base, err, target) {
 		return item, base, err
 	}
 	if err != nil {
@@ -148,29 +171,28 @@ func (s *session) findBase(ctx context.Context, t *tenant) (*importer.Item, chan
 		switch {
 		case listErr != nil || end == 0:
 			return item, base, cmp.Or(listErr, err)
-		case s.target.Latest && end <= item.Revision():
+		case target.Latest && end <= item.Revision():
 			return item, base, errLogIsOlder
 		}
 		err = fmt.Errorf("%w: %w", errNoBase, err)
 	}
-	older, listErr := s.olderSnapshots(ctx, t)
-	if listErr != nil {
-		return item, base, listErr
-	}
-	for _, candidate := range older {
+	for _, candidate := range slices.Backward(t.items) {
+		if !candidate.Usable() || candidate.Lineage != newest.Lineage || candidate == newest || candidate.TakenAt.After(newest.TakenAt) {
+			continue
+		}
 		found, findErr := s.baseOf(ctx, candidate)
 		if !errors.Is(findErr, changelog.ErrNoLog) {
 			item, base, err = candidate, found, findErr
 		}
-		if !s.needsOlderBase(found, findErr) {
+		if !needsOlderBase(found, findErr, target) {
 			break
 		}
 	}
 	return item, base, err
 }
 
-func (s *session) needsOlderBase(base changelog.Base, err error) bool {
-	return errors.Is(err, changelog.ErrNoLog) || err == nil && !s.target.Latest && base.TakenBy.After(s.target.Time)
+func needsOlderBase(base changelog.Base, err error, target changelog.Target) bool {
+	return errors.Is(err, changelog.ErrNoLog) || err == nil && !target.Latest && base.TakenBy.After(target.Time)
 }
 
 func (s *session) baseOf(ctx context.Context, item *importer.Item) (changelog.Base, error) {
@@ -194,18 +216,10 @@ func lastRevision(ctx context.Context, logs changelog.Archive) (last int64, _ er
 	return last, nil
 }
 
-// olderSnapshots returns the other usable snapshots of the chosen lineage, newest first.
-func (s *session) olderSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
-	all, err := s.allSnapshots(ctx, t)
-	all = slices.DeleteFunc(all, func(i *importer.Item) bool {
-		return !i.Usable() || i.Lineage != t.item.Lineage || i.Key == t.item.Key || i.TakenAt.After(t.item.TakenAt)
-	})
-	slices.Reverse(all)
-	return all, err
-}
-
 // readLog uses the head if this cluster has it. A mirror is often a few minutes behind that, so it is then read to its own end.
-func (s *session) readLog(ctx context.Context, t *tenant, item *importer.Item, base changelog.Base) (*position, error) {
+func (s *session) readLog(
+	ctx context.Context, t *tenant, item *importer.Item, base changelog.Base, target changelog.Target,
+) (*position, error) {
 	state, _, err := logstate.Get(ctx, s.client, s.ControllerNamespace, t.name.Namespace, t.name.Name)
 	if err != nil {
 		return nil, err
@@ -216,9 +230,8 @@ func (s *session) readLog(ctx context.Context, t *tenant, item *importer.Item, b
 	}
 	p := &position{base: base}
 	read := func(head *changelog.Head) (err error) {
-		p.deleted = map[string]time.Time{}
-		each := watchDeletions(item, p.deleted)
-		p.Point, err = changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, head, s.target, each)
+		p.changes = changes{}
+		p.Point, err = changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, head, target, p.changes.record)
 		return err
 	}
 	if err = read(head); errors.Is(err, changelog.ErrDamaged) && head != nil && s.Mirror != "" {
@@ -230,39 +243,7 @@ func (s *session) readLog(ctx context.Context, t *tenant, item *importer.Item, b
 	return p, state.Audited(base.LogID, base.Revision, p.Recorded)
 }
 
-// watchDeletions notes when a control plane loses its namespace kube-system. No API server deletes that, but Kamaji deletes all keys of a
-// TenantControlPlane that is deleted, also with the tenant's namespace.
-func watchDeletions(item *importer.Item, deleted map[string]time.Time) func(changelog.Revision) error {
-	planes := map[string]string{}
-	for _, p := range item.ControlPlanes {
-		planes["/"+p.DataStoreSchema+"/namespaces/kube-system"] = p.Namespace + "/" + p.Name
-	}
-	return func(r changelog.Revision) error {
-		for _, e := range r.Events {
-			if name, found := planes[string(e.Key)]; found && e.Deleted {
-				deleted[name] = r.Received
-			} else if found {
-				delete(deleted, name)
-			}
-		}
-		return nil
-	}
-}
-
-// checkPosition does not guess whether the deletion of a control plane is the disaster, or was intended.
-func (s *session) checkPosition(t *tenant, p *position) error {
-	if len(p.deleted) > 0 {
-		first, before := slices.MinFunc(slices.Collect(maps.Values(p.deleted)), time.Time.Compare), toSnapshot
-		if at := first.Add(-time.Second).Truncate(time.Second); !at.Before(p.base.TakenBy) {
-			before = moment.Format(at)
-		}
-		finding := fmt.Sprintf("its change log deletes all data of control plane %s, at %s. To get that back, use --to %s",
-			strings.Join(slices.Sorted(maps.Keys(p.deleted)), " and "), moment.Format(first.Truncate(time.Second)), before)
-		if s.to == "" {
-			return fmt.Errorf("%s. To accept the deletion, use --to %s", finding, toLatest)
-		}
-		t.warnf("%s", finding)
-	}
+func (s *session) warnOfPosition(t *tenant, p *position) {
 	switch {
 	case s.target.Latest && !p.missedThrough.IsZero():
 		t.warnf("the end of the log is unverified: it went on until %s, but the mirror lacks the last changes. "+
@@ -273,7 +254,6 @@ func (s *session) checkPosition(t *tenant, p *position) error {
 	if p.Uncertain {
 		t.warnf("the time of the next change is uncertain, so the earlier revision is used")
 	}
-	return nil
 }
 
 // describeTarget says what the data will be.

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -29,11 +30,14 @@ type logged struct {
 	log     *changelogtest.Log
 	primary *storetest.Memory
 	copy    mirror.Name // of the last base
+	// controlPlanes and document are stored with each snapshot.
+	controlPlanes listing
+	document      sealing.Secrets
 }
 
 func newLogged(t *testing.T) *logged {
 	t.Helper()
-	l := &logged{fixture: newFixture(t), primary: storetest.NewMemory()}
+	l := &logged{fixture: newFixture(t), primary: storetest.NewMemory(), controlPlanes: listing{plane("kube", "")}}
 	l.installed("a")
 	l.log = changelogtest.New(t, changelog.In(l.primary, "a/etcd"), changelog.Identity{Namespace: "a", Application: "etcd"}, 10, noon)
 	l.signingKeys = l.log.Keys
@@ -50,8 +54,8 @@ func (l *logged) protection() mirror.Protection {
 func (l *logged) snapshot(name string, isBase bool) {
 	ctx, content, at := l.t.Context(), []byte("snapshot of "+name), noon.Add(time.Duration(l.hours())*time.Hour)
 	checksum := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
-	l.store("a", name, "l1", l.hours(), none, func(m *backupstrategy.Manifest) {
-		m.ControlPlanes = []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStoreSchema: "kube"}}
+	l.store("a", name, "l1", l.hours(), l.document, func(m *backupstrategy.Manifest) {
+		m.ControlPlanes = l.controlPlanes
 		m.Etcd.Revision = fmt.Sprint(l.log.Head.Revision)
 	})
 	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}

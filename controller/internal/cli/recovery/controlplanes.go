@@ -34,6 +34,7 @@ type controlPlane struct {
 	confined bool // its namespace has a Pod Security level
 	keys     []*importer.ControlPlaneSecret
 	exists   bool
+	survived bool // it is the very object that the snapshot lists
 	// refusal is why --apply did not create it.
 	refusal string
 }
@@ -52,25 +53,28 @@ func objectOf(u *unstructured.Unstructured, stored sealing.Object) (*unstructure
 	return u, nil
 }
 
-// controlPlanesOf joins the control planes that a snapshot lists with their stored specs.
-func controlPlanesOf(item *importer.Item, document sealing.Secrets) (all []*controlPlane, err error) {
-	for _, listed := range item.ControlPlanes {
-		p := &controlPlane{name: client.ObjectKey{Namespace: listed.Namespace, Name: listed.Name}, listed: listed}
-		all = append(all, p)
-		at := slices.IndexFunc(document.ControlPlanes, func(c sealing.ControlPlane) bool {
-			return c.Namespace == listed.Namespace && c.Name == listed.Name
-		})
-		if at < 0 {
-			continue
+// storedSpec returns a control plane's entry in a document, or nil.
+func storedSpec(document sealing.Secrets, name client.ObjectKey) *sealing.ControlPlane {
+	for i := range document.ControlPlanes {
+		if c := &document.ControlPlanes[i]; c.Namespace == name.Namespace && c.Name == name.Name {
+			return c
 		}
-		p.stored = &document.ControlPlanes[at]
-		if p.object, err = objectOf(kamaji.WholeControlPlane(), p.stored.Object); err != nil {
-			return nil, err
-		}
-		main, _, _ := unstructured.NestedString(p.object.Object, "spec", "dataStore")
-		p.dataStores = append([]string{main}, stringsIn(p.object, []string{"spec", "dataStoreOverrides"}, "dataStore")...)
 	}
-	return all, nil
+	return nil
+}
+
+// newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
+func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealing.Secrets) (_ *controlPlane, err error) {
+	p := &controlPlane{name: nameOf(listed), listed: listed, keys: importer.KeysOf(document, nameOf(listed))}
+	if p.stored = storedSpec(document, p.name); p.stored == nil {
+		return p, nil
+	}
+	if p.object, err = objectOf(kamaji.WholeControlPlane(), p.stored.Object); err != nil {
+		return nil, err
+	}
+	main, _, _ := unstructured.NestedString(p.object.Object, "spec", "dataStore")
+	p.dataStores = append([]string{main}, stringsIn(p.object, []string{"spec", "dataStoreOverrides"}, "dataStore")...)
+	return p, nil
 }
 
 // stringsIn returns one field of each element of a list, where it is set.
@@ -86,20 +90,19 @@ func stringsIn(u *unstructured.Unstructured, list []string, field ...string) (fo
 }
 
 func (s *session) planControlPlanes(ctx context.Context, t *tenant) (err error) {
-	if t.controlPlanes, err = controlPlanesOf(t.item, t.document); err != nil {
-		return err
-	}
 	for _, p := range t.controlPlanes {
 		if err := s.observeNamespace(ctx, t, p); err != nil {
 			return err
 		}
 		if !p.own {
+			p.keys = nil
 			continue
 		}
-		if p.exists, err = s.exists(ctx, p.name, kamaji.WholeControlPlane()); err != nil {
+		live := kamaji.WholeControlPlane()
+		if p.exists, err = s.exists(ctx, p.name, live); err != nil {
 			return err
 		}
-		p.keys = importer.KeysOf(t.document, p.name)
+		p.survived = p.exists && p.listed.UID != "" && p.listed.UID == string(live.GetUID())
 		if err := errors.Join(s.checkKeys(ctx, t, p), s.checkVolumes(ctx, t, p)); err != nil {
 			return err
 		}
@@ -134,7 +137,8 @@ func (p *controlPlane) nodeAccess() string {
 	return ""
 }
 
-// checkKeys refuses the recovery while a control plane has other keys. After the restore, deleting it would delete the restored data.
+// checkKeys refuses the recovery while a new control plane has other keys. After the restore, deleting it would delete the restored data.
+// One that has survived keeps its keys, which its users and nodes have.
 func (s *session) checkKeys(ctx context.Context, t *tenant, p *controlPlane) error {
 	if !t.namespaceExists && p.name.Namespace == t.name.Namespace {
 		return nil
@@ -145,7 +149,7 @@ func (s *session) checkKeys(ctx context.Context, t *tenant, p *controlPlane) err
 	for _, key := range p.keys {
 		switch {
 		case key.Outcome != importer.Refused:
-		case t.resumed():
+		case t.resumed(), p.survived:
 			t.warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
 		default:
 			return fmt.Errorf("Secret %s/%s has other keys than the stored ones, so control plane %s was created too early: "+

@@ -35,12 +35,18 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 		return nil
 	}
 	if installed, err := s.installed(ctx, t); err != nil || installed {
+		t.warnIfSmaller()
 		return err
 	}
 	release := t.document.HelmRelease
-	if release != nil && release.Labels[cozystack.LabelApplicationKind] != "" && s.chart == "" {
-		return fmt.Errorf("it was installed by Cozystack, which must do so again. %s, and run this command again",
-			cozystackTenant(t.name.Namespace))
+	if t.ofCozystack() && s.chart == "" {
+		sizes := ""
+		if had := shortfall(t.clusterSpec, nil); len(had) > 0 {
+			sizes = ". Cozystack installs it with default values, and the lost one had " + strings.Join(had, ", ") +
+				": set size and resources.memory in its Etcd application"
+		}
+		return fmt.Errorf("it was installed by Cozystack, which must do so again. %s, and run this command again%s",
+			cozystackTenant(t.name.Namespace), sizes)
 	}
 	remedy := "it is not installed. Install it yourself, or name its chart with --chart"
 	if release != nil {
@@ -60,6 +66,10 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 		return errors.New(remedy)
 	}
 	return s.planHelm(t)
+}
+
+func (t *tenant) ofCozystack() bool {
+	return t.document.HelmRelease != nil && t.document.HelmRelease.Labels[cozystack.LabelApplicationKind] != ""
 }
 
 // installed reports whether the etcd exists, or an installer is responsible for it.

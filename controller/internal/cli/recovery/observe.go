@@ -49,7 +49,7 @@ func (s *session) observe(ctx context.Context, t *tenant) (err error) {
 		return err
 	}
 	if !namespace.DeletionTimestamp.IsZero() {
-		return errors.New("its namespace is being deleted: wait until it is gone")
+		return s.errTerminating(ctx, t)
 	}
 	// Jobs are read first: a restore that ends in between is then followed, and not mistaken for one whose cluster is gone.
 	jobs := &backupsv1alpha1.RestoreJobList{}

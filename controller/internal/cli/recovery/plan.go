@@ -23,15 +23,18 @@ const plannedAtOnce = 8
 
 // tenant is the recovery of one etcd.
 type tenant struct {
-	name  client.ObjectKey
+	name client.ObjectKey
+	// items are its snapshots, oldest first.
 	items []*importer.Item
 	observed
 
 	item *importer.Item
 	// position is nil if no change log is used, and withoutLog says why if one was looked for.
-	position      *position
-	withoutLog    string
+	position   *position
+	withoutLog string
+	// document and clusterSpec describe the etcd at the recovered state.
 	document      sealing.Secrets
+	clusterSpec   string
 	installer     installer
 	controlPlanes []*controlPlane
 	warnings      []string
@@ -58,7 +61,7 @@ func errHasData(data string) error {
 func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	s.Progressf("Listing the snapshots…")
 	if s.backup == "" {
-		s.source.Newest = 1
+		s.source.Newest, s.source.KeepFlawed = 1, true
 	}
 	items, err := s.source.Find(ctx)
 	if err != nil {
@@ -86,7 +89,10 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	}
 	tenants := slices.SortedFunc(maps.Values(byName), func(a, b *tenant) int { return strings.Compare(a.name.String(), b.name.String()) })
 	s.Progressf("Examining the tenants…")
-	each(tenants, plannedAtOnce, func(t *tenant) { t.err = s.planTenant(ctx, t) })
+	each(tenants, plannedAtOnce, func(t *tenant) {
+		t.err = s.planTenant(ctx, t)
+		t.items = nil // those of all etcds would fill the memory
+	})
 	return tenants, ctx.Err()
 }
 
@@ -103,7 +109,8 @@ func (s *session) checkLineages(items []*importer.Item) error {
 
 func (s *session) planTenant(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
-		s.observe, s.chooseSnapshot, s.choosePosition, s.redirect, s.readDocument, s.planControlPlanes, s.planInstall, s.checkCredentials,
+		s.observe, s.chooseSnapshot, s.choosePosition, s.checkState, s.redirect, s.readDocuments, s.planControlPlanes, s.planInstall,
+		s.checkCredentials,
 	} {
 		if err := step(ctx, t); err != nil {
 			return err
@@ -119,7 +126,9 @@ func (s *session) chooseSnapshot(ctx context.Context, t *tenant) (err error) {
 	c := selection{backup: s.backup, lineages: s.lineages}
 	if t.job != nil {
 		c.earlierJob = t.job.Name
-		// The earlier run's snapshot need not be the newest any more.
+	}
+	// Snapshots without a manifest are slow to inspect, and have neither control planes nor a change log.
+	if s.backup == "" && (t.job != nil || slices.ContainsFunc(t.items, func(i *importer.Item) bool { return i.Manifest })) {
 		if t.items, err = s.allSnapshots(ctx, t); err != nil {
 			return err
 		}
@@ -150,20 +159,10 @@ func (s *session) allSnapshots(ctx context.Context, t *tenant) ([]*importer.Item
 	return slices.DeleteFunc(items, func(i *importer.Item) bool { return i.Application != t.name.Name }), err
 }
 
-func (s *session) readDocument(ctx context.Context, t *tenant) (err error) {
-	switch {
-	case t.item.Sealed && len(s.Identities) == 0:
-		t.warnf("its keys, specs and values are encrypted, and are not restored without --identity")
-	case t.item.Sealed:
-		t.document, err = s.source.Document(ctx, t.item, s.Identities)
-	}
-	return err
-}
-
 // checkCredentials checks that the restore will have the credentials to stage its snapshot.
 func (s *session) checkCredentials(ctx context.Context, t *tenant) error {
 	name := t.item.Object().CredentialsSecretName
-	if t.resumed() || s.credentials != "" || name == credentials.SecretName { // the controller copies the platform's
+	if t.resumed() || s.credentials != "" || name == credentials.SecretName { // Cozystack or the controller copies it
 		return nil
 	}
 	exists, err := s.exists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, &corev1.Secret{})

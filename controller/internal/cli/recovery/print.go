@@ -88,6 +88,8 @@ func (s *session) describeControlPlane(p *controlPlane) string {
 		return "its namespace is missing or is not this tenant's, so its keys are not restored and it is not created"
 	case len(p.keys) == 0:
 		keys = "its keys are not available, so its kubeconfigs, tokens and nodes become invalid"
+	case slices.ContainsFunc(p.keys, func(key *importer.ControlPlaneSecret) bool { return key.Outcome == importer.Refused }):
+		keys = "it keeps its current keys"
 	case !slices.ContainsFunc(p.keys, func(key *importer.ControlPlaneSecret) bool { return key.Outcome != importer.Present }):
 		keys = "it has its keys"
 	}
@@ -141,6 +143,9 @@ func (s *session) printControlPlane(t *tenant, p *controlPlane) error {
 	switch {
 	case l.HalfRestored:
 		s.comment("It is half restored in this snapshot, and must not be started. Restore it from an earlier Backup first.")
+		if p.object != nil && p.stored.Owner == "" {
+			return s.printCommented(p.object.Object)
+		}
 	case p.object == nil:
 		s.comment("Its spec is not stored. Create it from your own, with %s", settings)
 	case p.stored.HelmRelease != nil:

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 )
@@ -26,11 +28,12 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 		return nil, fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
 			"review them with --dry-run --show-secrets, and install it yourself", name)
 	}
-	keepGrowth(values, t.item.ClusterSpec())
+	keepGrowth(values, t.clusterSpec)
 	return values, nil
 }
 
-// autoscaled are the values that a section of an autoscaler owns, with their fields in the EtcdCluster's spec.
+// autoscaled are the values that the data must fit into, with the section of an autoscaler that owns them, and their fields in the
+// EtcdCluster's spec.
 var autoscaled = []struct {
 	section      string
 	value, field []string
@@ -54,4 +57,42 @@ func keepGrowth(values map[string]any, clusterSpec string) {
 			_ = unstructured.SetNestedField(values, fmt.Sprint(grown), a.value...) // the chart refuses a parent that is not a map
 		}
 	}
+}
+
+// shortfall returns the values of the lost etcd that a cluster has less of, as "size: 8Gi (now 4Gi)". For nil, it returns all of them.
+func shortfall(clusterSpec string, cluster *unstructured.Unstructured) (values []string) {
+	var spec map[string]any
+	_ = utiljson.Unmarshal([]byte(clusterSpec), &spec) // a snapshot without one has no values
+	for _, a := range autoscaled {
+		before, found := quantityAt(spec, a.field)
+		value := strings.Join(a.value, ".") + ": " + before.String()
+		if found && cluster == nil {
+			values = append(values, value)
+		} else if found {
+			if now, set := quantityAt(cluster.Object, append([]string{"spec"}, a.field...)); set && now.Cmp(before) < 0 {
+				values = append(values, value+" (now "+now.String()+")")
+			}
+		}
+	}
+	return values
+}
+
+func quantityAt(object map[string]any, field []string) (resource.Quantity, bool) {
+	value, found, _ := unstructured.NestedFieldNoCopy(object, field...)
+	q, err := resource.ParseQuantity(fmt.Sprint(value))
+	return q, found && err == nil
+}
+
+// warnIfSmaller warns of an etcd that was installed again with default values, as Cozystack does. A restore keeps its spec.
+func (t *tenant) warnIfSmaller() {
+	less := shortfall(t.clusterSpec, t.cluster)
+	if t.cluster == nil || len(less) == 0 {
+		return
+	}
+	where := "those values"
+	if t.ofCozystack() {
+		where = "size and resources.memory in its Etcd application"
+	}
+	t.warnf("it is installed smaller than the lost etcd, which had %s. The restore does not change that, so the data may not fit, "+
+		"or the members may run out of memory. Raise %s first", strings.Join(less, ", "), where)
 }

@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -41,7 +42,35 @@ type backgroundWork = statemachine.Work[*checkpoint.Checkpoint]
 
 // runUntilDeadline is runInBackground with the time that the restore has left.
 func (rc *reconcileContext) runUntilDeadline(ctx context.Context, step backgroundStep, work backgroundWork) error {
+	if rc.Checkpoint.Source.CredentialsSecretName == credentials.SecretName {
+		work = awaitingCredentials(work, rc.State.Job.StartedAt.Add(credentialsWait).Sub(rc.State.Now))
+	}
 	return rc.runInBackground(ctx, step, rc.State.Deadline().Sub(rc.State.Now), work)
+}
+
+// Cozystack copies its S3 credentials into a namespace when it sees a job there, so the first restore can be ahead of it.
+const (
+	credentialsWait    = time.Minute
+	recheckCredentials = time.Second
+)
+
+// awaitingCredentials repeats a step for a limited time, while it fails for lack of the Secret.
+func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWork {
+	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		waiting, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		for {
+			apply, err := work(ctx)
+			if fault.ReasonOf(err, "") != backupsv1alpha1.ReasonCredentialsSecretInvalid {
+				return apply, err
+			}
+			select {
+			case <-waiting.Done():
+				return apply, err
+			case <-time.After(recheckCredentials):
+			}
+		}
+	}
 }
 
 // runInBackground starts a long step, or saves the result of one that has ended. It records the start first: a step that exhausts the

@@ -292,10 +292,10 @@ func (f *fixture) checkpoints() []*checkpoint.Checkpoint {
 // setupTenant creates a release, its cluster with members, and a Backup. The job comes last, since a running manager starts it immediately.
 func (f *fixture) setupTenant(job string) {
 	f.t.Helper()
-	f.create(newRelease(), newBackup())
+	f.create(newRelease())
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()
-	f.create(newJob(job))
+	f.create(newBackup(), newJob(job)) // a Backup that is older than the cluster would be of another lineage
 }
 
 // apply applies an object as helm-controller does.

@@ -50,9 +50,13 @@ func (r resolver) resolve(ctx context.Context) (func(*checkpoint.Checkpoint), er
 	if err != nil {
 		return nil, err
 	}
+	lost, err := r.lostBefore(ctx, point)
+	if err != nil {
+		return nil, err
+	}
 	half, err := r.halfRestored(ctx, point)
 	return func(cp *checkpoint.Checkpoint) {
-		cp.Source.Log, cp.Revision, cp.RecoveryWarnings = &point, point.Revision, r.warnings(point, newer, half)
+		cp.Source.Log, cp.Revision, cp.RecoveryWarnings = &point, point.Revision, append(r.warnings(point, newer, half), lost...)
 		for _, l := range r.logs.All() { // clients may have seen what the writer has
 			cp.HighWater = max(cp.HighWater, l.Head.Revision)
 		}
@@ -165,6 +169,20 @@ func (r resolver) checkNotFollowed(newest logstate.Window, point location.LogPoi
 		"the change log of Backup %q ends at %s, and a newer one follows it. For the latest state, restore Backup %q. "+
 			"For the end of this log, set spec.options.recoveryRevision to %d",
 		r.backup, checkpoint.FormatTime(point.Time), newest.Bases[len(newest.Bases)-1].Backup, point.Revision)
+}
+
+// lostBefore returns a warning if a restored control plane was deleted before the point, according to the Backups until then.
+func (r resolver) lostBefore(ctx context.Context, point location.LogPoint) ([]string, error) {
+	backups, err := r.backups(ctx)
+	backups = slices.DeleteFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Spec.TakenAt.After(point.Time) })
+	for _, l := range lineage.NewestGood(backups, r.cp.Application, r.cp.Lineage, r.cluster).Lost {
+		if !r.cp.Live() || r.cp.ControlPlane == l.ControlPlane {
+			return []string{fmt.Sprintf("control plane %s was deleted or moved after Backup %q of %s. "+
+				"For the data that it had then, restore that Backup, or a time before the deletion",
+				l.ControlPlane, l.Last.Name, checkpoint.FormatTime(l.Last.Time))}, nil
+		}
+	}
+	return nil, err
 }
 
 // halfRestored names the control planes that a live restore was writing at the point, or had left unfinished.

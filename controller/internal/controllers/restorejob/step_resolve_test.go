@@ -211,6 +211,17 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 			b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataSafetyFor: "restore"}
 			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
 		}},
+		`tenant/a was deleted or moved after Backup "with"`: {func(c *resolverCase) {
+			backup := func(name, controlPlanes string, age time.Duration) *backupsv1alpha1.Backup {
+				b := newBackup()
+				b.Name, b.Spec.TakenAt = name, metav1.NewTime(now.Add(-age))
+				b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = controlPlanes
+				return b
+			}
+			c.cp.ControlPlane = "tenant/a"
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
+				WithObjects(backup("with", `[{"namespace":"tenant","name":"a"}]`, 3*time.Hour), backup("without", "[]", 2*time.Hour)).Build()
+		}},
 		"had not finished writing tenant/a": {func(c *resolverCase) {
 			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
 		}},

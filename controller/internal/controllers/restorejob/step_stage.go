@@ -47,6 +47,8 @@ func (rc *reconcileContext) planStaging(ctx context.Context) error {
 		return err
 	}
 	cp := rc.Checkpoint
+	// The members of another lineage, such as an etcd that was installed again empty, know nothing of the lost cluster's last writes.
+	quorum = quorum && cp.PreviousLineage == cp.Lineage
 	cp.Staged = &verifier.StagedSnapshot{
 		Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
 		Bump: artifact.Bump(artifact.Revisions{

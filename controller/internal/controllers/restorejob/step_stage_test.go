@@ -1,7 +1,9 @@
 package restorejob
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -11,6 +13,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // A staged snapshot may be gone by the time the cluster is deleted.
@@ -102,5 +105,40 @@ func TestSnapshotIsStagedAgainIfTheLiveRevisionCatchesUp(t *testing.T) {
 			revision, _ := f.revisions.Load(restored.Spec.Bootstrap.Restore.Source.S3.Key)
 			require.Equal(t, c.staged[len(c.staged)-1], revision, "the cluster starts from the last staged snapshot")
 		})
+	}
+}
+
+func TestAQuorumOfAnotherLineageDoesNotKnowTheLostWrites(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.create(newRelease())
+	f.apply(chartCluster(f.ns, true))
+	f.ops.up()
+	backup := newBackup()
+	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage] = "lost"
+	f.create(backup, newJob("again"))
+	var staged int64
+	f.storeHook = func(verb string) error {
+		if verb == "stage" && staged == 0 {
+			staged = f.verified.Revision + f.checkpoints()[0].Staged.Bump
+		}
+		return nil
+	}
+	job := f.finish("again")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.EqualValues(t, 1000+1_000_000_000, staged)
+}
+
+func TestAStepWaitsForThePlatformsCredentialsOnlyForALimitedTime(t *testing.T) {
+	t.Parallel()
+	for limit, fails := range map[time.Duration]bool{time.Hour: false, 0: true} {
+		calls := 0
+		_, err := awaitingCredentials(func(context.Context) (func(*checkpoint.Checkpoint), error) {
+			if calls++; calls > 1 {
+				return nil, nil
+			}
+			return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "not found")
+		}, limit)(t.Context())
+		require.Equal(t, fails, err != nil)
 	}
 }

@@ -1,0 +1,186 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+)
+
+// history returns the intact snapshots of the chosen lineage, newest first: those up to the recovered state, and the later ones.
+func (t *tenant) history() (until, after []*importer.Item) {
+	at := t.item.TakenAt
+	if t.position != nil && t.position.Time.After(at) {
+		at = t.position.Time
+	}
+	for _, i := range slices.Backward(t.items) {
+		switch {
+		case i.Outcome == importer.Refused || i.Lineage != t.item.Lineage:
+		case i.TakenAt.After(at):
+			after = append(after, i)
+		default:
+			until = append(until, i)
+		}
+	}
+	return until, after
+}
+
+// changeOf returns what the change log shows of a schema, between its base and the recovered state.
+func (t *tenant) changeOf(schema string) change {
+	if t.position == nil {
+		return change{}
+	}
+	return t.position.changes[schema]
+}
+
+func judge(items []*importer.Item) goodstate.Choice {
+	states := make([]goodstate.State, len(items))
+	for n, i := range items {
+		states[n] = i.State()
+	}
+	return goodstate.Choose(states)
+}
+
+// loss is a control plane that was deleted before the recovered state.
+type loss struct {
+	controlPlane string
+	recreated    bool
+	// last is its newest good snapshot.
+	last *importer.Item
+	// at is the time of the deletion, if that is in the part of the change log that is recovered.
+	at time.Time
+}
+
+// losses returns what the change log deletes, and then what the snapshots have lost earlier.
+func (t *tenant) losses(snapshots []*importer.Item) (all []loss) {
+	lost := judge(snapshots).Lost
+	for _, p := range t.item.ControlPlanes {
+		if at := t.changeOf(p.DataStoreSchema).deleted; !at.IsZero() && !p.Deleting {
+			l := loss{controlPlane: nameOf(p).String(), last: t.item, at: at}
+			if n := slices.IndexFunc(lost, func(other goodstate.Loss) bool { return other.ControlPlane == l.controlPlane }); n >= 0 {
+				l.recreated = lost[n].Recreated
+				lost = slices.Delete(lost, n, n+1)
+			}
+			all = append(all, l)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b loss) int { return a.at.Compare(b.at) })
+	for _, l := range lost {
+		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == l.Last.Name })]
+		all = append(all, loss{controlPlane: l.ControlPlane, recreated: l.Recreated, last: last})
+	}
+	return all
+}
+
+// checkState says how the recovered state differs from the newest good one. It does not guess whether the deletion of a control plane is
+// the disaster or was intended: only --to or --backup accepts it.
+func (s *session) checkState(ctx context.Context, t *tenant) error {
+	if t.resumed() {
+		return nil
+	}
+	until, after := t.history()
+	s.warnOfNewer(t, after)
+	// "snapshot" is also the way around a damaged log, so it does not accept an etcd without any control plane.
+	emptied := len(until[0].State().ControlPlanes) == 0
+	accept := "--to " + toLatest
+	if t.position == nil && emptied {
+		accept = "--backup " + t.item.Backup
+	} else if t.position == nil {
+		accept = "--to " + toSnapshot
+	}
+	accepted := s.backup != "" || s.to != "" && (s.to != toSnapshot || !emptied)
+	var refusal error
+	for _, l := range t.losses(until) {
+		flag := t.flagBefore(l)
+		if accepted || l.recreated || refusal != nil {
+			t.warnf("%s", l.describe(flag))
+			continue
+		}
+		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(cmp.Or(s.searchLog(ctx, t, l, until), flag)), accept)
+	}
+	return refusal
+}
+
+// warnOfNewer names the newest snapshot, if the flags ask for the newest state and that one was passed over.
+func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
+	if len(judge(after).PassedOver) > 0 && s.backup == "" && s.target.Time.IsZero() {
+		t.warnf("Backup %[1]s of %[2]s is newer, but it is %[3]s. To recover that one, use --backup %[1]s",
+			after[0].Backup, moment.Format(after[0].TakenAt), after[0].State().Flaw.Describe())
+	}
+}
+
+func (l loss) describe(flag string) string {
+	when := fmt.Sprintf("or moved after Backup %s of %s", l.last.Backup, moment.Format(l.last.TakenAt))
+	if !l.at.IsZero() {
+		when = "at " + moment.Format(l.at.Truncate(time.Second))
+	}
+	if l.recreated {
+		return fmt.Sprintf("control plane %s was deleted %s, and this state has a new one of that name. To get the previous one back, use %s",
+			l.controlPlane, when, flag)
+	}
+	return fmt.Sprintf("control plane %s was deleted %s, so this state lacks its data. To get that back, use %s", l.controlPlane, when, flag)
+}
+
+// flagBefore returns the flag that selects a state before a deletion, without reading more of the change log.
+func (t *tenant) flagBefore(l loss) string {
+	if at := secondBefore(l.at); !l.at.IsZero() && !at.Before(t.position.base.TakenBy) {
+		return "--to " + moment.Format(at)
+	}
+	return "--backup " + l.last.Backup
+}
+
+func secondBefore(at time.Time) time.Time { return at.Add(-time.Second).Truncate(time.Second) }
+
+// bounds returns the schema of the control plane, and the time of the first snapshot that lacks it.
+func (l loss) bounds(snapshots []*importer.Item) (schema string, end time.Time) {
+	for _, p := range l.last.ControlPlanes {
+		if nameOf(p).String() == l.controlPlane {
+			schema = p.DataStoreSchema
+		}
+	}
+	for _, i := range snapshots[:slices.Index(snapshots, l.last)] {
+		if i.Usable() {
+			end = i.TakenAt
+		}
+	}
+	return schema, end
+}
+
+var errFound = errors.New("found")
+
+// searchLog returns the flag for the last moment before a deletion whose time is not known yet. It is empty if the change log does not
+// reach beyond the control plane's last snapshot.
+func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) string {
+	if !l.at.IsZero() {
+		return ""
+	}
+	latest := changelog.Target{Latest: true}
+	item, base, err := s.findBase(ctx, t, l.last, latest)
+	if err != nil {
+		return ""
+	}
+	schema, end := l.bounds(snapshots)
+	seen := changes{}
+	point, err := changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, nil, latest, func(r changelog.Revision) error {
+		if err := seen.record(r); err != nil || r.Received.Before(end) && !seen[schema].deleted.After(l.last.TakenAt) {
+			return err
+		}
+		end = slices.MinFunc([]time.Time{end, r.Received}, time.Time.Compare)
+		return errFound
+	})
+	at := secondBefore(end)
+	if err == nil && point.Time.Before(at) {
+		at = point.Time.Truncate(time.Second)
+	}
+	if err != nil && !errors.Is(err, errFound) || at.Before(base.TakenBy) || at.Before(l.last.TakenAt) {
+		return ""
+	}
+	return "--to " + moment.Format(at)
+}

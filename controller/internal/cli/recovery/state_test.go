@@ -1,0 +1,224 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+type listing = []backupstrategy.ManifestControlPlane
+
+func plane(name, uid string) backupstrategy.ManifestControlPlane {
+	return backupstrategy.ManifestControlPlane{Namespace: "a", Name: name, DataStoreSchema: name, UID: uid}
+}
+
+func certificate(ca string) string {
+	return "-----BEGIN CERTIFICATE-----\n" + ca + "\n-----END CERTIFICATE-----\n"
+}
+
+// hosts sets the control planes of the next snapshots. All get this CA, which their specs name too.
+func (l *logged) hosts(ca string, controlPlanes ...backupstrategy.ManifestControlPlane) {
+	l.controlPlanes, l.document = append(listing{}, controlPlanes...), none
+	for _, p := range controlPlanes {
+		l.document = withControlPlane(l.document, "a", p.Name, `{"dataStore":"a","since":"`+ca+`"}`)
+		l.document.Items[len(l.document.Items)-2].Data = map[string][]byte{"ca.crt": []byte(certificate(ca))}
+	}
+}
+
+func creates(schema string) changelog.Event {
+	return changelogtest.Put("/"+schema+"/namespaces/kube-system", "v", 11, 1)
+}
+
+func deletes(schema string) changelog.Event {
+	return changelogtest.Delete("/" + schema + "/namespaces/kube-system")
+}
+
+func publishes(schema, ca string) changelog.Event {
+	return changelogtest.Put("/"+schema+"/configmaps/kube-system/kube-root-ca.crt", "k8s\x00"+certificate(ca), 11, 1)
+}
+
+// recoversWith recovers the etcd, and requires the CA and the spec of a control plane. It removes the keys again.
+func (l *logged) recoversWith(name, ca string, o options) {
+	l.t.Helper()
+	o.yes = true
+	out, secret := l.run(0, o, ""), &corev1.Secret{}
+	require.NoError(l.t, l.Get(l.t.Context(), client.ObjectKey{Namespace: "a", Name: name + "-ca"}, secret), &out.stderr)
+	require.Equal(l.t, certificate(ca), string(secret.Data["ca.crt"]))
+	require.Contains(l.t, out.stdout.String(), "since: "+ca)
+	require.NoError(l.t, l.DeleteAllOf(l.t.Context(), secret, client.InNamespace("a")))
+}
+
+func TestAnEmptiedEtcdIsRefusedWithATimeBeforeTheDeletion(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("good", true)
+	l.write()
+	l.write(deletes("kube"))
+	l.write(creates("kube")) // its API server is still running
+	const refused = "Refused:.*control plane a/kube was deleted.*use --to 2026-03-01T13:59:59Z. To accept the deletion, use --to latest"
+	require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
+
+	l.controlPlanes[0].Deleting = true
+	l.snapshot("during", true)
+	require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
+
+	l.hosts("")
+	for _, name := range []string{"emptied", "still-empty"} {
+		l.write()
+		l.snapshot(name, true)
+		require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
+	}
+	require.Regexp(t, "Refused:.*To accept the deletion, use --backup still-empty",
+		l.plan(command.ExitFailed, options{to: "snapshot"}))
+	require.Regexp(t, "Warning:.*control plane a/kube was deleted", l.plan(0, options{to: "latest"}))
+	before := l.plan(0, options{to: "2026-03-01T13:59:59Z"})
+	require.Regexp(t, "(?s)Backup good of.*revision 11,.*Control plane: +a/kube", before)
+	require.NotContains(t, before, "Warning")
+}
+
+func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	left := withControlPlane(none, "a", "left", "{}")
+	f.store("a", "both", "l1", 1, withControlPlane(left, "a", "kube", "{}"))
+	f.store("a", "one", "l1", 2, left)
+	plan := func(code int, o options) string {
+		o.dryRun = true
+		return f.run(code, o, "").stderr.String()
+	}
+	require.Regexp(t, "Refused:.*a/kube was deleted.*use --backup both.*use --to snapshot", plan(command.ExitFailed, options{}))
+	require.Regexp(t, "Warning:.*a/kube was deleted", plan(0, options{to: "snapshot"}))
+	f.store("a", "a-week-later", "l1", 170, left)
+	require.NotContains(t, plan(0, options{}), "a/kube")
+}
+
+func TestFlawedSnapshotsAreNotPassedOverInSilence(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	f.store("a", "safety", "l1", 2, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
+	require.Contains(t, f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String(), "apart from safety snapshots")
+	f.store("a", "good", "l1", 1, none)
+	require.Regexp(t, "Warning: +Backup safety of .* is newer, but it is the safety snapshot",
+		f.run(0, options{dryRun: true}, "").stderr.String())
+}
+
+func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.write()
+	l.write(publishes("kube", "rotated"))
+	l.write()
+	plan := l.plan(0, options{})
+	require.Regexp(t, "Warning: +the keys of control plane a/kube are missing.*before 2026-03-01T14:00:00Z", plan)
+	require.NotContains(t, plan, "restore its keys")
+
+	l.hosts("rotated", plane("kube", "1"))
+	l.snapshot("manual", false)
+	l.write()
+	l.recoversWith("kube", "first", options{to: "2026-03-01T13:30:00Z"})
+	l.recoversWith("kube", "rotated", options{})
+
+	// A repeated run follows the restore of the first, whose Backup is the base.
+	require.NoError(t, l.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
+	s := l.session(options{}, "", &outcome{})
+	tenants, err := s.plan(t.Context())
+	require.NoError(t, err)
+	job, err := s.createJob(t.Context(), tenants[0])
+	require.NoError(t, err)
+	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
+	require.NoError(t, l.Update(t.Context(), job))
+	require.Regexp(t, "(?s)of an earlier run.*since: rotated", func() string {
+		out := l.run(0, options{dryRun: true}, "")
+		return out.stderr.String() + out.stdout.String()
+	}())
+}
+
+func TestKeysThatWereStoredAfterTheTargetAreUsedIfTheLogConfirmsThem(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.write(publishes("kube", "rotated"))
+	l.write(creates("new"), publishes("new", "rotated"))
+	l.write()
+	require.Regexp(t, `Warning: +a control plane with spec.dataStoreSchema "new" .* keys and spec are missing`, l.plan(0, options{}))
+
+	l.hosts("rotated", plane("kube", "1"), plane("new", "2"))
+	l.snapshot("next", true)
+	for _, name := range []string{"kube", "new"} {
+		l.recoversWith(name, "rotated", options{to: "2026-03-01T14:30:00Z"})
+	}
+}
+
+func TestARecreatedControlPlaneDoesNotGetItsPredecessorsKeys(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.write(deletes("kube"))
+	l.write(creates("kube"))
+	l.write()
+	plan := l.plan(0, options{to: "latest"})
+	require.Regexp(t, "Warning: +the keys of control plane a/kube are missing", plan)
+	require.NotContains(t, plan, "restore its keys")
+
+	l.hosts("second", plane("kube", "2"))
+	l.snapshot("manual", false)
+	l.write()
+	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T12:59:59Z", l.plan(0, options{}))
+	l.recoversWith("kube", "second", options{})
+}
+
+func TestASurvivingControlPlaneKeepsItsNewerKeys(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: kube-ca}, data: {ca.crt: bmV3}}`,
+		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane, metadata: {namespace: a, name: kube, uid: "1"}}`)
+	require.Regexp(t, "(?s)it keeps its current keys.*Warning: +Secret a/kube-ca differs", l.plan(0, options{}))
+}
+
+func TestAnEtcdThatReturnsWithDefaultValuesIsReported(t *testing.T) {
+	f := newFixture(t)
+	release := &sealing.Object{Name: "etcd", Labels: map[string]string{"apps.cozystack.io/application.kind": "Etcd"}, Spec: []byte("{}")}
+	f.store("a", "last", "l1", 1, sealing.Secrets{HelmRelease: release}, func(m *backupstrategy.Manifest) {
+		m.ClusterSpec = []byte(`{"storage":{"size":"4Gi"},"resources":{"limits":{"memory":"2Gi"}}}`)
+	})
+	require.Contains(t, f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String(), "had size: 4Gi, resources.memory: 2Gi")
+	f.apply(`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {namespace: a, name: etcd},
+		spec: {storage: {size: 4096Mi}, resources: {limits: {memory: 512Mi}}}}`)
+	require.Regexp(t, `Warning: .*which had resources.memory: 2Gi \(now 512Mi\)\..*its Etcd application`,
+		f.run(0, options{dryRun: true}, "").stderr.String())
+}
+
+func TestCredentialsAreCopiedUnderThePlatformsName(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	f.store("a", "last", "l1", 1, none)
+	s, secret := f.session(options{yes: true}, "", &outcome{}), &corev1.Secret{}
+	s.source.Destinations.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "cozy-backups-creds"
+	require.NoError(t, s.run(t.Context()))
+	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Namespace: "a", Name: "cozy-backups-creds"}, secret))
+	require.Equal(t, backupsv1alpha1.LabelManagedByCozystackBackup, secret.Labels[backupsv1alpha1.LabelManagedBy], "the platform may refresh it")
+}
+
+func TestANamespaceThatWaitsForKamajiNamesTheFinalizers(t *testing.T) {
+	f := newFixture(t)
+	f.store("a", "last", "l1", 1, none)
+	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: a, finalizers: [tests/content]}}`)
+	require.NoError(t, f.DeleteAllOf(t.Context(), &corev1.Namespace{}))
+	require.Contains(t, f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String(), "wait until it is gone")
+	f.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane,
+		metadata: {namespace: a, name: kube, finalizers: [finalizer.kamaji.clastix.io]}}`,
+		`{apiVersion: v1, kind: Secret,
+		metadata: {namespace: a, name: kube-datastore-config, finalizers: [finalizer.kamaji.clastix.io/datastore-secret]}}`)
+	require.Regexp(t, "clastix.io, .*/datastore-secret.*patch tenantcontrolplane kube .* && .*patch secret kube-datastore-config",
+		f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String())
+}

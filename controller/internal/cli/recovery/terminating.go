@@ -1,0 +1,47 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+)
+
+// errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it has cleaned up in
+// etcd, so a namespace that has lost its etcd first never goes away.
+func (s *session) errTerminating(ctx context.Context, t *tenant) error {
+	const deleting = "its namespace is being deleted"
+	ofKamaji := func(finalizer string) bool { return strings.HasPrefix(finalizer, "finalizer.kamaji.clastix.io") }
+	var finalizers, commands []string
+	for _, kind := range []schema.GroupVersionKind{
+		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"), corev1.SchemeGroupVersion.WithKind("Secret"),
+	} {
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		if err := s.client.List(ctx, list, client.InNamespace(t.name.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+			return fmt.Errorf("%s, and what it waits for cannot be read: %w", deleting, err)
+		}
+		for i := range list.Items {
+			if o := &list.Items[i]; slices.ContainsFunc(o.Finalizers, ofKamaji) {
+				finalizers = append(finalizers, o.Finalizers...)
+				commands = append(commands,
+					s.hints(t).Kubectl("patch", strings.ToLower(kind.Kind), o.Name, "--type=merge", "-p", `{"metadata":{"finalizers":null}}`))
+			}
+		}
+	}
+	if len(commands) == 0 {
+		return errors.New(deleting + ": wait until it is gone")
+	}
+	slices.Sort(finalizers)
+	return fmt.Errorf("%s, and waits for the finalizers %s. Kamaji cannot remove its own once the etcd is gone. Remove them with: %s",
+		deleting, strings.Join(slices.Compact(finalizers), ", "), strings.Join(commands, " && "))
+}
