@@ -22,7 +22,7 @@ type Entry struct {
 
 // Archive reads the change logs of one application. Names are relative to its changelog directory.
 type Archive interface {
-	// List yields the objects under a prefix in the order of their names. It stops after an error.
+	// List yields the objects under a prefix in the order of store.Lister. It stops after an error.
 	List(ctx context.Context, prefix string) iter.Seq2[Entry, error]
 	// Open streams an object. The error for a missing one wraps store.ErrNotFound. The caller must close the stream.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)

@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -25,25 +28,61 @@ type Entry struct {
 	Summary string
 }
 
+// concurrentListings is the number of namespaces that are listed at once.
+const concurrentListings = 8
+
 // List returns the copies of a namespace, or of all if it is empty, newest first. It ignores all other objects.
 func (b Bucket) List(ctx context.Context, namespace string) ([]Entry, error) {
-	return b.entries(b.Store.List(ctx, b.prefixOf(namespace)))
+	return b.list(ctx, namespace, false)
 }
 
 // ListAll is List, with the copies that delete markers hide. If the store or the credentials do not list versions, it is List.
 func (b Bucket) ListAll(ctx context.Context, namespace string) ([]Entry, error) {
-	entries, err := b.entries(b.Store.ListVersions(ctx, b.prefixOf(namespace)))
+	entries, err := b.list(ctx, namespace, true)
 	if errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused) || err == nil && len(entries) == 0 {
 		return b.List(ctx, namespace)
 	}
 	return entries, err
 }
 
-func (b Bucket) prefixOf(namespace string) string {
-	if namespace == "" {
-		return b.root()
+func (b Bucket) list(ctx context.Context, namespace string, versions bool) ([]Entry, error) {
+	prefixes, err := b.prefixesOf(ctx, namespace, versions)
+	if err != nil {
+		return nil, err
 	}
-	return b.root() + namespace + "/"
+	list := b.Store.List
+	if versions {
+		list = b.Store.ListVersions
+	}
+	found := make([][]Entry, len(prefixes))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentListings)
+	for i, prefix := range prefixes {
+		group.Go(func() (err error) {
+			found[i], err = b.entries(list(ctx, prefix))
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	entries := slices.Concat(found...)
+	slices.SortFunc(entries, newestFirst)
+	return entries, nil
+}
+
+// prefixesOf returns where the copies of a namespace are, or those of all. It leaves out the change logs, which have far more objects,
+// if the store allows that.
+func (b Bucket) prefixesOf(ctx context.Context, namespace string, versions bool) ([]string, error) {
+	if namespace != "" {
+		return []string{b.root() + namespace + "/"}, nil
+	}
+	lister, ok := b.Store.(store.DirectoryLister)
+	if !ok {
+		return []string{b.root()}, nil
+	}
+	all, err := lister.ListDirectories(ctx, b.root(), versions)
+	return slices.DeleteFunc(all, func(dir string) bool { return !segment.MatchString(path.Base(dir)) }), err
 }
 
 func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error) {
@@ -51,9 +90,6 @@ func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error)
 	for listed, err := range listing {
 		if err != nil {
 			return nil, err
-		}
-		if strings.HasPrefix(listed.Key, b.root()+logsDir) {
-			break // no copy follows, and the change logs have far more objects
 		}
 		for suffix, found := range map[string]map[Name]store.Listed{DataSuffix: data, ManifestSuffix: manifests} {
 			text, ok := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()), suffix)
@@ -79,7 +115,6 @@ func pair(data, manifests map[Name]store.Listed) []Entry {
 	for n, m := range manifests {
 		entries = append(entries, Entry{Name: n, Written: m.Modified})
 	}
-	slices.SortFunc(entries, newestFirst)
 	return entries
 }
 

@@ -24,7 +24,7 @@ import (
 //	PREFIX/~changelog/segments/NAMESPACE/APPLICATION/LOGID/SEGMENT.seg.age
 //	PREFIX/~changelog/keys/KEYID.pem                                                a public signing key, not encrypted
 //
-// The tilde sorts after every namespace, so a listing of the copies can end there.
+// No namespace has a tilde in its name.
 const (
 	logsDir     = "~changelog/"
 	basesDir    = logsDir + "bases/"
@@ -144,7 +144,7 @@ func (b Bucket) parseBase(listed store.Listed) (BaseEntry, bool) {
 	}, err == nil
 }
 
-// ListSegments yields the segments of a log, by their first revision. With only a namespace, it yields those of each of its logs.
+// ListSegments yields the segments of a log, by their first revision. With only a namespace, it yields those of all its logs, in any order.
 func (b Bucket) ListSegments(ctx context.Context, l Log) iter.Seq2[SegmentEntry, error] {
 	return func(yield func(SegmentEntry, error) bool) {
 		for listed, err := range b.Store.List(ctx, b.segmentsOf(l.Namespace, path.Join(l.Application, l.ID))) {

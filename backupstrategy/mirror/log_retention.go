@@ -58,8 +58,11 @@ func ExpiredLogs(bases []BaseEntry, copies []Entry, r Retention, now time.Time) 
 }
 
 // Prune deletes segments, and then the base records, which are how a later call finds what is left. It deletes nothing, and reports false,
-// while one of the segments is too recent. Its errors are those of Remove.
+// while one of the segments is too recent, or the copy of a record exists. Its errors are those of Remove.
 func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
+	if gone, err := b.copiesGone(ctx, p.Records); !gone {
+		return false, err
+	}
 	var keys []string
 	var newest SegmentEntry
 	for s, err := range b.ListSegments(ctx, p.Log) {
@@ -91,6 +94,18 @@ func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
 	}
 	err = b.purge(ctx, p.Records...)
 	return err == nil || errors.As(err, new(*store.HiddenError)), err
+}
+
+// copiesGone asks for the copy of each base record by its key, so that an incomplete listing cannot cost a copy its change log.
+func (b Bucket) copiesGone(ctx context.Context, records []string) (bool, error) {
+	for _, key := range records {
+		if base, ok := b.parseBase(store.Listed{Key: key}); ok {
+			if _, err := b.Store.Head(ctx, b.ManifestKey(base.Copy)); !errors.Is(err, store.ErrNotFound) {
+				return false, err
+			}
+		}
+	}
+	return true, nil
 }
 
 // purgeSegments accepts that a segment can only be hidden. The base record then shows the same.

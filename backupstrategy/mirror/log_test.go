@@ -155,7 +155,7 @@ func (c *countingStore) List(ctx context.Context, prefix string) iter.Seq2[store
 	}
 }
 
-func TestAListingOfCopiesEndsBeforeTheLogs(t *testing.T) {
+func TestAListingOfCopiesLeavesOutTheLogs(t *testing.T) {
 	counter := &countingStore{Memory: storetest.NewMemory()}
 	s := &site{Bucket: mirror.Bucket{Store: counter, Prefix: "a"}, key: newKey(t)}
 	s.writeLog(t, store.Lock{})
@@ -167,7 +167,7 @@ func TestAListingOfCopiesEndsBeforeTheLogs(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
 	require.True(t, entries[0].Complete)
-	require.Equal(t, 3, counter.listed)
+	require.Equal(t, 2, counter.listed)
 }
 
 func TestExpiredLogs(t *testing.T) {

@@ -19,8 +19,18 @@ type Listed struct {
 
 // Lister lists a bucket. Tenants can write the primary bucket, so nothing is deleted there because of a listing.
 type Lister interface {
-	// List yields the objects under a prefix in key order. It stops after an error.
+	// List yields the objects under a prefix. It stops after an error.
+	//
+	// The order of directories is undefined. Within one, names that first differ in a digit are in ascending order: some stores sort
+	// letters and punctuation by the collation of their database.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
+}
+
+// DirectoryLister lets a caller leave a large directory out of a listing.
+type DirectoryLister interface {
+	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. They may be empty.
+	// With versions, it includes those whose objects are all behind delete markers, and needs the permission to list versions.
+	ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error)
 }
 
 // At returns a random-access reader for an object. Each read is a separate request.

@@ -43,7 +43,7 @@ type Uploader interface {
 type Versions interface {
 	// HeadVersion is Head for a version. An empty ID means the current version.
 	HeadVersion(ctx context.Context, key, version string) (Info, error)
-	// ListVersions yields all versions under a prefix, also those behind a delete marker, in key order and newest first.
-	// It stops after an error.
+	// ListVersions yields all versions under a prefix, also those behind a delete marker. Keys are ordered as by Lister.List, and the
+	// versions of a key follow each other, newest first. It stops after an error.
 	ListVersions(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }

@@ -3,7 +3,10 @@ package s3
 import (
 	"context"
 	"iter"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -11,29 +14,97 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-var _ store.Versions = (*Store)(nil)
+var (
+	_ store.Versions        = (*Store)(nil)
+	_ store.DirectoryLister = (*Store)(nil)
+)
 
-// ListVersions implements store.Versions.
+// ListVersions implements store.Versions. It lists one directory at a time, because SeaweedFS fills a page of versions directory by
+// directory, but starts the next page by comparing whole keys. After a page that ends in "a/", it skips all of "a-b/".
 func (s *Store) ListVersions(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
-		pages := awss3.NewListObjectVersionsPaginator(s.client, &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &prefix})
-		for pages.HasMorePages() {
-			page, err := pages.NextPage(ctx, s.withReadRetryer)
+		for pending := []string{prefix}; len(pending) > 0; pending = pending[1:] {
+			objects, below, err := s.readDirectory(ctx, pending[0])
 			if err != nil {
-				yield(store.Listed{}, s.convertError(ctx, http.MethodGet, prefix, err))
+				yield(store.Listed{}, err)
 				return
 			}
-			for _, v := range page.Versions {
-				listed := store.Listed{
-					Key: aws.ToString(v.Key), Size: aws.ToInt64(v.Size), Modified: aws.ToTime(v.LastModified), Version: versionID(v.VersionId),
-				}
-				if !yield(listed, nil) {
+			for _, o := range objects {
+				if !yield(o, nil) {
 					return
 				}
 			}
+			pending = append(pending, below.sorted()...)
 		}
 	}
 }
+
+// ListDirectories implements store.DirectoryLister.
+func (s *Store) ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error) {
+	if versions {
+		_, found, err := s.readDirectory(ctx, prefix)
+		return found.sorted(), err
+	}
+	found := directories{}
+	err := s.addCurrentDirectories(ctx, prefix, found)
+	return found.sorted(), err
+}
+
+// readDirectory returns the versions and the directories directly under a prefix.
+func (s *Store) readDirectory(ctx context.Context, prefix string) (objects []store.Listed, below directories, _ error) {
+	in := &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
+	below, paged := directories{}, false
+	for pages := awss3.NewListObjectVersionsPaginator(s.client, in); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx, s.withReadRetryer)
+		if err != nil {
+			return nil, nil, s.convertError(ctx, http.MethodGet, prefix, err)
+		}
+		paged = paged || aws.ToBool(page.IsTruncated)
+		for _, p := range page.CommonPrefixes {
+			below.add(prefix, aws.ToString(p.Prefix))
+		}
+		for _, v := range page.Versions {
+			if key := aws.ToString(v.Key); !below.add(prefix, key) { // older releases of SeaweedFS ignore the delimiter
+				objects = append(objects, store.Listed{
+					Key: key, Size: aws.ToInt64(v.Size), Modified: aws.ToTime(v.LastModified), Version: versionID(v.VersionId),
+				})
+			}
+		}
+	}
+	if paged && len(below) > 0 { // directories can be skipped between two pages too, but not in a listing of current objects
+		return objects, below, s.addCurrentDirectories(ctx, prefix, below)
+	}
+	return objects, below, nil
+}
+
+func (s *Store) addCurrentDirectories(ctx context.Context, prefix string, to directories) error {
+	in := &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
+	for pages := awss3.NewListObjectsV2Paginator(s.client, in); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx, s.withReadRetryer)
+		if err != nil {
+			return s.convertError(ctx, http.MethodGet, prefix, err)
+		}
+		for _, p := range page.CommonPrefixes {
+			to.add(prefix, aws.ToString(p.Prefix))
+		}
+	}
+	return nil
+}
+
+// directories is a set of prefixes that end in a slash.
+type directories map[string]bool
+
+// add records the directory directly under a prefix that contains a key, and reports whether there is one.
+func (d directories) add(prefix, key string) bool {
+	rest, under := strings.CutPrefix(key, prefix)
+	name, _, nested := strings.Cut(rest, "/")
+	if under && nested {
+		d[prefix+name+"/"] = true
+	}
+	return under && nested
+}
+
+func (d directories) sorted() []string { return slices.Sorted(maps.Keys(d)) }
 
 // versionID drops the ID "null", which S3 gives to every object that is written while versioning is off.
 func versionID(id *string) string {

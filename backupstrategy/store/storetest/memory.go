@@ -2,11 +2,13 @@ package storetest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"iter"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -34,10 +36,11 @@ type object struct {
 }
 
 var (
-	_ store.Store    = (*Memory)(nil)
-	_ store.Lister   = (*Memory)(nil)
-	_ store.Uploader = (*Memory)(nil)
-	_ store.Versions = (*Memory)(nil)
+	_ store.Store           = (*Memory)(nil)
+	_ store.Lister          = (*Memory)(nil)
+	_ store.Uploader        = (*Memory)(nil)
+	_ store.Versions        = (*Memory)(nil)
+	_ store.DirectoryLister = (*Memory)(nil)
 )
 
 // NewMemory returns an empty store.
@@ -50,11 +53,11 @@ func (m *Memory) Keys() []string {
 	return slices.AppendSeq(make([]string, 0, len(m.objects)), maps.Keys(m.objects))
 }
 
-// List implements store.Lister.
+// List implements store.Lister. It yields directories in descending order, so that a caller that relies on their order fails its tests.
 func (m *Memory) List(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
 		keys := m.Keys()
-		slices.Sort(keys)
+		slices.SortFunc(keys, func(a, b string) int { return cmp.Or(strings.Compare(path.Dir(b), path.Dir(a)), strings.Compare(a, b)) })
 		for _, key := range keys {
 			if !strings.HasPrefix(key, prefix) {
 				continue
@@ -65,6 +68,18 @@ func (m *Memory) List(ctx context.Context, prefix string) iter.Seq2[store.Listed
 			}
 		}
 	}
+}
+
+// ListDirectories implements store.DirectoryLister.
+func (m *Memory) ListDirectories(ctx context.Context, prefix string, _ bool) ([]string, error) {
+	found := map[string]bool{}
+	for _, key := range m.Keys() {
+		rest, under := strings.CutPrefix(key, prefix)
+		if name, _, nested := strings.Cut(rest, "/"); under && nested {
+			found[prefix+name+"/"] = true
+		}
+	}
+	return slices.Collect(maps.Keys(found)), m.injectedError(ctx, "LIST", prefix)
 }
 
 // Head implements store.Reader.

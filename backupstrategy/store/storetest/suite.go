@@ -124,7 +124,13 @@ func lists(t *testing.T, s store.Store) {
 			require.False(t, o.Modified.IsZero())
 			got = append(got, o.Key)
 		}
-		require.Equal(t, want, got)
+		require.ElementsMatch(t, want, got)
+		require.Less(t, slices.Index(got, keys[0]), max(slices.Index(got, keys[1]), 0), "the names in a directory ascend")
+	}
+	if lister, ok := s.(store.DirectoryLister); ok {
+		got, err := lister.ListDirectories(t.Context(), "storetest/list/", false)
+		require.NoError(t, err)
+		require.ElementsMatch(t, []string{"storetest/list/a/", "storetest/list/ab/"}, got)
 	}
 	part := make([]byte, 1)
 	n, err := store.At(t.Context(), s, keys[2]).ReadAt(part, 2)

@@ -291,7 +291,7 @@ func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 	f.write(1, "")
 	require.Equal(t, "11-11", f.after(0))
 	require.Equal(t, mirrorv1alpha1.StateLimited, offsite.RecordOf(f.current(b), "m").Log.State)
-	require.Equal(t, "12-12 11-11", f.after(day+2*time.Hour))
+	require.Equal(t, "11-11 12-12", f.after(day+2*time.Hour))
 	require.Zero(t, f.laggingSince())
 }
 
