@@ -35,5 +35,8 @@ status:
     completedAt: "2026-01-02T03:05:05Z"
     lastCopy: tenant-a/etcd/lineage/20260102T000000Z-0123456789abcdef
     checked: 2
+    unreadable: 1
+    readProblem: the object is archived
+    retryingSince: "2026-01-02T03:04:35Z"
     testRestored: 1
     testRestoreProblem: no private key decrypts the copy

@@ -307,6 +307,14 @@ spec:
                     description: LastCopy names the last copy that was checked. Copies
                       are checked in the order of their names.
                     type: string
+                  readProblem:
+                    description: ReadProblem describes the first unreadable copy.
+                    type: string
+                  retryingSince:
+                    description: RetryingSince is when the next copy first failed
+                      although the store answered other requests.
+                    format: date-time
+                    type: string
                   startedAt:
                     description: StartedAt is when the check started.
                     format: date-time
@@ -318,6 +326,11 @@ spec:
                   testRestored:
                     description: TestRestored counts the copies from which an etcd
                       was started.
+                    format: int32
+                    type: integer
+                  unreadable:
+                    description: Unreadable counts the copies that were skipped, because
+                      the store refused them or failed to send them for an hour.
                     format: int32
                     type: integer
                 required:

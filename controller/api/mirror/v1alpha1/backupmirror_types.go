@@ -206,6 +206,15 @@ type CheckStatus struct {
 	// Checked counts the copies whose size and hash were compared.
 	// +optional
 	Checked int32 `json:"checked,omitempty"`
+	// Unreadable counts the copies that were skipped, because the store refused them or failed to send them for an hour.
+	// +optional
+	Unreadable int32 `json:"unreadable,omitempty"`
+	// ReadProblem describes the first unreadable copy.
+	// +optional
+	ReadProblem string `json:"readProblem,omitempty"`
+	// RetryingSince is when the next copy first failed although the store answered other requests.
+	// +optional
+	RetryingSince *metav1.Time `json:"retryingSince,omitempty"`
 	// TestRestored counts the copies from which an etcd was started.
 	// +optional
 	TestRestored int32 `json:"testRestored,omitempty"`

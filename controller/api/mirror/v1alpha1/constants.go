@@ -44,6 +44,7 @@ const (
 
 // Reasons of a BackupMirror's conditions.
 const (
+	ReasonCopyUnreadable    = "CopyUnreadable"
 	ReasonMirrorAvailable   = "MirrorAvailable"
 	ReasonMirrorInvalid     = "MirrorInvalid"
 	ReasonMirrorNotFound    = "MirrorNotFound"

@@ -34,6 +34,8 @@ const (
 	maxDamaged = 100
 	// damagedLog follows the name of an intact copy in status.damagedCopies if its change log is damaged.
 	damagedLog = "/changelog"
+	// retryCopyFor is how long a check retries one copy while the store answers other requests.
+	retryCopyFor = time.Hour
 	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
 	saveTimeout = 5 * time.Second
 )
@@ -113,7 +115,7 @@ func (r *Reconciler) forgetChecks(ctx context.Context, m *mirrorv1alpha1.BackupM
 	})
 }
 
-// run returns an error only if a copy could not be checked. The next slice starts with that copy.
+// run returns an error only if a copy must be tried again. The next slice starts with that copy.
 func (c *checker) run(ctx context.Context, targets []target, until time.Time) error {
 	for _, t := range targets {
 		if c.Now().After(until) {
@@ -121,17 +123,36 @@ func (c *checker) run(ctx context.Context, targets []target, until time.Time) er
 		}
 		limited, cancel := context.WithTimeout(ctx, copyTimeout+time.Duration(t.SizeBytes/slowestRate)*time.Second)
 		err := c.checkLog(limited, t)
-		if err == nil {
-			err = c.checkOne(limited, t)
+		if err == nil || c.givesUp(ctx, err) {
+			err = cmp.Or(c.checkOne(limited, t), err)
 		}
 		cancel()
-		if err != nil {
+		if err != nil && !c.givesUp(ctx, err) {
 			return err
 		}
-		c.progress.LastCopy = t.text
+		if err != nil {
+			log.FromContext(ctx).Error(err, "a copy is unreadable", "copy", t.text)
+			c.progress.Unreadable++
+			c.progress.ReadProblem = cmp.Or(c.progress.ReadProblem, status.Truncate(fmt.Sprintf("copy %s: %s", t.text, err)))
+		}
+		c.progress.LastCopy, c.progress.RetryingSince = t.text, nil
 	}
 	c.progress.CompletedAt = ptr.To(metav1.NewTime(c.Now()))
 	return nil
+}
+
+// givesUp reports whether the check continues without a copy: the store answers, but refuses this one or keeps failing to send it.
+func (c *checker) givesUp(ctx context.Context, err error) bool {
+	refused := errors.Is(err, store.ErrRefused) || errors.Is(err, store.ErrForbidden)
+	if !refused && !errors.Is(err, store.ErrUnavailable) && !errors.Is(err, store.ErrChanged) && !errors.Is(err, context.DeadlineExceeded) {
+		return false
+	}
+	if answers(ctx, c.open) != nil {
+		c.progress.RetryingSince = nil
+		return false
+	}
+	c.progress.RetryingSince = cmp.Or(c.progress.RetryingSince, ptr.To(metav1.NewTime(c.Now())))
+	return refused || c.Now().Sub(c.progress.RetryingSince.Time) >= retryCopyFor
 }
 
 func (c *checker) checkOne(ctx context.Context, t target) error {
@@ -230,7 +251,9 @@ func scratchBusy(err error) bool {
 func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus, blocked error) error {
 	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
 		s.Check = &progress
-		if blocked != nil && !scratchBusy(blocked) && len(s.DamagedCopies) == 0 {
+		if progress.Unreadable > 0 {
+			reportDamage(s, conditions, nil)
+		} else if blocked != nil && !scratchBusy(blocked) && len(s.DamagedCopies) == 0 {
 			conditions.Set(mirrorv1alpha1.ConditionChecked, metav1.ConditionUnknown, fault.ReasonOf(blocked, backupsv1alpha1.ReasonRetrying),
 				"the check is blocked: %s", blocked)
 		}
@@ -269,6 +292,10 @@ func reportDamage(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, cau
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonCopyDamaged,
 			"status.damagedCopies lists the damaged copies. Those whose Backup exists are written again. The latest: %s", cause)
 	case len(s.DamagedCopies) > 0:
+	case s.Check != nil && s.Check.Unreadable > 0:
+		c.Set(condition, metav1.ConditionFalse, mirrorv1alpha1.ReasonCopyUnreadable,
+			"could not read %d of the copies, and continued with the others. Fix the cause, then edit the spec to check again. The first: %s",
+			s.Check.Unreadable, s.Check.ReadProblem)
 	case s.Check == nil || s.Check.CompletedAt == nil:
 		meta.RemoveStatusCondition(c.List, condition)
 	default:

@@ -80,9 +80,15 @@ func (r *Reconciler) probe(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 	if err != nil {
 		return err
 	}
+	return answers(ctx, open)
+}
+
+// answers returns an error unless the store accepts a listing.
+func answers(ctx context.Context, open *offsite.Mirror) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if _, err = open.Bucket.List(ctx, probeNamespace); err != nil && ctx.Err() != nil {
+	_, err := open.Bucket.List(ctx, probeNamespace)
+	if err != nil && ctx.Err() != nil {
 		return fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable, "%s did not answer within %s", open.Destination, probeTimeout)
 	}
 	return err
