@@ -20,7 +20,7 @@ func readyToWrite() state.Observed {
 	s.Lock.Fence, s.Lock.Fenced, s.Gates.Fenced = false, false, false
 	s.Checkpoint.ScaleDownAt = now
 	s.Working, s.Live = true, state.Live{
-		Loaded: true, ControlPlanes: []observed.ControlPlane{
+		Loaded: true, Rechecked: true, ControlPlanes: []observed.ControlPlane{
 			{Name: "a/kube", Owner: "KamajiControlPlane a/kube", OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true},
 		},
 	}
@@ -103,14 +103,14 @@ func liveCases() []decideCase {
 		}),
 		at("BeginWrite", "scaled to zero", statemachine.Persist, actionBeginWrite.Name, backupsv1alpha1.ReasonWriting, readyToWrite(),
 			func(*state.Observed) {}),
-		at("Recheck", "a part is restored", statemachine.Do, actionRecheck.Name, "", readyToWrite(),
-			func(s *state.Observed) { s.Checkpoint.AddOnly = true }),
+		at("Recheck", "the control plane has stopped", statemachine.Do, actionRecheck.Name, "", readyToWrite(),
+			func(s *state.Observed) { s.Live.Rechecked = false }),
 		at("AwaitRecheck", "the last check is running", statemachine.Wait, "", "", readyToWrite(),
-			func(s *state.Observed) { s.Checkpoint.AddOnly, s.Live.Rechecking = true, true }),
+			func(s *state.Observed) { s.Live.Rechecked, s.Live.Rechecking = false, true }),
 		at("BeginWrite", "the last check has passed", statemachine.Persist, actionBeginWrite.Name, "", readyToWrite(),
 			func(s *state.Observed) { s.Checkpoint.AddOnly, s.Live.Rechecking, s.Live.Rechecked = true, true, true }),
-		at("AwaitWrite", "a part is not checked after the intent", statemachine.Wait, "", "", writing(),
-			func(s *state.Observed) { s.Checkpoint.AddOnly = true }),
+		at("AwaitWrite", "nothing is checked after the intent", statemachine.Wait, "", "", writing(),
+			func(s *state.Observed) { s.Live.Rechecked = false }),
 		at("Write", "the intent is recorded", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) {
 			s.Live.Writing = false
 		}),

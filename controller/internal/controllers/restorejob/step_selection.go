@@ -8,11 +8,12 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-const recheckingMessage = "checking the selection against the current objects once more"
+const recheckingMessage = "checking the snapshot against the current objects once more"
 
-// recheckRules repeat the checks of a partial restore once the control plane has stopped. They precede the intent to write, after which
+// recheckRules repeat the checks of a live restore once the control plane has stopped. They precede the intent to write, after which
 // nothing is refused.
 var recheckRules = []rule{
 	{Name: "Recheck",
@@ -31,7 +32,7 @@ var actionRecheck = action{Name: "Recheck", Do: func(rc *reconcileContext, _ con
 }}
 
 func needsRecheck(s state.Observed) bool {
-	return s.Checkpoint.Partial() && !s.Checkpoint.WriteIntended && !s.Live.Rechecked
+	return !s.Checkpoint.WriteIntended && !s.Live.Rechecked
 }
 
 // recordWritten saves the result of the write, with the warnings that only the last check found.
@@ -49,6 +50,11 @@ func recordWritten(cp *checkpoint.Checkpoint, written *checkpoint.WriteResult) {
 // partWrittenOutcome describes a finished partial restore.
 func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	format := "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
+	if slices.ContainsFunc(cp.OnlyResources, func(word string) bool {
+		return resources.TreatmentOf(resources.BuiltIn(word)) == resources.CreatedOnly
+	}) {
+		later += ". Existing Nodes and CSINodes were kept as they are: a live restore only recreates deleted ones"
+	}
 	if cp.AddOnly {
 		format = "%s of %s: what was missing is back as %s. It was written in %dms, and no existing key was changed%s"
 	}

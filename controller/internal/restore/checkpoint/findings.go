@@ -48,6 +48,8 @@ type PrefixCount struct {
 type Overrides struct {
 	// AllowUnknownEncryptionKeys accepts values that the API servers may be unable to decrypt.
 	AllowUnknownEncryptionKeys bool `json:"allowUnknownEncryptionKeys,omitempty"`
+	// AllowVolumeDeletion accepts a state in which Kubernetes deletes an existing disk.
+	AllowVolumeDeletion bool `json:"allowVolumeDeletion,omitempty"`
 	// IncludeControlPlanes names recreated or deleted control planes that are restored too, as namespace/name or name.
 	IncludeControlPlanes []string `json:"includeControlPlanes,omitempty"`
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
@@ -36,6 +37,11 @@ type Syncer struct {
 	filter     *selection.Filter
 	unresolved *checkpoint.Refusal
 	addOnly    bool
+	// left and values are those of the last inspection.
+	left   map[string]bool
+	values map[string][]byte
+	// controlPlanes are the prefixes that a whole restore checks.
+	controlPlanes []string
 	// lastPrefix and lastIsNew cache the last result of isNew. Keys arrive in order, so one entry is enough.
 	lastPrefix []byte
 	lastIsNew  bool
@@ -147,19 +153,15 @@ func (s *Syncer) isNew(owner []byte) bool {
 	return s.lastIsNew
 }
 
-// isNode reports whether a key below a control plane's prefix is a Node or a CSINode.
-func isNode(key []byte) bool {
-	return bytes.HasPrefix(key, []byte("minions/")) || bytes.HasPrefix(key, []byte("csinodes/"))
-}
-
-// kept reports whether a key stays as it is although it differs from the snapshot.
-//
-// An existing Node or CSINode describes a running machine. A kubelet registers only when it starts, and Cluster API deletes the machine
-// of a missing Node, so these are only ever created.
+// kept reports whether a key stays as it is, whatever the other keys hold.
 func (s *Syncer) kept(c keyspace.Change) bool {
 	owner, rest := s.split(c.Key)
-	return keyspace.OfServers(rest) || s.skips(owner) || s.outsideSelection(c) ||
-		(isNode(rest) && c.Verdict != keyspace.Appears) || (c.Verdict == keyspace.Vanishes && s.isNew(owner))
+	// Kubernetes stores its Events with leases and its Nodes as minions, so keys named events or nodes are those of other programs.
+	resource := keyspace.PlaceOf(clipKey(rest)).Resource
+	leftAlone := resources.TreatmentOf(resource) == resources.LeftAlone && resource != "events"
+	machine := resources.TreatmentOf(resource) == resources.CreatedOnly && !bytes.HasPrefix(rest, []byte("nodes"))
+	return leftAlone || keyspace.OfServers(rest) || s.skips(owner) || s.outsideSelection(c) ||
+		(machine && c.Verdict != keyspace.Appears) || (c.Verdict == keyspace.Vanishes && s.isNew(owner))
 }
 
 func (s *Syncer) skips(owner []byte) bool { return slices.Contains(s.skipped, string(owner)) }
@@ -167,8 +169,8 @@ func (s *Syncer) skips(owner []byte) bool { return slices.Contains(s.skipped, st
 // changes returns the differences that a restore writes.
 func (s *Syncer) changes(then, now iter.Seq2[keyspace.Entry, error], same keyspace.Same) iter.Seq2[keyspace.Change, error] {
 	return func(yield func(keyspace.Change, error) bool) {
-		for c, err := range keyspace.Compare(then, now, same) {
-			if err == nil && s.kept(c) {
+		for c, err := range keyspace.Compare(s.desired(then), now, same) {
+			if err == nil && (s.kept(c) || s.left[string(c.Key)]) {
 				continue
 			}
 			if !yield(c, err) {

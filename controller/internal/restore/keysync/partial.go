@@ -1,11 +1,16 @@
 package keysync
 
 import (
+	"cmp"
 	"context"
+	"iter"
+	"maps"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -25,13 +30,71 @@ func (s *Syncer) outsideSelection(c keyspace.Change) bool {
 	return s.unresolved != nil || (s.filter != nil && !s.filter.Writes(c))
 }
 
-// inspect checks the result of a partial restore. Once keys may have been written, the restore is finished whatever they look like.
-func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings, error) {
-	if s.filter == nil || c.request.Resumed {
+// desired replaces the snapshot's values that the inspection has adjusted.
+func (s *Syncer) desired(then iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspace.Entry, error] {
+	return func(yield func(keyspace.Entry, error) bool) {
+		for e, err := range then {
+			if value, adjusted := s.values[string(e.Key)]; adjusted {
+				e.Value = func() ([]byte, error) { return value, nil }
+			}
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// findControlPlanes takes the first path segments that hold Kubernetes objects.
+func (s *Syncer) findControlPlanes(roots []string) {
+	if !s.allPrefixes {
+		s.controlPlanes = []string{string(s.prefix)}
+		return
+	}
+	for _, root := range roots {
+		if prefix := "/" + root + "/"; !s.skips([]byte(prefix)) {
+			s.controlPlanes = append(s.controlPlanes, prefix)
+		}
+	}
+}
+
+// maxWarnings bounds the warnings of all control planes together.
+const maxWarnings = 20
+
+// inspect decides what is left unwritten, and checks the result. Once keys may have been written, nothing is refused.
+func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Findings, err error) {
+	if s.unresolved != nil {
 		return selection.Findings{Refusal: s.unresolved}, nil
 	}
-	now := s.live(ctx, s.prefix, rangeEnd(s.prefix), nil)
-	return s.filter.Inspect(s.snapshot.Range(nil, nil), now, func(c keyspace.Change) bool { return !s.kept(c) })
+	s.left, s.values = map[string]bool{}, map[string][]byte{}
+	for _, prefix := range s.controlPlanes {
+		from, to := []byte(prefix), rangeEnd([]byte(prefix))
+		filter := cmp.Or(s.filter, selection.Whole(prefix))
+		found, err := filter.Inspect(s.snapshot.Range(from, to), s.live(ctx, from, to, nil), func(c keyspace.Change) bool { return !s.kept(c) })
+		if err != nil {
+			return all, err
+		}
+		maps.Copy(s.left, found.Left)
+		maps.Copy(s.values, found.Values)
+		where := ""
+		if s.allPrefixes {
+			where = "in " + printable(strings.Trim(prefix, "/")) + ", "
+		}
+		switch r := found.Refusal; {
+		case r == nil || c.request.Resumed:
+		case r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && c.request.AllowVolumeDeletion:
+			found.Warnings = append([]string{r.Message}, found.Warnings...)
+		case all.Refusal == nil:
+			all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+		}
+		for _, warning := range found.Warnings {
+			all.Warnings = append(all.Warnings, where+warning)
+		}
+		all.Needs, all.UnlistedNeeds = found.Needs, found.UnlistedNeeds
+	}
+	if len(all.Warnings) > maxWarnings {
+		all.Warnings = append(all.Warnings[:maxWarnings], "there are more warnings. A dry run of a single control plane lists its own")
+	}
+	return all, nil
 }
 
 // Recheck makes a job's Run inspect its selection once more. Progress.Rechecked reports success, and a refusal ends the Run.

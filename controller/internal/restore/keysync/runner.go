@@ -62,6 +62,8 @@ type Request struct {
 	Prefix  string
 	// Selection limits the restore to a part of the keys below Prefix.
 	Selection checkpoint.Selection
+	// AllowVolumeDeletion turns the refusal VolumeAtRisk into a warning.
+	AllowVolumeDeletion bool
 	// QuotaBytes is the cluster's backend quota.
 	QuotaBytes int64
 	// KeepRunning is true if the API servers run while the keys are written.
@@ -79,7 +81,7 @@ type Preview struct {
 	Verified verifier.Verified
 	Facts    artifact.Facts
 	Scope    checkpoint.Scope
-	// Warnings are about the result of a partial restore.
+	// Warnings are about the result of the restore.
 	Warnings []string
 	// Member is the member that was queried, and Revision its revision.
 	Member   string
@@ -200,6 +202,7 @@ func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *
 			return err
 		}
 	}
+	s.findControlPlanes(opened.Facts.Kubernetes)
 	if err := s.limitTo(req.Selection); err != nil {
 		return err
 	}
@@ -208,15 +211,15 @@ func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *
 
 func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *verifier.OpenSnapshot, s *Syncer) (*Preview, error) {
 	s.space = space
+	part, err := c.inspect(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 	found, err := s.Compare(ctx)
 	if err != nil {
 		return nil, err
 	}
 	quota, err := c.quota(ctx)
-	if err != nil {
-		return nil, err
-	}
-	part, err := c.inspect(ctx, s)
 	if err != nil {
 		return nil, err
 	}

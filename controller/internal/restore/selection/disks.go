@@ -17,7 +17,9 @@ import (
 
 const (
 	retainRemedy   = "Set the volume's persistentVolumeReclaimPolicy to Retain first"
-	snapshotRemedy = "Leave persistentvolumes out of spec.options.onlyResources, or restore its claim and the claim's owners too"
+	snapshotRemedy = "Leave persistentvolumes out of spec.options.onlyResources, or restore its claim and the claim's owners too. " +
+		"With spec.options.onlyNamespaces, only the volumes of those namespaces are restored"
+	wholeRemedy = "Choose another time or Backup, or set spec.options.allowVolumeDeletion to accept the loss"
 )
 
 // risk is why the restore could lose the disk of one volume. The problem follows the name of the volume.
@@ -27,12 +29,12 @@ type risk struct {
 	hidden bool
 }
 
-// checkDisks describes the first disk at risk, and names the others.
-func (in *inspection) checkDisks() *checkpoint.Refusal {
+// checkDisks describes the first disk at risk, and names the others. With onlyExisting, it skips disks that may be lost anyway.
+func (in *inspection) checkDisks(onlyExisting bool) *checkpoint.Refusal {
 	var first *risk
 	var names []string
 	note := func(r *risk) {
-		if r != nil {
+		if r != nil && (!onlyExisting || (!r.hidden && in.exists(in.objects[volumes][r.volume]))) {
 			first, names = cmp.Or(first, r), append(names, r.volume)
 		}
 	}
@@ -49,6 +51,11 @@ func (in *inspection) checkDisks() *checkpoint.Refusal {
 	if first == nil {
 		return nil
 	}
+	if onlyExisting {
+		first.remedy = wholeRemedy
+	} else if in.whole {
+		first.remedy = "Check the volume after the restore"
+	}
 	refusal := refuse(backupsv1alpha1.ReasonVolumeAtRisk, "the disk of PersistentVolume %s could be lost: %s. %s",
 		printable(first.volume), first.problem, first.remedy)
 	if first.hidden {
@@ -59,6 +66,15 @@ func (in *inspection) checkDisks() *checkpoint.Refusal {
 		refusal.Message += ". Also at risk: " + list(names)
 	}
 	return refusal
+}
+
+// exists reports whether a volume has a disk now that Kubernetes is not about to delete.
+func (in *inspection) exists(v *change) bool {
+	was := v.on[before]
+	if was == nil || !was.destructive() || was.claimUID == "" {
+		return was != nil
+	}
+	return !in.reclaimed(v, before) && in.claimFate(in.claimOf(v, before), before) != deleted
 }
 
 // destructive reports whether a volume's disk is deleted or erased once it is released.
@@ -90,7 +106,7 @@ func (in *inspection) volumeRisk(v *change) *risk {
 	case v.written && (was.unreadable() || is.unreadable()):
 		return &risk{v.name, "the restore writes this volume, which is encrypted at rest or unreadable",
 			"List other types in spec.options.onlyResources, or restore the whole control plane", true}
-	case v.written && was != nil && was.claimUID != "" && (is == nil || is.uid != was.uid):
+	case !in.whole && v.written && was != nil && was.claimUID != "" && (is == nil || is.uid != was.uid):
 		return &risk{volume: v.name, problem: "the restore deletes this volume, which is newer than the snapshot and names the disk",
 			remedy: "Set spec.options.addOnly, or delete the volume yourself first"}
 	case !is.destructive() || is.claimUID == "":
@@ -141,7 +157,7 @@ func (in *inspection) collected(c *change, restored bool) (problem string, hidde
 		return "whether " + name + " is deleted afterwards depends on objects that are encrypted at rest or unreadable", true
 	case c.on[after].terminating():
 		return name + " is being deleted", false
-	case in.scaleDownFate(c) == deleted:
+	case in.scaleDownFate(c, after) == deleted:
 		return "the restore scales down a StatefulSet whose whenScaled policy deletes " + name, false
 	}
 	return name + " would be garbage-collected, because it or its namespace is left without an owner", false
@@ -152,14 +168,11 @@ func (in *inspection) claimFate(c *change, s side) fate {
 	if namespace := in.objects[namespaces][c.Namespace]; namespace != nil && namespace.on[s] != nil {
 		f = max(f, in.graph.fateOf(namespace, s))
 	}
-	if s == after {
-		f = max(f, in.scaleDownFate(c))
-	}
-	return f
+	return max(f, in.scaleDownFate(c, s))
 }
 
-// scaleDownFate is what a restored StatefulSet does to a claim with the name TEMPLATE-SET-ORDINAL.
-func (in *inspection) scaleDownFate(c *change) fate {
+// scaleDownFate is what a StatefulSet does to a claim with the name TEMPLATE-SET-ORDINAL, if it or its autoscaler is written.
+func (in *inspection) scaleDownFate(c *change, s side) fate {
 	last := strings.LastIndexByte(c.name, '-')
 	ordinal, err := strconv.ParseInt(c.name[last+1:], 10, 64)
 	if err != nil || last < 0 {
@@ -167,10 +180,20 @@ func (in *inspection) scaleDownFate(c *change) fate {
 	}
 	worst := stays
 	for _, name, more := strings.Cut(c.name[:last], "-"); more; _, name, more = strings.Cut(name, "-") {
-		switch set := in.scaledDown[c.Namespace+"/"+name]; {
-		case set.unreadable():
+		path := c.Namespace + "/" + name
+		set, scaler := in.objects[statefulSets][path], cmp.Or(in.autoscaled[path], &change{})
+		if set == nil || set.on[s] == nil || (!set.written && !scaler.written) {
+			continue
+		}
+		o := set.on[s]
+		replicas := o.replicas
+		if scaler.on[s] != nil {
+			replicas = min(replicas, scaler.on[s].maxReplicas)
+		}
+		switch {
+		case o.opaque && s == after && set.on[before] != nil:
 			worst = max(worst, unknown)
-		case set != nil && ordinal >= set.ordinalEnd:
+		case o.whenScaled == "Delete" && (ordinal < o.start || ordinal >= o.start+replicas):
 			worst = deleted
 		}
 	}

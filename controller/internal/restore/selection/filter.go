@@ -29,15 +29,16 @@ const (
 	claims       = "persistentvolumeclaims"
 	services     = "services"
 	ipAddresses  = "ipaddresses"
+	pods         = "pods"
+	jobs         = "jobs"
+	nodes        = "nodes"
+	autoscalers  = "horizontalpodautoscalers"
 	statefulSets = "statefulsets"
 	definitions  = "customresourcedefinitions.apiextensions.k8s.io"
 )
 
 // allocatorsPath holds the bitmaps of allocated Service IPs and node ports. API servers rebuild them from the Services.
 const allocatorsPath = "ranges/"
-
-// neverRestored are resources that expire, or are the state of running servers.
-var neverRestored = []string{"events", "leases"}
 
 const (
 	// maxKey bounds the part of a key that is parsed. It covers the longest group, resource, namespace and name together.
@@ -82,13 +83,18 @@ type Filter struct {
 	namespaces []string
 	resources  []string
 	addOnly    bool
+	// whole is true if nothing limits the restore.
+	whole bool
 	// homes are the namespaces of the selected objects. Their Namespace is created if it is missing, whatever the resources are.
 	homes map[string]bool
 }
 
+// Whole returns the Filter that inspects the restore of a whole control plane.
+func Whole(prefix string) *Filter { return &Filter{prefix: prefix, whole: true} }
+
 // Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
 func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
-	f := &Filter{prefix: prefix, namespaces: s.OnlyNamespaces, addOnly: s.AddOnly, homes: map[string]bool{}}
+	f := &Filter{prefix: prefix, namespaces: s.OnlyNamespaces, addOnly: s.AddOnly, whole: !s.Partial(), homes: map[string]bool{}}
 	for _, name := range f.namespaces {
 		if refusal, err := f.findNamespace(snapshot, name); refusal != nil || err != nil {
 			return nil, refusal, err
@@ -124,6 +130,9 @@ func (f *Filter) Writes(c keyspace.Change) bool {
 	switch r := refOf(key); {
 	case f.selects(r):
 		return true
+	case r.Resource == volumes && slices.Contains(f.resources, volumes):
+		return (c.Verdict == keyspace.Vanishes || f.selectsClaimOf(c.Then, false)) &&
+			(c.Verdict == keyspace.Appears || f.selectsClaimOf(c.Now, c.Verdict == keyspace.Changes))
 	case r.Resource == ipAddresses:
 		return (c.Verdict == keyspace.Vanishes || f.selectsServiceOf(c.Then)) && (c.Verdict == keyspace.Appears || f.selectsServiceOf(c.Now))
 	default:
@@ -142,6 +151,14 @@ func (f *Filter) selectsServiceOf(address keyspace.Entry) bool {
 	}
 	parent := decode(ipAddresses, value).parent
 	return parent.Resource == services && f.selects(ref{Place: parent})
+}
+
+// selectsClaimOf reports whether a volume refers to a claim in a selected namespace. A volume without a claim counts if unbound is set.
+func (f *Filter) selectsClaimOf(volume keyspace.Entry, unbound bool) bool {
+	value, err := volume.Value()
+	claim := decode(volumes, value).claim
+	namespace, _, _ := strings.Cut(claim, "/")
+	return err == nil && (slices.Contains(f.namespaces, namespace) || (unbound && claim == "/"))
 }
 
 func (f *Filter) selects(r ref) bool {
@@ -190,7 +207,8 @@ func (f *Filter) storedResources(snapshot Snapshot) (map[string]usage, error) {
 		r := refOf(key)
 		u, known := stored[r.Resource]
 		if (known || len(stored) < maxNames) && !e.Leased && !keyspace.OfServers(key) && !bytes.HasPrefix(key, []byte(allocatorsPath)) {
-			stored[strings.Clone(r.Resource)] = usage{r.home() == "", u.inSelectedNamespace || f.selectsNamespace(r)}
+			selected := u.inSelectedNamespace || f.selectsNamespace(r) || (r.Resource == volumes && f.selectsClaimOf(e, false))
+			stored[strings.Clone(r.Resource)] = usage{r.home() == "" && r.Resource != volumes, selected}
 		}
 	}
 	return stored, nil
@@ -214,7 +232,7 @@ func (f *Filter) findResource(snapshot Snapshot, stored map[string]usage, word s
 	}
 	name := printable(found[0])
 	switch u := stored[found[0]]; {
-	case slices.Contains(neverRestored, found[0]):
+	case resources.TreatmentOf(found[0]) == resources.LeftAlone:
 		return "", notFound(option+"a live restore never writes %s. Leave them out", name), nil
 	case u.clusterScoped && len(f.namespaces) > 0:
 		return "", notFound(option+"%s are in no namespace. Restore them separately, without spec.options.onlyNamespaces", name), nil

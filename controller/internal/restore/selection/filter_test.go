@@ -90,7 +90,7 @@ func TestASelectionThatMatchesNothingIsRefused(t *testing.T) {
 		"- widget.b":       "the snapshot has no widgets.b.io\\.",
 		"shop cm,secret":   "the snapshot has no secrets in namespace shop",
 		"blog cm":          "the snapshot has no configmaps in namespace blog",
-		"shop cm,pv":       "persistentvolumes are in no namespace",
+		"shop cm,pv":       "no persistentvolumes in namespace shop",
 		"shop leases":      "never writes leases",
 		"- ranges":         `no type "ranges"`,
 		"shop deployments": "no deployments in namespace shop",

@@ -45,6 +45,8 @@ type graph struct {
 type node struct {
 	on                        [2]presence
 	opaque, written, selected bool
+	// restored is true if the object equals the snapshot because it is selected, and diverged if it differs and stays so.
+	restored, diverged bool
 }
 
 // presence is an object on one side.
@@ -93,7 +95,9 @@ func (g *graph) add(c *change) {
 		id := g.id(c.ref, o)
 		if _, known := g.index[id]; !known {
 			g.index[id] = len(g.nodes)
-			g.nodes = append(g.nodes, node{opaque: o.opaque, written: c.written, selected: c.selected})
+			g.nodes = append(g.nodes, node{
+				opaque: o.opaque, written: c.written, selected: c.selected, restored: c.restored, diverged: c.differs && !c.written,
+			})
 		}
 		g.nodes[g.index[id]].on[s] = p
 	}
@@ -117,6 +121,14 @@ func (g *graph) find(s side, ids ...uint64) *node {
 		if i, known := g.index[id]; known && g.nodes[i].on[s].own != undecided {
 			return &g.nodes[i]
 		}
+	}
+	return nil
+}
+
+// staying returns the object with a UID if it exists on both sides, or nil.
+func (g *graph) staying(uid string) *node {
+	if n := g.find(after, maphash.String(g.seed, uid)); n != nil && n.on[before].own != undecided {
+		return n
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 // maxMemory bounds what one inspection keeps. That is enough for about 500,000 objects.
@@ -20,7 +21,7 @@ const maxMemory = 64 << 20
 // entryBytes estimates an entry of a map or list, without its strings.
 const entryBytes = 150
 
-// Findings are what Kubernetes would make of a partial restore.
+// Findings are what Kubernetes would make of a restore.
 type Findings struct {
 	// Refusal is set if the restore must not be written.
 	Refusal *checkpoint.Refusal
@@ -29,6 +30,9 @@ type Findings struct {
 	UnlistedNeeds int
 	// Warnings are sentences without a period.
 	Warnings []string
+	// Left has the keys that are selected and differ, but must not be written. Values replace those of the snapshot.
+	Left   map[string]bool
+	Values map[string][]byte
 }
 
 // change is one key on both sides of the restore.
@@ -36,7 +40,10 @@ type change struct {
 	ref
 	// on has nil where the object does not exist. Both sides are the same unless the key is written.
 	on                [2]*object
+	key               string
 	selected, written bool
+	// differs is true if the key is not as in the snapshot now, and restored if it is written whenever it differs.
+	differs, restored, decided bool
 	// then is the object in the snapshot. It is set only for a Namespace.
 	then *object
 }
@@ -60,8 +67,13 @@ type inspection struct {
 	filled, reduced map[string]bool
 	// opaque has the IDs of the unchanged objects that cannot be read, by namespace.
 	opaque map[string][]uint64
-	// scaledDown has the StatefulSets that may delete claims once they are written, by path.
-	scaledDown map[string]*object
+	// autoscaled has the autoscalers of StatefulSets, by the path of the set.
+	autoscaled map[string]*change
+	// custom has the IDs of the custom objects after the restore, by resource.
+	custom  map[string][]uint64
+	effects map[string]*effect
+	found   Findings
+	planner
 	needs
 }
 
@@ -72,8 +84,14 @@ func (f *Filter) Inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 
 func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool, limit int) (Findings, error) {
 	in := &inspection{
-		Filter: f, graph: newGraph(), objects: map[string]map[string]*change{namespaces: {}, volumes: {}, claims: {}, definitions: {}},
-		filled: map[string]bool{}, reduced: map[string]bool{}, opaque: map[string][]uint64{}, scaledDown: map[string]*object{},
+		Filter: f, graph: newGraph(), filled: map[string]bool{}, reduced: map[string]bool{}, opaque: map[string][]uint64{},
+		objects:    map[string]map[string]*change{namespaces: {}, volumes: {}, claims: {}, definitions: {}, services: {}, statefulSets: {}},
+		autoscaled: map[string]*change{}, custom: map[string][]uint64{}, effects: map[string]*effect{},
+		found: Findings{Left: map[string]bool{}, Values: map[string][]byte{}},
+		planner: planner{
+			byUID: map[string]*change{}, replaced: map[family]bool{}, withheld: map[string]bool{}, spared: map[string]bool{},
+			ranges: map[string]bool{},
+		},
 		needs: newNeeds(),
 	}
 	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
@@ -85,13 +103,44 @@ func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 			return Findings{}, err
 		}
 		if in.memory+in.graph.bytes() > limit {
+			if f.whole {
+				return Findings{Warnings: []string{"there are too many objects to check what Kubernetes does after the restore"}}, nil
+			}
 			return Findings{Refusal: tooLarge()}, nil
 		}
 	}
+	in.decideAll()
 	in.doubtOpaqueObjects()
-	found := in.findNeeds()
-	found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkDisks())
-	return found, nil
+	in.condemnCustomObjects()
+	return in.conclude(), nil
+}
+
+// conclude runs the checks. A whole restore is the last resort, so only the loss of an existing disk refuses it.
+func (in *inspection) conclude() (found Findings) {
+	if in.whole {
+		if found.Refusal = in.checkDisks(true); found.Refusal == nil {
+			if r := in.checkDisks(false); r != nil {
+				found.Warnings = []string{r.Message}
+			}
+		}
+	} else {
+		found = in.findNeeds()
+		found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkDisks(false))
+	}
+	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
+	return found
+}
+
+// condemnCustomObjects marks the objects whose CRD is being deleted after the restore.
+func (in *inspection) condemnCustomObjects() {
+	for name, c := range in.objects[definitions] {
+		if !c.on[after].terminating() || c.on[before].terminating() {
+			continue
+		}
+		for _, id := range in.custom[name] {
+			in.graph.find(after, id).on[after].own = deleted
+		}
+	}
 }
 
 func tooLarge() *checkpoint.Refusal {
@@ -101,7 +150,7 @@ func tooLarge() *checkpoint.Refusal {
 
 // read decodes only the values that the control plane has before or after the restore, and Namespaces.
 func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
-	c := &change{ref: refOf(key.Key[len(in.prefix):])}
+	c := &change{ref: refOf(key.Key[len(in.prefix):]), restored: writes}
 	c.selected = in.selects(c.ref)
 	var then, now []byte
 	if key.Verdict != keyspace.Appears {
@@ -110,21 +159,41 @@ func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
 		}
 		c.on[before] = decode(c.Resource, now)
 	}
-	if key.Verdict != keyspace.Vanishes && (writes || c.isNamespace()) {
+	if key.Verdict != keyspace.Vanishes {
 		if then, err = key.Then.Value(); err != nil {
 			return err
 		}
+	}
+	c.differs = key.Verdict != keyspace.Changes || !bytes.Equal(then, now)
+	if c.written = writes && c.differs; c.written {
+		c.key = string(key.Key)
+	}
+	if key.Verdict != keyspace.Vanishes && (c.written || c.isNamespace()) {
 		c.then = decode(c.Resource, then)
 	}
-	c.written = writes && (key.Verdict != keyspace.Changes || !bytes.Equal(then, now))
 	if c.on[after] = c.on[before]; c.written {
 		c.on[after] = c.then
 	}
 	if !c.isNamespace() {
 		c.then = nil
 	}
-	in.add(c)
+	if c.written && c.on[after] != nil && c.treatment() == resources.Scheduled {
+		in.keepSchedule(c, then, now)
+	}
+	in.plan(c, key.Verdict != keyspace.Vanishes)
 	return nil
+}
+
+func (in *inspection) keepSchedule(c *change, then, now []byte) {
+	value := keepLastRun(then, now, c.sameObject(), time.Now())
+	if value == nil {
+		in.note(warnRepeated, c)
+		return
+	}
+	in.found.Values[c.key], in.memory = value, in.memory+entryBytes+len(c.key)+len(value)
+	if !c.sameObject() {
+		in.note(warnSkipped, c)
+	}
 }
 
 func (in *inspection) add(c *change) {
@@ -136,6 +205,9 @@ func (in *inspection) add(c *change) {
 		if c.written {
 			in.memory += is.size()
 		}
+	}
+	if c.written {
+		in.noteEffects(c)
 	}
 	if c.removes() {
 		in.mark(in.reduced, c.Namespace)
@@ -151,10 +223,16 @@ func (in *inspection) add(c *change) {
 		}
 		in.opaque[c.Namespace], in.memory = append(in.opaque[c.Namespace], in.graph.id(c.ref, is)), in.memory+16
 	}
-	if c.written && c.Resource == statefulSets && (is.whenScaled == "Delete" || (is.opaque && c.on[before] != nil)) {
-		in.scaledDown[c.path()], in.memory = is, in.memory+entryBytes+len(c.path())+is.size()
+	if is.target != "" {
+		in.autoscaled[c.Namespace+"/"+is.target], in.memory = c, in.memory+entryBytes+2*is.size()
 	}
-	in.collectNeeds(c)
+	if strings.Contains(c.Resource, ".") {
+		in.mark(in.inhabited, c.Resource)
+		in.custom[c.Resource], in.memory = append(in.custom[c.Resource], in.graph.id(c.ref, is)), in.memory+16
+	}
+	if !in.whole {
+		in.collectNeeds(c)
+	}
 }
 
 func (in *inspection) mark(set map[string]bool, name string) {

@@ -60,9 +60,6 @@ func addressesOf(service *object) (all []wanted) {
 func (in *inspection) collectNeeds(c *change) {
 	is, custom := c.on[after], strings.Contains(c.Resource, ".") && !resources.IsBuiltIn(c.Resource)
 	in.mark(in.inhabited, namespaces+" "+c.Namespace)
-	if custom {
-		in.mark(in.inhabited, c.Resource)
-	}
 	if !c.written {
 		in.opaqueServices = in.opaqueServices || (is.opaque && c.Resource == services)
 		for _, address := range addressesOf(is) {

@@ -20,6 +20,9 @@ const (
 	maxOwnerJSON = 256 << 10
 )
 
+// protobufMagic starts each value that an API server wrote as protobuf.
+const protobufMagic = "k8s\x00"
+
 // object is what the checks read of a stored object.
 type object struct {
 	// opaque is true if the value is encrypted at rest, or is not an object in protobuf or JSON. Nothing else is set then.
@@ -29,6 +32,8 @@ type object struct {
 	apiVersion string // only of JSON
 	deletedAt  time.Time
 	owners     []owner
+	controller string // the UID of the controlling owner
+	finalizers bool
 
 	// Of a PersistentVolume. claim is namespace/name.
 	claim, claimUID, reclaimPolicy, phase string
@@ -37,18 +42,27 @@ type object struct {
 	// Of a Service.
 	clusterIPs, nodePorts []string
 	// Of an IPAddress: where the object is that it is allocated to, unless that has an API group.
-	parent keyspace.Place
+	parent     keyspace.Place
+	parentName string
+	// Of a Node.
+	podCIDRs []string
+	// Of a Job.
+	finished bool
+	// Of a HorizontalPodAutoscaler that scales a StatefulSet.
+	target      string
+	maxReplicas int64
 	// Of a CustomResourceDefinition.
 	versions []string
-	// Of a StatefulSet: its reclaim policy for scaled-down claims, and the first ordinal that it has no Pod for.
-	whenScaled string
-	ordinalEnd int64
+	// Of a StatefulSet: its reclaim policy for scaled-down claims, and its range of ordinals.
+	whenScaled      string
+	start, replicas int64
 }
 
 type owner struct {
-	Kind string `json:"kind"`
-	Name string `json:"name"`
-	UID  string `json:"uid"`
+	Kind       string `json:"kind"`
+	Name       string `json:"name"`
+	UID        string `json:"uid"`
+	Controller bool   `json:"controller"`
 }
 
 func (o *object) terminating() bool { return o != nil && !o.deletedAt.IsZero() }
@@ -60,11 +74,11 @@ func (o *object) size() int {
 	if o == nil {
 		return 0
 	}
-	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled)
+	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled+o.parentName+o.target)
 	for _, owner := range o.owners {
 		n += 64 + len(owner.Kind) + len(owner.Name) + len(owner.UID)
 	}
-	for _, s := range slices.Concat(o.versions, o.clusterIPs, o.nodePorts) {
+	for _, s := range slices.Concat(o.versions, o.clusterIPs, o.nodePorts, o.podCIDRs) {
 		n += 32 + len(s)
 	}
 	return n
@@ -82,13 +96,16 @@ func Owners(value []byte) (uids []string, readable bool) {
 func decode(resource string, value []byte) *object {
 	o := &object{}
 	var valid bool
-	if envelope, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
+	if envelope, ok := bytes.CutPrefix(value, []byte(protobufMagic)); ok {
 		valid = o.readProtobuf(resource, message(envelope).child(2))
 	} else {
 		valid = o.readJSON(resource, value)
 	}
 	if !valid || o.uid == "" || max(len(o.owners), len(o.clusterIPs), len(o.nodePorts), len(o.versions)) > maxItems {
 		return &object{opaque: true}
+	}
+	if i := slices.IndexFunc(o.owners, func(o owner) bool { return o.Controller }); i >= 0 {
+		o.controller = o.owners[i].UID
 	}
 	return o
 }
@@ -101,9 +118,20 @@ func (o *object) readProtobuf(resource string, m message) bool {
 		o.deletedAt = time.Unix(seconds, 0)
 	}
 	for _, r := range metadata.children(13) {
-		o.owners = append(o.owners, owner{Kind: r.text(1), Name: r.text(3), UID: r.text(4)})
+		o.owners = append(o.owners, owner{Kind: r.text(1), Name: r.text(3), UID: r.text(4), Controller: r.integer(6) != 0})
 	}
+	o.finalizers = metadata.child(14) != nil
 	switch resource {
+	case nodes:
+		for _, cidr := range spec.children(7) {
+			o.podCIDRs = append(o.podCIDRs, string(cidr))
+		}
+	case jobs:
+		o.finished = slices.ContainsFunc(m.child(3).children(1), func(c message) bool { return ends(c.text(1), c.text(2)) })
+	case autoscalers:
+		if target := spec.child(1); target.text(1) == "StatefulSet" {
+			o.target, o.maxReplicas = target.text(2), spec.integer(3)
+		}
 	case volumes:
 		claim := spec.child(4)
 		o.claim, o.claimUID = claim.text(2)+"/"+claim.text(3), claim.text(4)
@@ -113,9 +141,10 @@ func (o *object) readProtobuf(resource string, m message) bool {
 	case ipAddresses:
 		if parent := spec.child(1); parent.text(1) == "" {
 			o.parent = keyspace.Place{Resource: parent.text(2), Namespace: parent.text(3)}
+			o.parentName = parent.text(4)
 		}
 	case statefulSets:
-		o.whenScaled, o.ordinalEnd = spec.child(10).text(2), spec.child(11).integer(1)+spec.integer(1)
+		o.whenScaled, o.start, o.replicas = spec.child(10).text(2), spec.child(11).integer(1), spec.integer(1)
 	case services:
 		for _, ip := range append(spec.children(18), spec.child(3)) {
 			o.addClusterIP(string(ip))
@@ -126,6 +155,11 @@ func (o *object) readProtobuf(resource string, m message) bool {
 		o.addNodePort(spec.integer(12))
 	}
 	return m != nil
+}
+
+// ends reports whether a condition means that a Job has finished.
+func ends(condition, status string) bool {
+	return status == "True" && (condition == "Complete" || condition == "Failed")
 }
 
 // jsonSpec has the fields of all specs that the checks read.
@@ -147,8 +181,14 @@ type jsonSpec struct {
 
 	ParentRef struct {
 		Group string `json:"group"`
+		Name  string `json:"name"`
 		keyspace.Place
 	} `json:"parentRef"`
+
+	PodCIDRs []string `json:"podCIDRs"`
+
+	Target      owner `json:"scaleTargetRef"`
+	MaxReplicas int64 `json:"maxReplicas"`
 
 	Versions []struct {
 		Name string `json:"name"`
@@ -167,9 +207,10 @@ func (o *object) readJSON(resource string, value []byte) bool {
 	var common struct {
 		APIVersion string `json:"apiVersion"`
 		Metadata   struct {
-			UID       string          `json:"uid"`
-			DeletedAt time.Time       `json:"deletionTimestamp"`
-			Owners    json.RawMessage `json:"ownerReferences"`
+			UID        string          `json:"uid"`
+			DeletedAt  time.Time       `json:"deletionTimestamp"`
+			Owners     json.RawMessage `json:"ownerReferences"`
+			Finalizers json.RawMessage `json:"finalizers"`
 		} `json:"metadata"`
 	}
 	m := &common.Metadata
@@ -178,8 +219,9 @@ func (o *object) readJSON(resource string, value []byte) bool {
 		return false
 	}
 	o.apiVersion, o.uid, o.deletedAt = common.APIVersion, m.UID, m.DeletedAt
+	o.finalizers = bytes.ContainsRune(m.Finalizers, '"')
 	switch resource {
-	case volumes, claims, services, ipAddresses, statefulSets, definitions:
+	case volumes, claims, services, ipAddresses, statefulSets, definitions, nodes, jobs, autoscalers:
 		return o.readJSONSpec(value)
 	}
 	return true
@@ -189,7 +231,11 @@ func (o *object) readJSONSpec(value []byte) bool {
 	var typed struct {
 		Spec   jsonSpec `json:"spec"`
 		Status struct {
-			Phase string `json:"phase"`
+			Phase      string `json:"phase"`
+			Conditions []struct {
+				Type   string `json:"type"`
+				Status string `json:"status"`
+			} `json:"conditions"`
 		} `json:"status"`
 	}
 	s := &typed.Spec
@@ -198,7 +244,14 @@ func (o *object) readJSONSpec(value []byte) bool {
 	}
 	o.claim, o.claimUID = s.ClaimRef.Namespace+"/"+s.ClaimRef.Name, s.ClaimRef.UID
 	o.reclaimPolicy, o.phase, o.volumeName = s.ReclaimPolicy, typed.Status.Phase, s.VolumeName
-	o.whenScaled, o.ordinalEnd = s.ClaimRetention.WhenScaled, int64(s.Ordinals.Start)+int64(s.Replicas)
+	o.whenScaled, o.start, o.replicas = s.ClaimRetention.WhenScaled, int64(s.Ordinals.Start), int64(s.Replicas)
+	o.podCIDRs, o.parentName = s.PodCIDRs, s.ParentRef.Name
+	if s.Target.Kind == "StatefulSet" {
+		o.target, o.maxReplicas = s.Target.Name, s.MaxReplicas
+	}
+	for _, c := range typed.Status.Conditions {
+		o.finished = o.finished || ends(c.Type, c.Status)
+	}
 	for _, ip := range append(s.ClusterIPs, s.ClusterIP) {
 		o.addClusterIP(ip)
 	}
