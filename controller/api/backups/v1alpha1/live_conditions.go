@@ -32,6 +32,7 @@ const (
 	ReasonSelectionNotFound        = "SelectionNotFound"
 	ReasonSelectionUnchecked       = "SelectionUnchecked" // objects that the checks need cannot be read
 	ReasonNamespaceTerminating     = "NamespaceTerminating"
+	ReasonStoredVersionMissing     = "StoredVersionMissing"
 	ReasonVolumeAtRisk             = "VolumeAtRisk"
 	ReasonControlPlaneHalfRestored = "ControlPlaneHalfRestored"
 )

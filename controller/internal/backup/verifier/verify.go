@@ -33,13 +33,15 @@ type Verified struct {
 // Verify downloads a snapshot and checks its size and sha256 against the Backup, etcd's own sha256, and every page and entry of the
 // database. If authentication is on, it also checks the login. It fails early if there is not enough space to stage the snapshot.
 func (v *Verifier) Verify(ctx context.Context, namespace string, source location.Source, login Login) (Verified, error) {
-	verified, _, err := v.Examine(ctx, namespace, source, login, nil)
+	verified, _, err := v.Examine(ctx, namespace, source, login, nil, nil)
 	return verified, err
 }
 
 // Examine is Verify, and also returns all facts of the snapshot. If live is not nil, they include the difference from those keys.
+// If read is not nil, it is called while the verified file is on disk.
 func (v *Verifier) Examine(
 	ctx context.Context, namespace string, source location.Source, login Login, live iter.Seq2[[]byte, error],
+	read func(artifact.File, artifact.Facts),
 ) (Verified, artifact.Facts, error) {
 	file, w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
@@ -55,6 +57,9 @@ func (v *Verifier) Examine(
 	}
 	if err := v.checkLogin(ctx, namespace, facts.Auth, login); err != nil {
 		return Verified{}, artifact.Facts{}, err
+	}
+	if read != nil {
+		read(file, facts)
 	}
 	return verifiedOf(file, facts), facts, nil
 }

@@ -25,7 +25,7 @@ import (
 
 // originOf returns what the review needs to know about a Backup. Cluster is the running EtcdCluster, or nil.
 func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
-	var o checkpoint.Origin
+	o := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
 	if controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
 		o.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
 		for _, p := range controlPlanes {

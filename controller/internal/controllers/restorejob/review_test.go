@@ -45,10 +45,12 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 }
 
 // Examine implements Artifacts on the real snapshot.
-func (r *reviewFixture) Examine(ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error]) (
-	verifier.Verified, artifact.Facts, error,
-) {
+func (r *reviewFixture) Examine(
+	ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
+	read func(artifact.File, artifact.Facts),
+) (verifier.Verified, artifact.Facts, error) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
+	read(artifact.File{Path: r.keys.snapshot}, facts)
 	return r.verified, facts, err
 }
 

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -9,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -82,7 +84,10 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 		}
 		live := rc.openListing(ctx, cluster)
 		defer live.close()
-		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx))
+		var objects checkpoint.Review
+		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx), func(file artifact.File, facts artifact.Facts) {
+			objects = reviewer.checkObjects(ctx, file, facts.Kubernetes, live.Live)
+		})
 		if p.Minor == "" {
 			p.Minor = database.MinorOf(version)
 		}
@@ -92,6 +97,7 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 		found := report.NewFindings(facts, live.Live)
 		if err == nil {
 			err = reviewer.review(ctx, facts, found)
+			found.Refusal, found.Warnings = cmp.Or(found.Refusal, objects.Refusal), append(found.Warnings, objects.Warnings...)
 		}
 		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &p, found }, err
 	})

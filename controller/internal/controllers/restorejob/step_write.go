@@ -124,7 +124,7 @@ func (rc *reconcileContext) syncKeys(ctx context.Context) error {
 func (rc *reconcileContext) syncRequest() keysync.Request {
 	o := keysync.Request{
 		JobUID: rc.Job.UID, Members: rc.members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source, Prefix: rc.Checkpoint.Prefix,
-		QuotaBytes: rc.State.Cluster.QuotaBytes, Selection: rc.Checkpoint.Selection, AllowVolumeDeletion: rc.Checkpoint.AllowVolumeDeletion,
+		QuotaBytes: rc.State.Cluster.QuotaBytes, Selection: rc.Checkpoint.Selection, AllowVolumeDeletion: rc.Checkpoint.AcceptsVolumeDeletion(),
 		KeepRunning: rc.Checkpoint.KeepRunning, Resumed: rc.Checkpoint.HasIntent(checkpoint.StepWrite),
 	}
 	if f := rc.Checkpoint.Findings; f != nil {

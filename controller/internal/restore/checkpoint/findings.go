@@ -60,6 +60,8 @@ type Origin struct {
 	ControlPlanes []OriginControlPlane `json:"controlPlanes,omitzero"`
 	// SameLineage is true if the running cluster continues the history of the Backup. It is false in a disaster recovery.
 	SameLineage bool `json:"sameLineage,omitempty"`
+	// SafetySnapshot is true if restoring the Backup rolls an earlier restore back.
+	SafetySnapshot bool `json:"safetySnapshot,omitempty"`
 	// OtherCluster is true if the running cluster was created after the backup, so that their revisions cannot be compared.
 	OtherCluster bool `json:"otherCluster,omitempty"`
 }
@@ -101,6 +103,11 @@ type Refusal struct {
 type Names struct {
 	Count int      `json:"count"`
 	Names []string `json:"names,omitempty"`
+}
+
+// AcceptsVolumeDeletion reports whether a disk at risk is only a warning: on request, and in a rollback or disaster recovery.
+func (cp *Checkpoint) AcceptsVolumeDeletion() bool {
+	return cp.AllowVolumeDeletion || (cp.Origin.SafetySnapshot && !cp.Partial()) || (!cp.Live() && !cp.Origin.SameLineage)
 }
 
 // Skips reports whether a live restore leaves the keys below a prefix unchanged. Findings may be nil.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -47,7 +48,9 @@ func (s *Syncer) desired(then iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspa
 // findControlPlanes takes the first path segments that hold Kubernetes objects.
 func (s *Syncer) findControlPlanes(roots []string) {
 	if !s.allPrefixes {
-		s.controlPlanes = []string{string(s.prefix)}
+		if root := strings.Trim(string(s.prefix), "/"); s.filter != nil || strings.Contains(root, "/") || slices.Contains(roots, root) {
+			s.controlPlanes = []string{string(s.prefix)}
+		}
 		return
 	}
 	for _, root := range roots {
@@ -75,26 +78,55 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Find
 		}
 		maps.Copy(s.left, found.Left)
 		maps.Copy(s.values, found.Values)
-		where := ""
-		if s.allPrefixes {
-			where = "in " + printable(strings.Trim(prefix, "/")) + ", "
+		if c.request.Resumed {
+			continue
 		}
-		switch r := found.Refusal; {
-		case r == nil || c.request.Resumed:
-		case r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && c.request.AllowVolumeDeletion:
-			found.Warnings = append([]string{r.Message}, found.Warnings...)
-		case all.Refusal == nil:
-			all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+		s.merge(&all, prefix, found, c.request.AllowVolumeDeletion)
+	}
+	return all, nil
+}
+
+// InspectReplace checks the control planes of a snapshot that replaces all keys. Space is nil if there is no running etcd.
+func InspectReplace(ctx context.Context, snapshot *keyspace.Snapshot, space etcd.KeySpace, roots []string, allowVolumeDeletion bool) (
+	all selection.Findings, err error,
+) {
+	s := New(space, snapshot, checkpoint.RootPrefix)
+	s.findControlPlanes(roots)
+	for _, prefix := range s.controlPlanes {
+		from, to := []byte(prefix), rangeEnd([]byte(prefix))
+		now := func(func(keyspace.Entry, error) bool) {}
+		if space != nil {
+			now = s.live(ctx, from, to, nil)
 		}
-		for _, warning := range found.Warnings {
-			all.Warnings = append(all.Warnings, where+warning)
+		found, err := selection.InspectReplace(prefix, snapshot.Range(from, to), now)
+		if err != nil {
+			return all, err
 		}
-		all.Needs, all.UnlistedNeeds = found.Needs, found.UnlistedNeeds
+		s.merge(&all, prefix, found, allowVolumeDeletion)
+	}
+	return all, nil
+}
+
+// merge adds the findings of one control plane.
+func (s *Syncer) merge(all *selection.Findings, prefix string, found selection.Findings, allowVolumeDeletion bool) {
+	where := ""
+	if s.allPrefixes {
+		where = "below " + printable(prefix) + ", "
+	}
+	switch r := found.Refusal; {
+	case r == nil:
+	case r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && allowVolumeDeletion:
+		all.Warnings = slices.Insert(all.Warnings, 0, where+r.Message)
+	case all.Refusal == nil:
+		all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+	}
+	for _, warning := range found.Warnings {
+		all.Warnings = append(all.Warnings, where+warning)
 	}
 	if len(all.Warnings) > maxWarnings {
 		all.Warnings = append(all.Warnings[:maxWarnings], "there are more warnings. A dry run of a single control plane lists its own")
 	}
-	return all, nil
+	all.Needs, all.UnlistedNeeds = found.Needs, found.UnlistedNeeds
 }
 
 // Recheck makes a job's Run inspect its selection once more. Progress.Rechecked reports success, and a refusal ends the Run.

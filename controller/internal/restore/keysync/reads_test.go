@@ -130,7 +130,7 @@ func TestLeasedKeysSurviveAMemberThatOmitsLeasesInKeysOnlyReads(t *testing.T) {
 	require.Equal(t, map[string]string{"/a/pods/ns/1": "then", "/a/events/ns/1": "now"}, values)
 }
 
-func TestExistingNodesAreNeitherDeletedNorReverted(t *testing.T) {
+func TestExistingNodesAndAttachmentsAreNeitherDeletedNorReverted(t *testing.T) {
 	ctx := t.Context()
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	for _, below := range []string{prefix, "/"} {
@@ -138,7 +138,9 @@ func TestExistingNodesAreNeitherDeletedNorReverted(t *testing.T) {
 			_, err := s.Delete(ctx, "/", clientv3.WithPrefix())
 			require.NoError(t, err)
 			putAll(t, s, "then", "/a/minions/old", "/a/csinodes/old", "/a/minions/deleted", "/a/configmaps/minions/x")
+			putAll(t, s, "then", "/a/volumeattachments/a")
 			snapshot := openBelow(t, s, below)
+			putAll(t, s, "now", "/a/volumeattachments/a", "/a/volumeattachments/b")
 			putAll(t, s, "now", "/a/minions/old", "/a/csinodes/old", "/a/minions/joined", "/a/csinodes/joined", "/a/configmaps/minions/x")
 			_, err = s.Delete(ctx, "/a/minions/deleted")
 			require.NoError(t, err)
@@ -152,7 +154,7 @@ func TestExistingNodesAreNeitherDeletedNorReverted(t *testing.T) {
 			values, _ := dump(t, s)
 			require.Equal(t, map[string]string{
 				"/a/minions/old": "now", "/a/csinodes/old": "now", "/a/minions/joined": "now", "/a/csinodes/joined": "now",
-				"/a/minions/deleted": "then", "/a/configmaps/minions/x": "then",
+				"/a/minions/deleted": "then", "/a/configmaps/minions/x": "then", "/a/volumeattachments/a": "now", "/a/volumeattachments/b": "now",
 			}, values)
 		}
 	}

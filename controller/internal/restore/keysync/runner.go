@@ -202,10 +202,10 @@ func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *
 			return err
 		}
 	}
-	s.findControlPlanes(opened.Facts.Kubernetes)
 	if err := s.limitTo(req.Selection); err != nil {
 		return err
 	}
+	s.findControlPlanes(opened.Facts.Kubernetes)
 	return do(opened, s)
 }
 

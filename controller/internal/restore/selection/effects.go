@@ -14,7 +14,8 @@ const (
 	warnLeft       = "left as they are now, because they were replaced or have run since, or their address is taken"
 	warnJobs       = "these Jobs are unfinished in the snapshot, and will run again"
 	warnSkipped    = "these recreated CronJobs skip the runs that were due before the restore"
-	warnRepeated   = "these CronJobs may repeat their last run, because they are encrypted at rest or not stored as protobuf"
+	warnRepeated   = "these CronJobs may repeat their last run"
+	warnAttached   = "these return to their earlier state, although the disks may be attached elsewhere now"
 	warnRecreated  = "these recreated objects may refer to webhook servers or devices that are gone"
 	warnFinalizers = "these are deleted without running their finalizers, so load balancers, disks and other external resources may remain"
 	warnDeletion   = "these are being deleted in the snapshot, so Kubernetes deletes them with all their objects"
@@ -46,6 +47,8 @@ func (in *inspection) noteEffects(c *change) {
 		in.note(warnFinalizers, c)
 	}
 	switch {
+	case c.Resource == "volumeattachments":
+		in.note(warnAttached, c)
 	case is == nil:
 	case c.Resource == jobs && !is.finished:
 		in.note(warnJobs, c)

@@ -85,12 +85,20 @@ type Filter struct {
 	addOnly    bool
 	// whole is true if nothing limits the restore.
 	whole bool
+	// replaces is true for the method Replace, which cannot leave a key out.
+	replaces bool
 	// homes are the namespaces of the selected objects. Their Namespace is created if it is missing, whatever the resources are.
 	homes map[string]bool
 }
 
 // Whole returns the Filter that inspects the restore of a whole control plane.
 func Whole(prefix string) *Filter { return &Filter{prefix: prefix, whole: true} }
+
+// InspectReplace checks a control plane whose keys are all replaced. Its findings leave nothing unwritten.
+func InspectReplace(prefix string, then, now iter.Seq2[keyspace.Entry, error]) (Findings, error) {
+	f := &Filter{prefix: prefix, whole: true, replaces: true}
+	return f.Inspect(then, now, func(keyspace.Change) bool { return true })
+}
 
 // Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
 func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {

@@ -70,9 +70,10 @@ type inspection struct {
 	// autoscaled has the autoscalers of StatefulSets, by the path of the set.
 	autoscaled map[string]*change
 	// custom has the IDs of the custom objects after the restore, by resource.
-	custom  map[string][]uint64
-	effects map[string]*effect
-	found   Findings
+	custom   map[string][]uint64
+	versions map[storedVersion]string // an object of each
+	effects  map[string]*effect
+	found    Findings
 	planner
 	needs
 }
@@ -86,6 +87,7 @@ func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 	in := &inspection{
 		Filter: f, graph: newGraph(), filled: map[string]bool{}, reduced: map[string]bool{}, opaque: map[string][]uint64{},
 		objects:    map[string]map[string]*change{namespaces: {}, volumes: {}, claims: {}, definitions: {}, services: {}, statefulSets: {}},
+		versions:   map[storedVersion]string{},
 		autoscaled: map[string]*change{}, custom: map[string][]uint64{}, effects: map[string]*effect{},
 		found: Findings{Left: map[string]bool{}, Values: map[string][]byte{}},
 		planner: planner{
@@ -125,7 +127,7 @@ func (in *inspection) conclude() (found Findings) {
 		}
 	} else {
 		found = in.findNeeds()
-		found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkDisks(false))
+		found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
 	}
 	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
 	return found
@@ -186,7 +188,10 @@ func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
 
 func (in *inspection) keepSchedule(c *change, then, now []byte) {
 	value := keepLastRun(then, now, c.sameObject(), time.Now())
-	if value == nil {
+	if in.replaces && c.sameObject() && bytes.Equal(value, then) {
+		return
+	}
+	if value == nil || in.replaces {
 		in.note(warnRepeated, c)
 		return
 	}
@@ -228,6 +233,7 @@ func (in *inspection) add(c *change) {
 	}
 	if strings.Contains(c.Resource, ".") {
 		in.mark(in.inhabited, c.Resource)
+		in.noteVersion(c)
 		in.custom[c.Resource], in.memory = append(in.custom[c.Resource], in.graph.id(c.ref, is)), in.memory+16
 	}
 	if !in.whole {

@@ -51,7 +51,7 @@ func (in *inspection) plan(c *change, inSnapshot bool) {
 		}
 	}
 	owned := slices.ContainsFunc(c.on[:], func(o *object) bool { return o != nil && len(o.owners) > 0 })
-	if !c.written || (!owned && c.treatment() == resources.Restored) {
+	if !c.written || in.replaces || (!owned && c.treatment() == resources.Restored) {
 		in.add(c)
 		return
 	}
@@ -63,11 +63,11 @@ func (in *inspection) plan(c *change, inSnapshot bool) {
 	}
 }
 
-// decideAll settles the pending changes. IPAddresses depend on all Services, and Pods on the claims.
+// decideAll settles the pending changes. IPAddresses come last, because they depend on all Services.
 func (in *inspection) decideAll() {
 	for _, last := range []bool{false, true} {
 		for _, c := range in.pending {
-			if last == (c.Resource == ipAddresses || c.Resource == pods) {
+			if last == (c.Resource == ipAddresses) {
 				in.decide(c, 0)
 			}
 		}

@@ -60,7 +60,7 @@ var options = []option{
 	{"pauseControlPlane", liveOnly, boolean(func(o *decoded, v bool) { o.KeepRunning = !v })},
 	{"onlyNamespaces", liveOnly, decodeOnlyNamespaces},
 	{"onlyResources", liveOnly, decodeOnlyResources},
-	{"allowVolumeDeletion", liveOnly, boolean(func(o *decoded, v bool) { o.AllowVolumeDeletion = v })},
+	{"allowVolumeDeletion", bothMethods, boolean(func(o *decoded, v bool) { o.AllowVolumeDeletion = v })},
 	{"addOnly", liveOnly, boolean(func(o *decoded, v bool) { o.AddOnly = v })},
 	{"keepOldVolumes", replaceOnly, decodeKeepOldVolumes},
 	{"restoreTimeoutSeconds", bothMethods, decodeTimeout},
