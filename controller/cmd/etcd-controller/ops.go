@@ -42,6 +42,7 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
 			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v, Readers: readers,
 			MemberClient: connector, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
+			ControllerNamespace: o.namespace,
 		},
 		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
 		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Uninstalling: g.HandBackMessage,

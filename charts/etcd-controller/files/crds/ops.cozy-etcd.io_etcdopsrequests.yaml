@@ -68,6 +68,11 @@ spec:
                   AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
                   cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
                 type: boolean
+              allowStaleMember:
+                description: |-
+                  AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log, which loses the writes
+                  in between. Defaults to false. Other types ignore it.
+                type: boolean
               apply:
                 default: IfReady
                 description: |-

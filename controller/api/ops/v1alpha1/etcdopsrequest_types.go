@@ -98,6 +98,10 @@ type EtcdOpsRequestSpec struct {
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	Member string `json:"member,omitempty"`
+	// AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log, which loses the writes
+	// in between. Defaults to false. Other types ignore it.
+	// +optional
+	AllowStaleMember bool `json:"allowStaleMember,omitempty"`
 	// BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for RecoverFromQuorumLoss,
 	// StorageMigration and ReconfigureTLS, and not allowed for other types.
 	// +optional

@@ -75,6 +75,7 @@ const (
 	ReasonAuthorityUnknown   = "AuthorityUnknown" // a certificate's CA is not trusted
 	ReasonMemberNotFound     = "MemberNotFound"
 	ReasonQuorumThere        = "QuorumThere"   // quorum is not lost
+	ReasonMemberStale        = "MemberStale"   // a Backup or the change log is newer than every surviving member
 	ReasonNobodyAnswers      = "NobodyAnswers" // no member responds
 	ReasonOnlyMember         = "OnlyMember"
 	ReasonRevisionAhead      = "RevisionAhead"

@@ -78,6 +78,8 @@ type Dependencies struct {
 	Restores Restores
 	// Readers reads the volumes of members; nil reads none.
 	Readers *volumereader.Readers
+	// ControllerNamespace has the state of the change logs; empty reads none.
+	ControllerNamespace string
 }
 
 // Objects uploads snapshots to the object store.

@@ -160,6 +160,9 @@ func admitRecovery(ctx context.Context, h *handler.Context) (*handler.Refusal, e
 			"spec.member is %q, and the most up-to-date member is %q: create another request that names it%s",
 			named, best.Name, memberProblems(h, best)), nil
 	}
+	if refusal, err := refuseStaleMember(ctx, h, best); refusal != nil || err != nil {
+		return refusal, err
+	}
 	_, err := backupRequest(ctx, h)
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
 }

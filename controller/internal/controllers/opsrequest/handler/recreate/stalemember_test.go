@@ -1,0 +1,68 @@
+package recreate
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
+	const logID = "00000000000000aa"
+	for name, c := range map[string]struct {
+		member, log int64
+		cluster     string
+		allowed     bool
+		want        string
+	}{
+		"behind the Backup": {member: 7, cluster: "uid", want: "Backup nightly has revision 1000"},
+		"behind the log":    {member: 1000, log: 1200, cluster: "uid", want: "restore nightly --to latest -n a"},
+		"up to date":        {member: 1200, log: 1200, cluster: "uid"},
+		"overridden":        {member: 7, cluster: "uid", allowed: true},
+		"another lineage":   {member: 7, log: 1200, cluster: "reinstalled"},
+	} {
+		ctx := t.Context()
+		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly", Annotations: map[string]string{
+			backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: logID, Revision: 1000}.Annotation(),
+		}}}
+		b.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs, backupsv1alpha1.LabelProof: "Verified"}
+		b.Spec.ApplicationRef, b.Spec.StrategyRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, backupstrategy.StrategyRef("s3")
+		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataRevision: "1000", backupsv1alpha1.MetadataClusterUID: "uid"}
+		b.Status.Phase = backupsv1alpha1.BackupReady
+		objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
+		state, _, err := logstate.Get(ctx, objects, "system", "a", "etcd")
+		require.NoError(t, err)
+		state.Assignment = &logstate.Assignment{ClusterUID: "uid"}
+		state, err = logstate.Save(ctx, objects, state)
+		require.NoError(t, err)
+		head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: c.log}
+		_, err = logstate.SetLogs(ctx, objects, objects, state, logstate.Logs{Open: &logstate.Log{Head: head, ClusterUID: "uid"}})
+		require.NoError(t, err)
+
+		answer := alone(7)
+		answer.Revision = c.member
+		h := recoveryContext("", dead, answer, dead)
+		h.Reader, h.ControllerNamespace, h.Locations = objects, "system", location.Resolver{Client: objects, Reader: objects}
+		h.Request.Namespace, h.Request.Spec.AllowStaleMember = "a", c.allowed
+		h.RawCluster = &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"name": "etcd", "uid": c.cluster}}}
+		h.Cluster = &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: h.RawCluster.GetUID()}}
+		refusal, err := admitRecovery(ctx, h)
+		require.NoError(t, err, name)
+		require.Equal(t, c.want != "", refusal != nil && refusal.Reason == opsv1alpha1.ReasonMemberStale, "%s: %v", name, refusal)
+		if c.want != "" {
+			require.Contains(t, refusal.Message, c.want, name)
+		}
+	}
+}
