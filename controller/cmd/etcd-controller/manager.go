@@ -146,7 +146,8 @@ func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 		return err
 	}
 	v.Credentials = copier(mgr, o)
-	if err := errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr, o), setupEndedPods(mgr, o), setupStateMetrics(mgr)); err != nil {
+	err = errors.Join(setupOps(mgr, o, leases, v, g), setupGitOps(mgr, o, leases), setupEndedPods(mgr, o), setupStateMetrics(mgr))
+	if err != nil {
 		return err
 	}
 	if err := setupVerification(mgr, o, v, g.Wrap); err != nil {

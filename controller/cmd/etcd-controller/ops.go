@@ -81,7 +81,7 @@ func setupEndedPods(mgr ctrl.Manager, o options) error {
 }
 
 // setupGitOps adds the controller of GitOps Etcds and their autoscalers, if they and EtcdOpsRequests are served.
-func setupGitOps(mgr ctrl.Manager, o options) error {
+func setupGitOps(mgr ctrl.Manager, o options, leases cache.Cache) error {
 	if len(missingKinds(mgr.GetRESTMapper(), slices.Concat(gitopsKinds, opsKinds))) > 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func setupGitOps(mgr ctrl.Manager, o options) error {
 	if r.Autoscalers = len(missingKinds(mgr.GetRESTMapper(), autoscalerKinds)) == 0; !r.Autoscalers {
 		return add(mgr, "Etcds", r)
 	}
-	return errors.Join(add(mgr, "Etcds", r), setupAutoscalers(mgr, o))
+	return errors.Join(add(mgr, "Etcds", r), setupAutoscalers(mgr, o, leases))
 }
 
 func operatorCapabilities(mgr ctrl.Manager, o options) etcdoperator.Capabilities {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,10 +19,12 @@ const (
 	defragInterval = time.Hour
 	// defragRetry replaces it after a success if the quota cannot be raised.
 	defragRetry = 5 * time.Minute
+	// deniedRetry replaces both after a denial, which has disturbed no member.
+	deniedRetry = time.Minute
 )
 
-// observeDefragments reads the autoscaler's requests. It must precede the measurement, which then includes the effect of those that ended.
-func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
+// observeRequests reads the requests of the cluster. It must precede the measurement, which then includes the effect of those that ended.
+func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	err := rc.Client.List(ctx, list, client.InNamespace(rc.cluster.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: rc.cluster.Name})
 	if err != nil {
@@ -30,8 +33,16 @@ func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
 	rc.defragments = map[string]*opsv1alpha1.EtcdOpsRequest{}
 	for i := range list.Items {
 		r := &list.Items[i]
-		rc.changing = rc.changing || specdiff.Restarts(r.Spec.Type) && r.Status.StartedAt != nil && !r.Status.Phase.Terminal()
-		if r.Spec.Type != opsv1alpha1.Defragment || !metav1.IsControlledBy(r, rc.cluster) || !r.DeletionTimestamp.IsZero() {
+		if specdiff.Restarts(r.Spec.Type) && r.Status.StartedAt != nil && !r.Status.Phase.Terminal() {
+			rc.state.Restarting = true
+		}
+		if !metav1.IsControlledBy(r, rc.cluster) || !r.DeletionTimestamp.IsZero() {
+			continue
+		}
+		if m := rc.state.Memory; m != nil && r.Spec.Type == opsv1alpha1.VerticalScaling && r.Status.Phase == opsv1alpha1.Failed {
+			m.FailedRequest = max(m.FailedRequest, r.Name)
+		}
+		if r.Spec.Type != opsv1alpha1.Defragment {
 			continue
 		}
 		if rc.defragments[r.Name] = r; rc.latest == nil ||
@@ -39,6 +50,11 @@ func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
 			rc.latest = r
 		}
 	}
+	rc.observeDefragments()
+	return nil
+}
+
+func (rc *reconcileContext) observeDefragments() {
 	d := &rc.state.Defrag
 	for _, r := range rc.defragments {
 		switch {
@@ -48,10 +64,20 @@ func (rc *reconcileContext) observeDefragments(ctx context.Context) error {
 			d.Old = r.Name
 		default:
 			age := rc.Now().Sub(cmp.Or(r.Status.CompletedAt, &r.CreationTimestamp).Time)
-			d.Recent, d.Retry = age < defragInterval, r.Status.Phase == opsv1alpha1.Successful && age >= defragRetry
+			d.Recent = age < defragInterval && (r.Status.Phase != opsv1alpha1.Denied || age < deniedRetry)
+			d.Retry, d.RetryIfFull = r.Status.Phase == opsv1alpha1.Successful && age >= defragRetry, age >= defragRetry
 		}
 	}
-	return nil
+}
+
+// killedByDefragment returns the name of the latest request if it had a member OOM-killed that still has the same Pod, or "".
+func (rc *reconcileContext) killedByDefragment(pods []podDetails) string {
+	r := rc.latest
+	if r != nil && specdiff.ReasonOf(r) == opsv1alpha1.ReasonOutOfMemory && r.Status.StartedAt != nil &&
+		slices.ContainsFunc(pods, func(pod podDetails) bool { return !pod.killedAt.Before(r.Status.StartedAt.Time) }) {
+		return r.Name
+	}
+	return ""
 }
 
 // createDefragment names the request after the previous one, so that a repeat creates no second one. Like a commit's request, it waits for

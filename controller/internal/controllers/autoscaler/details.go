@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
@@ -25,38 +25,39 @@ type details struct {
 	noSpace       bool
 	notExpandable string
 	vpa           string
-	pods          []podDetails // those with a memory limit
+	pods          []podDetails // one for each member
 }
 
 type podDetails struct {
 	name     string
-	limit    int64
+	serving  bool
+	limit    int64     // 0 if there is none
 	killedAt time.Time // by the OOM killer
 }
 
+// down reports whether the member is neither ready nor returns its metrics. An alarm makes every member unready.
+func (d podDetails) down(usages map[string]etcd.Usage) bool {
+	_, responds := usages[d.name]
+	return !responds && !d.serving
+}
+
 // readDetails reads uncached.
-func (rc *reconcileContext) readDetails(ctx context.Context) (d details, err error) {
-	found, err := specdiff.Members(ctx, rc.Reader, rc.cluster)
-	if err != nil {
-		return d, err
+func (rc *reconcileContext) readDetails(ctx context.Context) (d details, found []specdiff.Member, err error) {
+	if found, err = specdiff.Members(ctx, rc.Reader, rc.cluster); err != nil {
+		return d, nil, err
 	}
 	found = specdiff.Active(rc.cluster, found[:min(len(found), maxMembers)])
 	d.readAt = rc.Now()
-	if rc.state.Storage != nil {
-		if err := rc.readStorage(ctx, found, &d); err != nil {
-			return d, err
-		}
-	}
-	if rc.state.Memory == nil {
-		return d, nil
-	}
 	for _, m := range found {
-		if pod := detailsOf(m); pod.limit > 0 {
-			d.pods = append(d.pods, pod)
-		}
+		d.pods = append(d.pods, detailsOf(m))
 	}
-	d.vpa, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
-	return d, err
+	if rc.state.Storage != nil {
+		err = rc.readStorage(ctx, found, &d)
+	}
+	if err == nil && rc.state.Memory != nil {
+		d.vpa, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
+	}
+	return d, found, err
 }
 
 func (rc *reconcileContext) readStorage(ctx context.Context, found []specdiff.Member, d *details) (err error) {
@@ -91,7 +92,7 @@ func (rc *reconcileContext) readStorage(ctx context.Context, found []specdiff.Me
 
 // detailsOf returns the memory limit that a member runs with, and its last OOM kill.
 func detailsOf(m specdiff.Member) podDetails {
-	d := podDetails{name: m.Name, limit: m.Spec.Resources.Limits.Memory().Value()}
+	d := podDetails{name: m.Name, serving: m.Serving(), limit: m.Spec.Resources.Limits.Memory().Value()}
 	if m.Pod == nil {
 		return d
 	}
@@ -109,38 +110,4 @@ func detailsOf(m specdiff.Member) podDetails {
 		}
 	}
 	return d
-}
-
-// checkNamespaceLimits holds back a step that a ResourceQuota or a LimitRange would refuse. A size could not be taken back, and would block
-// every later commit.
-func (rc *reconcileContext) checkNamespaceLimits(ctx context.Context) (err error) {
-	s := &rc.state
-	if size := s.next().size; size > s.recorded().size {
-		if s.Storage.Fixed, err = rc.namespaceLimit(ctx, specdiff.ScalableSize, size); err != nil {
-			return err
-		}
-	}
-	if memory := s.next().memory; memory > s.recorded().memory {
-		s.Memory.Fixed, err = rc.namespaceLimit(ctx, specdiff.ScalableMemory, memory)
-	}
-	return err
-}
-
-// namespaceLimit explains why the namespace would not admit a value, or returns nil. A refusal that the value has no part in is ignored.
-func (rc *reconcileContext) namespaceLimit(ctx context.Context, f specdiff.Scalable, value int64) (*observed.Problem, error) {
-	checks := &preflight.Checks{Reader: rc.Reader}
-	limits, err := checks.LimitsOf(ctx, rc.cluster.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	grown := rc.cluster.DeepCopy()
-	f.Set(&grown.Spec, rc.cluster.Spec, value)
-	refusal, err := checks.Refusal(ctx, limits, grown, true)
-	if err != nil || refusal == "" {
-		return nil, err
-	}
-	if existing, err := checks.Refusal(ctx, limits, rc.cluster, true); err != nil || existing == refusal {
-		return nil, err
-	}
-	return problem(autoscalingv1alpha1.ReasonNamespaceLimit, "the namespace would not admit the next step: %s", refusal), nil
 }

@@ -38,14 +38,21 @@ func (rc *reconcileContext) measure(ctx context.Context) error {
 	usages := rc.usages(ctx, running)
 	rc.applyUsages(running, usages)
 	if st := s.Storage; st != nil && !s.Unavailable {
-		w.trend.add(w.checkedAt, st.DB, st.RunningQuota)
+		if !rc.restoredAt.Before(w.trend.since.Truncate(time.Second)) { // its writes do not continue
+			w.trend = trend{}
+		}
+		var responding uint32
+		for name := range usages {
+			responding += crc32.ChecksumIEEE([]byte(name))
+		}
+		w.trend.add(w.checkedAt, st.DB, st.RunningQuota, responding)
 		st.Rate = w.trend.rate
 	}
 	rc.applyDetails(w.details, usages)
 	if s.quiet() && w.details.version == version && rc.Now().Sub(w.details.readAt) < detailsTTL {
 		return nil
 	}
-	fresh, err := rc.readDetails(ctx)
+	fresh, found, err := rc.readDetails(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,7 +64,7 @@ func (rc *reconcileContext) measure(ctx context.Context) error {
 		rc.applyUsages(running, usages)
 	}
 	rc.applyDetails(fresh, usages)
-	return rc.checkNamespaceLimits(ctx)
+	return rc.checkNextStep(ctx, found)
 }
 
 // quiet reports whether nothing is needed.
@@ -160,31 +167,48 @@ const oomWindow = time.Hour
 
 // applyDetails adds the details to the state, replacing any earlier ones.
 func (rc *reconcileContext) applyDetails(d details, usages map[string]etcd.Usage) {
-	if st := rc.state.Storage; st != nil {
+	s := &rc.state
+	s.Down, s.Defrag.Killed = "", rc.killedByDefragment(d.pods)
+	down := func(pod podDetails) bool { return pod.down(usages) }
+	if i := slices.IndexFunc(d.pods, down); i >= 0 {
+		s.Down = fmt.Sprintf("member %s is down", d.pods[i].name)
+	} else if len(d.pods) < min(specdiff.Replicas(rc.cluster.Spec), maxMembers) {
+		s.Down = "a member is missing"
+	}
+	if st := s.Storage; st != nil {
 		st.Volume, st.WAL, st.Fixed = cmp.Or(d.volume, st.Size), d.wal, nil
 		// A rolling restart clears the alarm only after the last member is back with its new quota.
-		st.NoSpace = d.noSpace && (!rc.changing || st.DB+maxRequest >= st.RunningQuota)
+		st.NoSpace = d.noSpace && (!rc.state.Restarting || st.DB+maxRequest >= st.RunningQuota)
 		if d.notExpandable != "" {
 			st.Fixed = problem(autoscalingv1alpha1.ReasonNotExpandable, "%s. Allow expansion, or commit a storageClass that does", d.notExpandable)
 		}
 	}
-	m := rc.state.Memory
-	if m == nil || m.Written == 0 {
-		return
+	if m := s.Memory; m != nil && m.Written > 0 {
+		rc.applyMemory(d, usages)
 	}
-	m.Running, m.Strained, m.Killed, m.Usage, m.Disowned = m.Limit, 0, 0, 0, nil
+}
+
+func (rc *reconcileContext) applyMemory(d details, usages map[string]etcd.Usage) {
+	m := rc.state.Memory
+	m.Running, m.Strained, m.Killed, m.Crashing, m.Usage, m.Used, m.Disowned = m.Limit, 0, 0, 0, 0, 0, nil
 	if d.vpa != "" {
 		m.Disowned = problem(autoscalingv1alpha1.ReasonOwnedByVPA, "%s manages the members' resources. Remove it, or spec.compute", d.vpa)
 		return
 	}
 	for _, pod := range d.pods {
-		m.Running = min(m.Running, pod.limit)
+		if pod.limit == 0 {
+			continue
+		}
+		m.Running, m.Used = min(m.Running, pod.limit), max(m.Used, usages[pod.name].Memory)
 		if rc.Now().Sub(pod.killedAt) < rc.cooldown()+oomWindow {
-			m.Killed = max(m.Killed, pod.limit)
+			if m.Killed = max(m.Killed, pod.limit); pod.down(usages) {
+				m.Crashing = max(m.Crashing, pod.limit)
+			}
 		}
 		usage := usages[pod.name].Memory * 100 / pod.limit
 		if m.Usage = max(m.Usage, usage); usage >= m.Threshold {
 			m.Strained = max(m.Strained, pod.limit)
 		}
 	}
+	m.Failed = rc.requestFailed && min(m.Written, m.Running) < m.Limit
 }

@@ -17,6 +17,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -27,14 +28,15 @@ const writeGrace = 10 * time.Second
 // reconcileContext holds the objects that one reconcile has read.
 type reconcileContext struct {
 	*Reconciler
-	autoscaler  *autoscalingv1alpha1.EtcdAutoscaler
-	etcd        *gitopsv1alpha1.Etcd
-	raw         *unstructured.Unstructured // the EtcdCluster
-	cluster     *etcdv1alpha2.EtcdCluster  // the same, typed
-	defragments map[string]*opsv1alpha1.EtcdOpsRequest
-	latest      *opsv1alpha1.EtcdOpsRequest // of those
-	changing    bool                        // a rolling restart is in progress
-	state       Observed
+	autoscaler    *autoscalingv1alpha1.EtcdAutoscaler
+	etcd          *gitopsv1alpha1.Etcd
+	raw           *unstructured.Unstructured // the EtcdCluster
+	cluster       *etcdv1alpha2.EtcdCluster  // the same, typed
+	defragments   map[string]*opsv1alpha1.EtcdOpsRequest
+	latest        *opsv1alpha1.EtcdOpsRequest // of those
+	restoredAt    time.Time                   // when the last live restore began to write
+	requestFailed bool                        // the Etcd reports that, and has had the time to write the recorded memory
+	state         Observed
 }
 
 // observe reads objects from the cache. Only what concerns the members comes from elsewhere: see measure.
@@ -49,8 +51,9 @@ func (r *Reconciler) observe(ctx context.Context, a *autoscalingv1alpha1.EtcdAut
 	s.WasUnavailable = ready != nil && ready.Reason == autoscalingv1alpha1.ReasonMembersUnavailable
 	rc.observeValues()
 	rc.observeObstacles()
-	err := rc.observeDefragments(ctx)
+	err := rc.observeRequests(ctx)
 	if err == nil {
+		rc.observeMemoryRollout()
 		err = rc.measure(ctx)
 	}
 	return *s, rc, err
@@ -78,19 +81,33 @@ func (rc *reconcileContext) observeTarget(ctx context.Context) (err error) {
 	if err := rc.Client.Get(ctx, key, rc.raw); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read EtcdCluster %q: %w", key.Name, err)
 	}
-	if rc.cluster, err = etcdv1alpha2.ClusterOf(rc.raw); err == nil {
-		storage, compute := rc.autoscaler.Sections(rc.etcd)
-		s.Disabled = storage == nil && compute == nil
-		s.Suspended = rc.suspension()
+	if rc.cluster, err = etcdv1alpha2.ClusterOf(rc.raw); err != nil {
+		return err
 	}
+	restoring, err := rc.observeRestore(ctx)
+	storage, compute := rc.autoscaler.Sections(rc.etcd)
+	s.Disabled = storage == nil && compute == nil
+	s.Suspended = rc.suspension(restoring)
 	return err
 }
 
-func (rc *reconcileContext) suspension() string {
+// observeRestore reads the lock. The Etcd does not report a live restore, which changes no object that its controller watches.
+func (rc *reconcileContext) observeRestore(ctx context.Context) (restoring bool, err error) {
+	l, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
+	if err != nil {
+		return false, err
+	}
+	if len(l.Writes) > 0 {
+		rc.restoredAt = l.Writes[len(l.Writes)-1].From.Time
+	}
+	return rc.Locks.Restoring(ctx, l)
+}
+
+func (rc *reconcileContext) suspension(restoring bool) string {
 	switch reason, _ := rc.rollout(); {
 	case rc.state.Disabled:
 		return fmt.Sprintf("annotation %s of the Etcd lists no section of this autoscaler", autoscalingv1alpha1.AnnotationAutoscaling)
-	case reason == gitopsv1alpha1.ReasonWaitingForRestore || reason == gitopsv1alpha1.ReasonRecreating:
+	case restoring || reason == gitopsv1alpha1.ReasonWaitingForRestore || reason == gitopsv1alpha1.ReasonRecreating:
 		return "the etcd is being restored"
 	case rc.cluster.Status.ClusterID == "" || !rc.cluster.DeletionTimestamp.IsZero() || specdiff.Replicas(rc.cluster.Spec) == 0:
 		return "the etcd is not running"
@@ -119,7 +136,8 @@ func (rc *reconcileContext) recordedValue(f specdiff.Scalable, recorded *resourc
 	return max(has, f.Bytes(rc.etcd.Spec))
 }
 
-// observeValues reads the spec and the recorded values. The defaults are those of the CRD.
+// observeValues reads the spec and the recorded values. The defaults are those of the CRD. Values that the Etcd refuses are dropped,
+// because they would block every commit.
 func (rc *reconcileContext) observeValues() {
 	storage, compute := rc.autoscaler.Sections(rc.etcd)
 	recorded := &rc.autoscaler.Status
@@ -127,6 +145,9 @@ func (rc *reconcileContext) observeValues() {
 		rc.state.Storage = &Storage{
 			Threshold: int64(storage.Threshold), Step: int64(storage.Step), MaxSize: storage.MaxSize.Value(), MaxQuota: storage.MaxQuota.Value(),
 			Size: rc.recordedValue(specdiff.ScalableSize, recorded.Size), Quota: rc.recordedValue(specdiff.ScalableQuota, recorded.Quota),
+		}
+		if st := rc.state.Storage; speccheck.Invalid(rc.withValues(values{size: st.Size, quota: st.Quota}).Spec, rc.cluster) != "" {
+			st.Size, st.Quota = specdiff.ScalableSize.Bytes(rc.cluster.Spec), specdiff.ScalableQuota.Bytes(rc.cluster.Spec)
 		}
 	}
 	if compute == nil {
@@ -136,20 +157,31 @@ func (rc *reconcileContext) observeValues() {
 		Threshold: int64(compute.Threshold), Step: int64(compute.Step), Max: compute.MaxMemory.Value(),
 		Limit: rc.recordedValue(specdiff.ScalableMemory, recorded.Memory), Written: specdiff.ScalableMemory.Bytes(rc.cluster.Spec),
 	}
+	if m.Written == 0 {
+		m.Disowned = problem(autoscalingv1alpha1.ReasonNoMemoryLimit,
+			"the members have no memory limit. Commit spec.resources.limits.memory (chart value resources.memory)")
+	}
+	rc.state.Memory = m
+}
+
+// observeMemoryRollout finds out whether the recorded memory has failed to roll out, or was withdrawn.
+func (rc *reconcileContext) observeMemoryRollout() {
+	m, recorded := rc.state.Memory, &rc.autoscaler.Status
+	if m == nil {
+		return
+	}
 	settled := true
 	if at := recorded.MemoryChangedAt; at != nil {
 		age := rc.Now().Sub(at.Time)
 		m.Cooldown, settled = max(0, rc.cooldown()-age), age >= writeGrace
 	}
 	reason, _ := rc.rollout()
-	m.Failed = m.Written < m.Limit && reason == gitopsv1alpha1.ReasonRequestFailed && settled
+	rc.requestFailed = reason == gitopsv1alpha1.ReasonRequestFailed && settled
 	limit := meta.FindStatusCondition(recorded.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
-	m.Withdrawn = limit != nil && limit.Reason == autoscalingv1alpha1.ReasonRolloutFailed && m.Cooldown > 0
-	if m.Written == 0 {
-		m.Disowned = problem(autoscalingv1alpha1.ReasonNoMemoryLimit,
-			"the members have no memory limit. Commit spec.resources.limits.memory (chart value resources.memory)")
+	m.Withdrawn = limit != nil && limit.Reason == autoscalingv1alpha1.ReasonRolloutFailed && (m.Cooldown > 0 || m.FailedRequest != "")
+	if m.Withdrawn && recorded.Memory != nil { // the EtcdCluster may still have the larger value
+		m.Limit = recorded.Memory.Value()
 	}
-	rc.state.Memory = m
 }
 
 func (rc *reconcileContext) cooldown() time.Duration {

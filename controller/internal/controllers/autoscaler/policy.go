@@ -94,15 +94,28 @@ func (st *Storage) defragHelps() bool {
 	return st.aboveThreshold() && st.DB-st.InUse >= st.RunningQuota/20 || st.NoSpace && st.InUse+maxRequest < st.RunningQuota
 }
 
+// largestSize returns the limit of spec.storage.size. It can grow up to the capacity of the volumes without an expansion.
+func (st *Storage) largestSize() int64 {
+	switch {
+	case st.Refused != nil:
+		return st.Size
+	case st.Fixed != nil:
+		return max(st.Size, min(st.Volume, st.MaxSize))
+	}
+	return max(st.Size, st.MaxSize)
+}
+
 // largestVolume returns the size that the volumes have or can get. A driver may have provisioned more than was requested.
 func (st *Storage) largestVolume() int64 {
 	if st.Fixed != nil {
 		return st.Volume
 	}
-	return max(st.Volume, st.Size, st.MaxSize)
+	return max(st.Volume, st.largestSize())
 }
 
-func (st *Storage) largestQuota() int64 { return min(st.MaxQuota, quotaFor(st.largestVolume())) }
+func (st *Storage) largestQuota() int64 {
+	return min(st.MaxQuota, st.largestSize(), quotaFor(st.largestVolume()))
+}
 
 // nextQuota returns the quota after one step. Fast growth gets room for twice the lead time, which saves rolling restarts.
 func (st *Storage) nextQuota() int64 {
@@ -111,14 +124,14 @@ func (st *Storage) nextQuota() int64 {
 	return min(roundUp(next, 16*mebibyte), st.largestQuota())
 }
 
-// sizeFor returns the volume size for a quota.
+// sizeFor returns spec.storage.size for a quota. It grows even if the volumes are large enough, because a new member gets only that size.
 func (st *Storage) sizeFor(quota int64) int64 {
-	if st.Fixed != nil || volumeFor(quota) <= st.Volume {
+	size := min(roundUp(volumeFor(quota), gibibyte), st.largestSize())
+	switch {
+	case volumeFor(quota) <= st.Size:
 		return st.Size
-	}
-	size := min(roundUp(volumeFor(quota), gibibyte), st.MaxSize)
-	if size <= st.Volume {
-		return st.Size
+	case volumeFor(quota) <= st.Volume:
+		size = min(size, st.Volume)
 	}
 	return max(st.Size, size)
 }
@@ -128,12 +141,16 @@ func (st *Storage) exhausted() *observed.Problem {
 	const orDelete = ", or delete keys"
 	needed := max(st.Quota, st.DB+maxRequest)
 	switch {
+	case st.QuotaRefused != nil:
+		return st.QuotaRefused
 	case st.largestQuota() > needed:
 		return nil
 	case st.MaxQuota <= needed:
 		return problem(autoscalingv1alpha1.ReasonAtMaximum, "spec.storage.maxQuota is %s. Raise it (chart value autoscaling.storage.maxQuota)%s",
 			quantity(st.MaxQuota), orDelete)
-	case st.Fixed != nil:
+	case st.Refused != nil:
+		return st.Refused
+	case st.Fixed != nil && st.MaxSize > needed:
 		return st.Fixed
 	}
 	return problem(autoscalingv1alpha1.ReasonAtMaximum, "spec.storage.maxSize is %s, which leaves no room to defragment a larger database. "+
@@ -155,8 +172,21 @@ func (m *Memory) pressure() *observed.Problem {
 // insufficient reports whether the recorded limit has proved too small. What happened with an earlier limit does not count.
 func (m *Memory) insufficient() bool { return max(m.Killed, m.Strained) >= m.Limit }
 
-// coolingDown is false if the recorded limit kills a member while it is rolled out: it would be rolled back before the cool-down ends.
-func (m *Memory) coolingDown() bool { return m.Cooldown > 0 && (!m.pending() || m.Killed < m.Limit) }
+// due reports whether the limit is to be raised now. A step waits for the previous one, unless that limit kills a member while it is rolled
+// out: it would be rolled back before the cool-down ends.
+func (m *Memory) due() bool {
+	if m.pending() {
+		return m.Killed >= m.Limit
+	}
+	return m.insufficient() && m.Cooldown == 0
+}
+
+// withdrawsMemory reports whether to return to the smallest limit that a member has. Members that already have more lose it only if all
+// are up, and none needs it.
+func (s Observed) withdrawsMemory() bool {
+	m := s.Memory
+	return s.ownsMemory() && m.Failed && (m.Written < m.Limit || s.Down == "" && m.Killed == 0 && m.Used < m.Running)
+}
 
 // exhausted explains why the memory cannot be raised beyond its recorded value, or returns nil.
 func (m *Memory) exhausted() *observed.Problem {
@@ -168,35 +198,38 @@ func (m *Memory) exhausted() *observed.Problem {
 }
 
 // wantsDefrag reports whether a defragmentation is the answer to the pressure. One that is needed again within defragInterval was not,
-// unless the quota cannot be raised.
+// unless the quota cannot be raised, or a larger one is not being rolled out.
 func (s Observed) wantsDefrag() bool {
-	st := s.Storage
-	if st == nil || st.quotaPressure() == nil || st.RunningQuota < st.Quota || !st.defragFits() || s.CannotRestart != "" {
+	st, d := s.Storage, s.Defrag
+	switch {
+	case st == nil || st.quotaPressure() == nil || !st.defragFits() || s.CannotRestart != "" || d.Killed != "":
 		return false
+	case st.RunningQuota < st.Quota && s.Blocked == "":
+		return false
+	case st.exhausted() != nil || st.pending() && s.Blocked != "":
+		return st.defragHelps() && (!d.Recent || d.Retry || d.RetryIfFull && st.NoSpace)
 	}
-	if st.exhausted() != nil {
-		return st.defragHelps() && (!s.Defrag.Recent || s.Defrag.Retry)
-	}
-	return st.defragSuffices() && !s.Defrag.Recent
+	return st.defragSuffices() && !d.Recent
 }
 
 // next returns the values to record. Storage waits for its previous step, because a new value would restart the first members again
-// while the last one still has the old quota.
+// while the last one still has the old quota. While a member is down, only its own OOM kill raises anything: a new value would keep a
+// request from timing out and rolling that member back.
 func (s Observed) next() values {
 	v := s.recorded()
-	if st := s.Storage; st != nil && !s.Unavailable && !st.pending() && !s.wantsDefrag() {
+	if st := s.Storage; st != nil && !s.Unavailable && s.Down == "" && !st.pending() && !s.wantsDefrag() {
 		if st.quotaPressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
 			v.quota = st.nextQuota()
 		}
-		if v.quota > st.Quota || st.cramped() {
+		if v.quota > st.Quota || st.cramped() && st.largestVolume() > st.Volume {
 			v.size = st.sizeFor(v.quota)
 		}
 	}
 	m := s.Memory
-	if !s.ownsMemory() || m.exhausted() != nil || s.CannotRestart != "" {
+	if !s.ownsMemory() || m.exhausted() != nil || m.Withdrawn || s.CannotRestart != "" || s.Down != "" && m.Crashing < m.Limit {
 		return v
 	}
-	if m.insufficient() && !m.coolingDown() {
+	if m.due() {
 		v.memory = roundUp(m.Limit*(100+m.Step)/100, 16*mebibyte)
 	}
 	if v.quota > s.recorded().quota {
@@ -218,12 +251,28 @@ func (s Observed) storageLimit() *observed.Problem {
 	case st.RunningQuota < st.Quota: // the last step is still to come
 		return nil
 	case st.volumeFills() && st.largestVolume() <= st.Volume:
-		return cmp.Or(st.Fixed, problem(autoscalingv1alpha1.ReasonAtMaximum,
+		return cmp.Or(st.Refused, st.Fixed, problem(autoscalingv1alpha1.ReasonAtMaximum,
 			"spec.storage.maxSize is %s. Raise it (chart value autoscaling.storage.maxSize), or delete keys", quantity(st.MaxSize)))
 	case st.volumeFills() && st.quotaPressure() == nil: // an expansion is enough
 		return nil
 	}
-	return s.Storage.exhausted()
+	limit := s.Storage.exhausted()
+	switch {
+	case limit != nil && s.Defrag.Killed != "":
+		return problem(limit.Reason, "%s. EtcdOpsRequest %q had a member OOM-killed: to defragment again, raise the memory or delete it",
+			limit.Message, s.Defrag.Killed)
+	case limit == nil && s.Storage.pressure() != nil:
+		return s.memberDown()
+	}
+	return limit
+}
+
+// memberDown explains that a step waits for a member, or returns nil. A rolling restart has its own timeout.
+func (s Observed) memberDown() *observed.Problem {
+	if s.Down == "" || s.Restarting {
+		return nil
+	}
+	return problem(autoscalingv1alpha1.ReasonMembersUnavailable, "%s, and nothing is raised until it is back. Repair or replace it", s.Down)
 }
 
 // memoryLimit explains why the members cannot get more memory, or returns nil.
@@ -234,12 +283,18 @@ func (s Observed) memoryLimit() *observed.Problem {
 	case s.CannotRestart != "":
 		return problem(autoscalingv1alpha1.ReasonCannotRestart, "%s", s.CannotRestart)
 	case m.Failed || m.Withdrawn:
-		return problem(autoscalingv1alpha1.ReasonRolloutFailed, "more memory could not be rolled out, and is tried again after the cool-down. "+
-			"status.gitops of Etcd %q has the cause. Fix it, and delete the failed EtcdOpsRequest if it still exists", s.Etcd)
+		retry := "It is tried again after the cool-down"
+		if m.FailedRequest != "" {
+			retry = fmt.Sprintf("Fix that, and delete EtcdOpsRequest %q to try again", m.FailedRequest)
+		}
+		return problem(autoscalingv1alpha1.ReasonRolloutFailed, "more memory could not be rolled out. status.gitops of Etcd %q has the cause. %s",
+			s.Etcd, retry)
 	case m.pending() && s.Blocked != "":
 		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "%s", s.Blocked)
 	case m.pending():
 		return nil
+	case m.insufficient() && m.Crashing < m.Limit:
+		return cmp.Or(m.exhausted(), s.memberDown())
 	}
 	return s.Memory.exhausted()
 }
@@ -290,7 +345,7 @@ func (s Observed) interval() time.Duration {
 		if m.Cooldown > 0 && m.insufficient() {
 			next = min(next, m.Cooldown)
 		}
-		if m.Written < m.Limit {
+		if m.Written < m.Limit || m.pending() && s.Blocked != "" && !m.Failed {
 			next = min(next, writeGrace)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -44,6 +45,7 @@ type Reconciler struct {
 	Client  client.Client
 	Reader  client.Reader // uncached
 	Members *members.Connector
+	Locks   *lock.Store // reads from caches
 	// Usage reads the metrics of a member.
 	Usage  func(context.Context, etcd.Target) (etcd.Usage, error)
 	Events events.EventRecorder

@@ -1,148 +1,21 @@
 package autoscaler
 
 import (
-	"context"
-	"crypto/tls"
-	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
-	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
-
-var etcdKey = types.NamespacedName{Namespace: "tenant", Name: "etcd"}
-
-// fakePlatform runs the reconciler against a fake API server and one fake member, which reports metrics but no alarms. The etcd has the
-// sizes of idle.
-type fakePlatform struct {
-	*testing.T
-	client.Client
-	reconciler *Reconciler
-	now        time.Time
-	usage      etcd.Usage
-	liveLists  int
-}
-
-type noStatus struct{ etcd.Dialer }
-
-func (noStatus) Dial(etcd.Target) (etcd.Reader, error) { return nil, errors.New("connection refused") }
-
-func named(name string, owner client.Object, kind string) metav1.ObjectMeta {
-	m := metav1.ObjectMeta{
-		Namespace: etcdKey.Namespace, Name: name, UID: types.UID(name + kind), Labels: map[string]string{etcdv1alpha2.LabelCluster: etcdKey.Name},
-	}
-	if owner != nil {
-		m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, etcdv1alpha2.GroupVersion.WithKind(kind))}
-	}
-	return m
-}
-
-func newAutoscaler(name string) *autoscalingv1alpha1.EtcdAutoscaler {
-	return &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: named(name, nil, ""), Spec: autoscalingv1alpha1.EtcdAutoscalerSpec{
-		EtcdRef: corev1.LocalObjectReference{Name: etcdKey.Name},
-		Storage: &autoscalingv1alpha1.StorageSpec{MaxSize: *quantity(20480 * mi), MaxQuota: *quantity(8192 * mi), Threshold: 80, Step: 50},
-		Compute: &autoscalingv1alpha1.ComputeSpec{
-			MaxMemory: *quantity(4096 * mi), Threshold: 80, Step: 50, Cooldown: &metav1.Duration{Duration: 10 * time.Minute},
-		},
-	}}
-}
-
-func newFakePlatform(t *testing.T, more ...client.Object) *fakePlatform {
-	spec := etcdv1alpha2.EtcdClusterSpec{
-		Storage:   etcdv1alpha2.StorageSpec{Size: *quantity(3072 * mi), StorageClassName: new("fast")},
-		Options:   &etcdv1alpha2.EtcdOptions{QuotaBackendBytes: new(int64(1024 * mi))},
-		Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: *quantity(512 * mi)}},
-	}
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd", nil, ""), Spec: spec}
-	cluster.Status.ClusterID = "1"
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: named("etcd-0", cluster, "EtcdCluster")}
-	pod := &corev1.Pod{ObjectMeta: named("etcd-0", member, "EtcdMember")}
-	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Resources: spec.Resources}}
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: named("data", member, "EtcdMember")}
-	claim.Spec.StorageClassName, claim.Status.Capacity = new("fast"), corev1.ResourceList{corev1.ResourceStorage: spec.Storage.Size}
-	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(&autoscalingv1alpha1.EtcdAutoscaler{}).WithObjects(more...).
-		WithObjects(cluster, member, pod, claim, newAutoscaler("etcd"), &gitopsv1alpha1.Etcd{ObjectMeta: named("etcd", nil, ""), Spec: spec},
-			&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)}).Build()
-	p := &fakePlatform{T: t, Client: c, now: time.Now(), usage: etcd.Usage{DBSize: 100 * mi, DBInUse: 100 * mi, Quota: 1024 * mi, Memory: mi}}
-	p.restart()
-	return p
-}
-
-// restart replaces the reconciler with one that remembers nothing.
-func (p *fakePlatform) restart() {
-	live := interceptor.NewClient(p.Client.(client.WithWatch), interceptor.Funcs{
-		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-			p.liveLists++
-			return c.List(ctx, list, opts...)
-		},
-	})
-	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
-	p.reconciler = &Reconciler{
-		Client: p.Client, Reader: live, Events: &events.FakeRecorder{}, Now: func() time.Time { return p.now },
-		Members: &members.Connector{Reader: live, Dialer: noStatus{}, TLS: plaintext},
-		Usage:   func(context.Context, etcd.Target) (etcd.Usage, error) { return p.usage, nil },
-	}
-}
-
-// settle reconciles three times, half a minute apart.
-func (p *fakePlatform) settle() *autoscalingv1alpha1.EtcdAutoscaler {
-	p.Helper()
-	for range 3 {
-		p.now = p.now.Add(30 * time.Second)
-		_, err := p.reconciler.Reconcile(p.Context(), ctrl.Request{NamespacedName: etcdKey})
-		require.NoError(p, err)
-	}
-	a := &autoscalingv1alpha1.EtcdAutoscaler{}
-	require.NoError(p, p.Get(p.Context(), etcdKey, a))
-	return a
-}
-
-func edit[O client.Object](p *fakePlatform, o O, name string, change func(O)) {
-	p.Helper()
-	require.NoError(p, p.Get(p.Context(), client.ObjectKey{Namespace: o.GetNamespace(), Name: name}, o))
-	change(o)
-	require.NoError(p, p.Update(p.Context(), o))
-}
-
-func (p *fakePlatform) editEtcd(change func(*gitopsv1alpha1.Etcd)) {
-	edit(p, &gitopsv1alpha1.Etcd{ObjectMeta: named("etcd", nil, "")}, "etcd", change)
-}
-
-func (p *fakePlatform) oomKill() {
-	pod := &corev1.Pod{}
-	require.NoError(p, p.Get(p.Context(), client.ObjectKey{Namespace: etcdKey.Namespace, Name: "etcd-0"}, pod))
-	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", LastTerminationState: corev1.ContainerState{
-		Terminated: &corev1.ContainerStateTerminated{Reason: "OOMKilled", FinishedAt: metav1.NewTime(p.now)},
-	}}}
-	require.NoError(p, p.Status().Update(p.Context(), pod))
-}
-
-func reasonOf(a *autoscalingv1alpha1.EtcdAutoscaler, condition string) string {
-	if c := meta.FindStatusCondition(a.Status.Conditions, condition); c != nil {
-		return c.Reason
-	}
-	return ""
-}
 
 func TestAnEtcdWithoutPressureCostsNoWritesAndNoLists(t *testing.T) {
 	p := newFakePlatform(t)
@@ -195,9 +68,8 @@ func TestComputeIsRefusedBesideAVerticalPodAutoscaler(t *testing.T) {
 
 func TestAVolumeThatCannotGrowIsNotAskedTo(t *testing.T) {
 	for reason, prevent := range map[string]func(*fakePlatform){
-		"NotExpandable": func(p *fakePlatform) {
-			edit(p, &storagev1.StorageClass{}, "fast", func(c *storagev1.StorageClass) { c.AllowVolumeExpansion = nil })
-		},
+		"NotExpandable":  (*fakePlatform).forbidExpansion,
+		"RolloutBlocked": func(p *fakePlatform) { p.maxAdmittedSize = 3072 * mi },
 		"NamespaceLimit": func(p *fakePlatform) {
 			limits := &corev1.LimitRange{ObjectMeta: named("limits", nil, "")}
 			limits.Spec.Limits = []corev1.LimitRangeItem{
@@ -207,6 +79,7 @@ func TestAVolumeThatCannotGrowIsNotAskedTo(t *testing.T) {
 		},
 	} {
 		p := newFakePlatform(t)
+		p.usage.Quota = 1024 * mi
 		prevent(p)
 		p.usage.DBSize, p.usage.DBInUse = 900*mi, 900*mi
 		require.Equal(t, "1344Mi", p.settle().Status.Quota.String(), reason)
@@ -242,4 +115,92 @@ func TestOnlyTheOldestAutoscalerOfAnEtcdApplies(t *testing.T) {
 	a := newFakePlatform(t, newAutoscaler("earlier")).settle()
 	require.Equal(t, "AutoscalerRefused", reasonOf(a, "Stalled"))
 	require.Nil(t, a.Status.Size)
+}
+
+func TestAQuotaOnMemoryDoesNotHideOneOnStorage(t *testing.T) {
+	for _, memory := range []int64{8192 * mi, 1024 * mi} {
+		quota := &corev1.ResourceQuota{ObjectMeta: named("quota", nil, "")}
+		quota.Status.Hard = corev1.ResourceList{"limits.memory": *quantity(memory), "requests.storage": *quantity(8192 * mi)}
+		p := newFakePlatformWith(t, specOf(2432*mi, 1024*mi), 2432*mi, quota)
+		p.usage.DBSize, p.usage.DBInUse = 900*mi, 900*mi
+		a := p.settle()
+		require.Equal(t, "2432Mi 1Gi 512Mi", valuesOf(a))
+		require.Equal(t, "NamespaceLimit", a.Shortages()[0].Reason)
+		require.Contains(t, a.Shortages()[0].Message, "requests.storage")
+	}
+}
+
+func TestAMemberThatReturnsWithALargerFileIsNoGrowth(t *testing.T) {
+	for file, requests := range map[int64]int{200 * mi: 0, 230 * mi: 1} {
+		p := newFakePlatformWith(t, specOf(1024*mi, 256*mi), 1024*mi)
+		p.usage.DBSize, p.usage.DBInUse = mi, mi
+		p.files["etcd-1"] = file
+		p.setDown("etcd-1", true)
+		p.settle()
+		p.setDown("etcd-1", false)
+		require.Equal(t, "1Gi 256Mi 512Mi", valuesOf(p.settle()))
+		require.Len(t, p.requests(opsv1alpha1.Defragment), requests, "only a file above the threshold is defragmented")
+	}
+}
+
+func TestTheWritesOfALiveRestoreAreNoGrowth(t *testing.T) {
+	for _, checkedMeanwhile := range []bool{true, false} {
+		job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("restore", nil, "")}
+		p := newFakePlatform(t, job)
+		p.settle()
+		l, err := p.locks.Get(t.Context(), etcdKey.Namespace, etcdKey.Name)
+		require.NoError(t, err)
+		l.Acquire(lock.Claim{Kind: "RestoreJob", Name: job.Name, UID: job.UID})
+		l.RecordWrite(lock.LiveWrite{From: metav1.NewTime(p.now.Add(time.Second))})
+		require.NoError(t, p.locks.Save(t.Context(), l))
+		p.usage.DBSize, p.usage.DBInUse = 500*mi, 500*mi
+		if checkedMeanwhile {
+			require.Equal(t, "Suspended", reasonOf(p.settle(), "Ready"))
+		}
+		require.NoError(t, p.Delete(t.Context(), job))
+		a := p.settle()
+		require.Equal(t, "3Gi 1Gi 512Mi", valuesOf(a))
+		require.Equal(t, "Watching", reasonOf(a, "Ready"))
+	}
+}
+
+// fragmentedAtTheMaximum returns a platform whose first Defragment request has just ended.
+func fragmentedAtTheMaximum(t *testing.T, phase opsv1alpha1.Phase, reason string) *fakePlatform {
+	p := newFakePlatformWith(t, specOf(20480*mi, 8192*mi), 20480*mi)
+	p.usage.DBSize = 8000 * mi
+	p.settle()
+	p.end(&p.requests(opsv1alpha1.Defragment)[0], phase, reason)
+	return p
+}
+
+func TestADefragmentationThatKilledAMemberIsNotRepeatedWithTheSameMemory(t *testing.T) {
+	p := fragmentedAtTheMaximum(t, opsv1alpha1.Failed, opsv1alpha1.ReasonOutOfMemory)
+	p.oomKill()
+	p.now = p.now.Add(3 * time.Hour)
+	a := p.settle()
+	requests := p.requests(opsv1alpha1.Defragment)
+	require.Len(t, requests, 1)
+	require.Equal(t, opsv1alpha1.Failed, requests[0].Status.Phase)
+	require.Contains(t, a.Shortages()[0].Message, requests[0].Name)
+
+	p.restartMember("etcd-0", specOf(20480*mi, 8192*mi))
+	require.Contains(t, p.settle().Shortages()[0].Message, "maxQuota")
+	require.Empty(t, p.requests(opsv1alpha1.Defragment)[0].Status.Phase, "a new one has replaced it")
+}
+
+func TestADeniedDefragmentationDoesNotHoldUpTheNext(t *testing.T) {
+	p := fragmentedAtTheMaximum(t, opsv1alpha1.Denied, opsv1alpha1.ReasonDatabaseFull)
+	p.settle()
+	p.settle()
+	require.Empty(t, p.requests(opsv1alpha1.Defragment)[0].Status.Phase, "a new one has replaced it")
+}
+
+func TestItDefragmentsWhileALargerQuotaIsNotRolledOut(t *testing.T) {
+	p := newFakePlatform(t)
+	p.usage.DBSize, p.usage.DBInUse = 1000*mi, 1000*mi
+	require.Equal(t, "1888Mi", p.settle().Status.Quota.String())
+	p.editEtcd(func(e *gitopsv1alpha1.Etcd) { e.Status.GitOps.ChangeRequestStatus = gitopsv1alpha1.Failed })
+	p.usage.DBInUse = mi
+	p.settle()
+	require.Len(t, p.requests(opsv1alpha1.Defragment), 1)
 }

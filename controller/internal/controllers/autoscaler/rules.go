@@ -38,11 +38,11 @@ var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 		statemachine.On("Suspended", func(s Observed) bool { return s.Suspended != "" }, suspended),
 	}},
 	{Name: "changes", Rules: []rule{
-		statemachine.On("WithdrawMemory", func(s Observed) bool { return s.ownsMemory() && s.Memory.Failed }, withdrawMemory),
+		statemachine.On("WithdrawMemory", Observed.withdrawsMemory, withdrawMemory),
 		statemachine.On("Grow", func(s Observed) bool { return s.next() != s.recorded() }, grow),
 		statemachine.On("Unavailable", func(s Observed) bool { return s.Unavailable }, unavailable),
 		statemachine.On("DeleteRequest", func(s Observed) bool { return s.obsolete() != "" }, deleteRequest),
-		statemachine.On("Defragment", func(s Observed) bool { return s.wantsDefrag() && s.Defrag.Open == "" }, defragment),
+		statemachine.On("Defragment", func(s Observed) bool { return s.wantsDefrag() && s.Defrag.Open == "" && s.Down == "" }, defragment),
 	}},
 	{Name: "reports", Rules: []rule{
 		statemachine.On("Limited", func(s Observed) bool { return s.shortage() != nil }, limited),
@@ -68,7 +68,8 @@ func awaitEtcd(s Observed) Decision {
 }
 
 func suspended(s Observed) Decision {
-	return decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended).With(effects{keepsValues: !s.Disabled})
+	return decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended).With(effects{keepsValues: !s.Disabled}).
+		Requeue(stuckInterval) // locks are not watched
 }
 
 func unavailable(s Observed) Decision {
@@ -76,10 +77,10 @@ func unavailable(s Observed) Decision {
 		"no member returns its metrics on port 2379. If the members are ready, check the network policies and the controller's log")
 }
 
-// withdrawMemory gives up a value that no member runs with. The Etcd would otherwise roll out nothing that follows it, such as a quota.
+// withdrawMemory gives up a value that a member could not get. The Etcd would otherwise roll out nothing that follows it, such as a quota.
 func withdrawMemory(s Observed) Decision {
 	v := s.recorded()
-	v.memory = s.Memory.Written
+	v.memory = min(s.Memory.Written, s.Memory.Running)
 	return ready(s, autoscalingv1alpha1.ReasonLimited, "memory of %s could not be rolled out, so it stays at %s",
 		quantity(s.Memory.Limit), quantity(v.memory)).With(effects{record: &v, event: true}).Requeue(statemachine.Immediately)
 }

@@ -102,6 +102,7 @@ var examples = []struct {
 	{name: "a step in progress", state: idle(full, fast, quotaRaised), rule: "AwaitRollout"},
 	{name: "a step awaits approval", state: idle(full, quotaRaised, func(s *Observed) { s.Blocked = "Manual" }), rule: "Limited",
 		limit: "RolloutBlocked"},
+	{name: "a member is down", state: idle(full, killed, func(s *Observed) { s.Down = "down" }), rule: "Limited", limit: "MembersUnavailable"},
 	{name: "a single member", state: idle(fragmented, killed, func(s *Observed) { s.CannotRestart = "one" }), rule: "Limited",
 		limit: "CannotRestart"},
 
@@ -122,7 +123,8 @@ var examples = []struct {
 	{name: "an old request", state: idle(defrag(Defrag{Old: "d"})), rule: "DeleteRequest"},
 
 	{name: "an OOM kill", state: idle(killed), rule: "Grow", want: values{3072, 1024, 768}},
-	{name: "all members are OOM-killed", state: idle(killed, func(s *Observed) { s.Unavailable = true }), rule: "Grow",
+	{name: "all members are OOM-killed", state: idle(killed, func(s *Observed) { s.Unavailable, s.Down, s.Memory.Crashing = true, "down", 512*mi }),
+		rule: "Grow",
 		want: values{3072, 1024, 768}},
 	{name: "high usage", state: idle(func(s *Observed) { s.Memory.Strained, s.Memory.Max = 512*mi, 600*mi }), rule: "Grow",
 		want: values{3072, 1024, 600}},
@@ -187,7 +189,7 @@ func TestSteadyGrowthIsNoticedEarly(t *testing.T) {
 		s := idle(layout(512, 64))
 		for now := time.Duration(0); now < 10*time.Minute; now += s.interval() {
 			size := mi/10 + min(total, int64(max(0, now-start).Seconds()*mi/2))
-			growth.add(time.Unix(1, 0).Add(now), size, 64*mi)
+			growth.add(time.Unix(1, 0).Add(now), size, 64*mi, 0)
 			if s.Storage.DB, s.Storage.InUse, s.Storage.Rate = size, size, growth.rate; s.next().quota > 64*mi {
 				return now - start
 			}

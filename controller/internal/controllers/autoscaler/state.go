@@ -21,7 +21,10 @@ type Observed struct {
 	CannotRestart string
 	// Blocked explains why the Etcd does not roll out what the autoscaler records.
 	Blocked string
-	Defrag  Defrag
+	// Down explains that a member is missing, or is neither ready nor returns its metrics. Restarting reports a rolling restart.
+	Down       string
+	Restarting bool
+	Defrag     Defrag
 }
 
 // Storage is the state of the database and its volumes. Sizes are in bytes, and those of the fullest member.
@@ -35,8 +38,10 @@ type Storage struct {
 	Rate                 int64 // at which the database file grows, per second
 	WAL                  int64 // estimated; known only under pressure
 	NoSpace              bool  // the alarm is raised
-	// Fixed explains why the volumes cannot grow.
-	Fixed *observed.Problem
+	// Fixed explains why the volumes cannot grow, and Refused why not even spec.storage.size can.
+	Fixed, Refused *observed.Problem
+	// QuotaRefused explains why the Etcd would not accept the next quota.
+	QuotaRefused *observed.Problem
 }
 
 // Memory is the state of the members' memory. Sizes are in bytes.
@@ -47,12 +52,16 @@ type Memory struct {
 	Limit, Written, Running int64
 	// Strained is the largest limit with which a member is above the threshold, and Killed the largest with which one was OOM-killed.
 	Strained, Killed int64
-	// Usage is the largest percentage of its limit that a member uses.
-	Usage int64
+	// Crashing is Killed for the members that are down.
+	Crashing int64
+	// Usage is the largest percentage of its limit that a member uses, and Used the largest amount.
+	Usage, Used int64
 	// Cooldown is the time that is left of it.
 	Cooldown time.Duration
-	// Failed reports that a failed request keeps the recorded value from the EtcdCluster, and Withdrawn that the last one was given up.
+	// Failed reports that a failed request keeps the recorded value from a member, and Withdrawn that the last one was given up.
 	Failed, Withdrawn bool
+	// FailedRequest is a failed VerticalScaling. It took a member down, so withdrawn memory waits until a user has deleted it.
+	FailedRequest string
 	// Disowned explains why the autoscaler does not own the memory, and Fixed why it cannot grow.
 	Disowned, Fixed *observed.Problem
 }
@@ -61,9 +70,12 @@ type Memory struct {
 type Defrag struct {
 	Open           string // the name of one that has not ended
 	AwaitsApproval bool   // by a user
-	// Recent reports that one ended within defragInterval, and Retry that it may be repeated nevertheless if the quota cannot grow.
-	Recent, Retry bool
-	Old           string // the name of one that has ended and is not the latest
+	// Recent reports that one ended within defragInterval. If the quota cannot grow, it may be repeated nevertheless with Retry, or with
+	// RetryIfFull under the NOSPACE alarm.
+	Recent, Retry, RetryIfFull bool
+	Old                        string // the name of one that has ended and is not the latest
+	// Killed is the name of one that had a member OOM-killed, while that member still has the same Pod and so the same memory.
+	Killed string
 }
 
 // values are what the autoscaler records, in bytes. 0 means that it does not own the field.

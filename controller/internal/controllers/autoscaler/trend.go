@@ -14,18 +14,20 @@ const (
 type trend struct {
 	since time.Time // the start of the measurement
 	size  int64     // at that time
-	rate  int64     // bytes per second
+	// members identifies the members that were measured. The largest file also changes when its member stops or starts to respond.
+	members uint32
+	rate    int64 // bytes per second
 }
 
 // add takes a sample.
-func (t *trend) add(now time.Time, size, quota int64) {
+func (t *trend) add(now time.Time, size, quota int64, members uint32) {
 	grown, elapsed := size-t.size, now.Sub(t.since)
 	switch {
-	case t.since.IsZero(), grown < 0, grown == 0 && t.rate == 0: // a defragmentation does not stop the client that writes
+	case t.since.IsZero(), members != t.members, grown < 0, grown == 0 && t.rate == 0: // a defragmentation does not stop the client that writes
 	case elapsed >= rateWindow, grown >= quota/rateShare && elapsed >= time.Second:
 		t.rate = min(int64(float64(grown)/elapsed.Seconds()), maxRate)
 	default:
 		return
 	}
-	t.since, t.size = now, size
+	t.since, t.size, t.members = now, size, members
 }

@@ -27,7 +27,8 @@ func unreadable(s Observed) Decision {
 func shrinks(s Observed) Decision { return fail(gitopsv1alpha1.ReasonVolumeShrinks, "%s", s.Shrinks) }
 
 func refused(s Observed) Decision {
-	return fail(gitopsv1alpha1.ReasonSpecRefused, "nothing was changed: %s", s.Refused)
+	causes := append([]string{s.Refused}, s.Overrides...) // the refused value may not be the committed one
+	return fail(gitopsv1alpha1.ReasonSpecRefused, "nothing was changed: %s", strings.Join(causes, ". "))
 }
 
 func awaitRestore(s Observed) Decision {

@@ -16,6 +16,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -70,15 +71,13 @@ func (p *reconcileContext) observeRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h := l.Holder; h != nil && h.Kind == "RestoreJob" {
-		ended, err := p.Locks.Ended(ctx, p.etcd.Namespace, *h)
-		if err != nil {
-			return err
-		}
-		if !ended {
-			p.state.Restore = fmt.Sprintf("%s is restoring this etcd", h)
-			return nil
-		}
+	restoring, err := p.Locks.Restoring(ctx, l)
+	if err != nil {
+		return err
+	}
+	if restoring {
+		p.state.Restore = fmt.Sprintf("%s is restoring this etcd", l.Holder)
+		return nil
 	}
 	if l.Fence != nil {
 		p.state.Restore = fmt.Sprintf("RestoreJob %q left no EtcdCluster: create another RestoreJob. "+
@@ -143,7 +142,7 @@ func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
 	if p.live != nil {
 		p.state.Shrinks = p.shrinks()
 	}
-	if p.state.Refused = p.invalid(); p.state.Refused != "" || p.state.Shrinks != "" {
+	if p.state.Refused = speccheck.Invalid(p.spec, p.cluster); p.state.Refused != "" || p.state.Shrinks != "" {
 		return nil
 	}
 	raw := &unstructured.Unstructured{}
@@ -172,7 +171,7 @@ func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
 		}
 		err = p.Client.Patch(ctx, p.desired, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
 	}
-	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) {
+	if speccheck.Rejected(err) {
 		p.state.Refused, p.desired = "the API server refuses this spec: "+err.Error()+p.storageClassHint(), nil
 		return nil
 	}

@@ -25,6 +25,8 @@ type claim struct {
 	wanted *resource.Quantity
 	// announced reports, without wanted, that the autoscaler is about to own it. A commit may still raise it, but not lower it.
 	announced bool
+	// withdrawn reports that wanted replaces a larger value that could not be rolled out.
+	withdrawn bool
 }
 
 // claimsOf returns the claims of an autoscaler, which may be nil, by field.
@@ -35,11 +37,14 @@ func claimsOf(a *autoscalingv1alpha1.EtcdAutoscaler, e *gitopsv1alpha1.Etcd) map
 	}
 	storage, compute := a.Sections(e)
 	if storage != nil {
-		claims[gitopsv1alpha1.FieldSize], claims[gitopsv1alpha1.FieldQuota] = claim{a.Status.Size, true}, claim{a.Status.Quota, true}
+		claims[gitopsv1alpha1.FieldSize] = claim{wanted: a.Status.Size, announced: true}
+		claims[gitopsv1alpha1.FieldQuota] = claim{wanted: a.Status.Quota, announced: true}
 	}
 	if compute != nil {
-		refused := meta.IsStatusConditionTrue(a.Status.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
-		claims[gitopsv1alpha1.FieldMemory] = claim{a.Status.Memory, !refused}
+		limit := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
+		claims[gitopsv1alpha1.FieldMemory] = claim{
+			wanted: a.Status.Memory, announced: limit == nil, withdrawn: limit != nil && limit.Reason == autoscalingv1alpha1.ReasonRolloutFailed,
+		}
 	}
 	return claims
 }
@@ -88,7 +93,10 @@ func override(
 		why := "an EtcdAutoscaler set it, and it stays until a commit changes that field"
 		switch {
 		case c.wanted != nil:
-			value, why = max(value, c.wanted.Value()), fmt.Sprintf("EtcdAutoscaler %q owns it, so commits to it are ignored", a.Name)
+			why = fmt.Sprintf("EtcdAutoscaler %q owns it, so commits to it are ignored", a.Name)
+			if c.withdrawn || c.wanted.Value() > value {
+				value = c.wanted.Value()
+			}
 		case previous[f.Name] == committed, c.announced && value > f.Bytes(e.Spec):
 		default:
 			continue

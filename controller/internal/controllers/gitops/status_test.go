@@ -27,6 +27,7 @@ func TestDenialIsRecordedForTheCurrentGeneration(t *testing.T) {
 	require.True(t, isRecorded(e, "r"))
 	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
+	e.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: gitopsv1alpha1.ReasonRequestFailed}}
 	require.NotNil(t, (&reconcileContext{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).recentDenial("r"), "although the request was deleted")
 }
 

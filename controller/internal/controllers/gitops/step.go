@@ -210,8 +210,12 @@ func isRecorded(e *gitopsv1alpha1.Etcd, name string) bool {
 const denialTTL = 10 * time.Minute
 
 // recentDenial returns a denied request of the current generation from the status history, or nil if there is none or it has expired.
-// The request itself was deleted when its value was rolled back.
+// The request itself was deleted when its value was rolled back. A denial also ends once the Etcd has moved on, as it does when an
+// autoscaler withdraws the value: that changes no generation.
 func (p *reconcileContext) recentDenial(name string) *Request {
+	if c := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Ready); c == nil || c.Reason != gitopsv1alpha1.ReasonRequestFailed {
+		return nil
+	}
 	var since *metav1.Time
 	if c := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Stalled); c != nil {
 		since = &c.LastTransitionTime

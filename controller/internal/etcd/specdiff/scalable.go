@@ -16,7 +16,7 @@ type Scalable struct {
 	Name, Path string
 	// Bytes returns the value of the field.
 	Bytes func(etcdv1alpha2.EtcdClusterSpec) int64
-	// Set gives a spec the field of a running cluster, raised to the given value.
+	// Set gives a spec the field of a running cluster, with the given value. A size is never lowered.
 	Set func(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClusterSpec, bytes int64)
 }
 
@@ -58,7 +58,7 @@ func setQuota(spec *etcdv1alpha2.EtcdClusterSpec, _ etcdv1alpha2.EtcdClusterSpec
 	spec.Options.QuotaBackendBytes = &bytes
 }
 
-// setMemory raises the request by as much as the limit.
+// setMemory changes the request by as much as the limit, unless nothing would be left of it.
 func setMemory(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClusterSpec, bytes int64) {
 	added := bytes - running.Resources.Limits.Memory().Value()
 	set := func(to *corev1.ResourceList, from corev1.ResourceList) {
@@ -67,8 +67,10 @@ func setMemory(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClus
 		if !found {
 			return
 		}
-		if added > 0 {
-			amount = *resource.NewQuantity(amount.Value()+added, resource.BinarySI)
+		if changed := amount.Value() + added; added != 0 && changed > 0 {
+			amount = *resource.NewQuantity(changed, resource.BinarySI)
+		} else if amount.CmpInt64(bytes) > 0 {
+			amount = *resource.NewQuantity(bytes, resource.BinarySI)
 		}
 		if *to == nil {
 			*to = corev1.ResourceList{}

@@ -125,6 +125,15 @@ func (s *Store) holderEnded(ctx context.Context, l *Lock) (bool, error) {
 	return ended, err
 }
 
+// Restoring reports whether a RestoreJob that has not ended holds the lock.
+func (s *Store) Restoring(ctx context.Context, l *Lock) (bool, error) {
+	if l.Holder == nil || l.Holder.Kind != "RestoreJob" {
+		return false, nil
+	}
+	ended, err := s.Ended(ctx, l.Namespace, *l.Holder)
+	return !ended, err
+}
+
 // unknownHolderTTL is how long a holder of an unknown kind keeps the lock, because its end cannot be detected.
 const unknownHolderTTL = 24 * time.Hour
 

@@ -1,4 +1,6 @@
-package gitops
+// Package speccheck validates the spec of an EtcdCluster. The GitOps controller refuses what fails here, and the autoscaler asks before
+// it records a value.
+package speccheck
 
 import (
 	"fmt"
@@ -7,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/version"
 
@@ -21,15 +24,22 @@ const (
 	maxCPUs    = 100
 )
 
-// invalid applies the checks of charts/etcd, which an Etcd that is committed directly has not passed. A value that the running cluster
-// already has is accepted, so that it does not block other changes.
-func (p *reconcileContext) invalid() string {
-	found := problems(p.spec)
-	if p.cluster != nil {
-		existing := problems(p.cluster.Spec)
-		found = slices.DeleteFunc(found, func(problem string) bool { return slices.Contains(existing, problem) })
+// Invalid applies the checks of charts/etcd, which an Etcd that is committed directly has not passed, and returns "" if they pass. A value
+// that the running cluster already has is accepted, so that it does not block other changes. running is nil if there is none.
+func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluster) string {
+	if running == nil {
+		return strings.Join(problems(spec), "; ")
 	}
-	return strings.Join(found, "; ")
+	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
+		spec.Options = nil // also if the volume grows without reaching it, or if etcd's default is spelled out
+	}
+	existing := problems(running.Spec)
+	return strings.Join(slices.DeleteFunc(problems(spec), func(problem string) bool { return slices.Contains(existing, problem) }), "; ")
+}
+
+// Rejected reports whether the error of a dry run means that the API server does not accept the spec.
+func Rejected(err error) bool {
+	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err)
 }
 
 func problems(spec etcdv1alpha2.EtcdClusterSpec) (found []string) {
