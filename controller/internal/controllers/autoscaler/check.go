@@ -20,7 +20,7 @@ import (
 
 // checkNextStep holds back each value that the Etcd or the namespace would refuse. Such a value would block every later commit, and a
 // size could not be taken back. Each refusal changes the values that are checked after it.
-func (rc *reconcileContext) checkNextStep(ctx context.Context, _ []specdiff.Member) (err error) {
+func (rc *reconcileContext) checkNextStep(ctx context.Context) (err error) {
 	s := &rc.state
 	if v := s.next(); v.size > s.recorded().size {
 		if s.Storage.Refused, err = rc.refusal(ctx, values{size: v.size}, corev1.ResourceStorage); err != nil {

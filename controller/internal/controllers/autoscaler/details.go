@@ -42,9 +42,10 @@ func (d podDetails) down(usages map[string]etcd.Usage) bool {
 }
 
 // readDetails reads uncached.
-func (rc *reconcileContext) readDetails(ctx context.Context) (d details, found []specdiff.Member, err error) {
-	if found, err = specdiff.Members(ctx, rc.Reader, rc.cluster); err != nil {
-		return d, nil, err
+func (rc *reconcileContext) readDetails(ctx context.Context) (d details, err error) {
+	found, err := specdiff.Members(ctx, rc.Reader, rc.cluster)
+	if err != nil {
+		return d, err
 	}
 	found = specdiff.Active(rc.cluster, found[:min(len(found), maxMembers)])
 	d.readAt = rc.Now()
@@ -57,7 +58,7 @@ func (rc *reconcileContext) readDetails(ctx context.Context) (d details, found [
 	if err == nil && rc.state.Memory != nil {
 		d.vpa, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
 	}
-	return d, found, err
+	return d, err
 }
 
 func (rc *reconcileContext) readStorage(ctx context.Context, found []specdiff.Member, d *details) (err error) {

@@ -52,7 +52,7 @@ func (rc *reconcileContext) measure(ctx context.Context) error {
 	if s.quiet() && w.details.version == version && rc.Now().Sub(w.details.readAt) < detailsTTL {
 		return nil
 	}
-	fresh, found, err := rc.readDetails(ctx)
+	fresh, err := rc.readDetails(ctx)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (rc *reconcileContext) measure(ctx context.Context) error {
 		rc.applyUsages(running, usages)
 	}
 	rc.applyDetails(fresh, usages)
-	return rc.checkNextStep(ctx, found)
+	return rc.checkNextStep(ctx)
 }
 
 // quiet reports whether nothing is needed.

@@ -143,7 +143,9 @@ func (p *fakePlatform) create(ctx context.Context, c client.WithWatch, o client.
 	return c.Create(ctx, o, opts...)
 }
 
-func (p *fakePlatform) admit(ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
+func (p *fakePlatform) admit(
+	ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption,
+) error {
 	cluster, _ := o.(*etcdv1alpha2.EtcdCluster)
 	if u, raw := o.(*unstructured.Unstructured); raw {
 		cluster, _ = etcdv1alpha2.ClusterOf(u)

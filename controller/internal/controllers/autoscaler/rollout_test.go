@@ -57,7 +57,7 @@ func (r *rollout) run(turns int) *autoscalingv1alpha1.EtcdAutoscaler {
 			r.reasons = append(r.reasons, ready.Reason)
 		}
 		for _, request := range r.requests() {
-			if !request.AwaitsWord() && !request.Status.Phase.Terminal() {
+			if !request.AwaitsWord() && !request.Status.Phase.Terminal() && request.Status.CarriedBy == "" {
 				r.simulate(&request)
 			}
 		}
@@ -203,6 +203,11 @@ func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.Etcd
 	r.usage.Memory = 100 * mi
 	raised, before := valuesOf(r.run(8)), specOf(3072*mi, 1024*mi)
 	require.Equal(t, "4Gi 1696Mi 768Mi", raised)
+	carrier, carried := &r.requests(opsv1alpha1.VerticalScaling)[0], &r.requests(opsv1alpha1.Reconfigure)[0]
+	carrier.Status.Carries = []opsv1alpha1.CarriedRequest{{Name: carried.Name, UID: carried.UID, Type: carried.Spec.Type}}
+	carried.Status.CarriedBy = carrier.Name
+	r.end(carrier, opsv1alpha1.Progressing, opsv1alpha1.ReasonWaitingForMember)
+	r.end(carried, opsv1alpha1.Progressing, opsv1alpha1.ReasonCarried)
 	for _, name := range memberNames {
 		r.restartMember(name, r.spec())
 	}
@@ -215,9 +220,7 @@ func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.Etcd
 	r.fill(900 * mi)
 	r.restartMember("etcd-2", before)
 	r.setDown("etcd-2", false)
-	carrier, carried := &r.requests(opsv1alpha1.VerticalScaling)[0], &r.requests(opsv1alpha1.Reconfigure)[0]
-	carrier.Status.Carries = []opsv1alpha1.CarriedRequest{{Name: carried.Name, UID: carried.UID, Type: carried.Spec.Type}}
-	carried.Status.CarriedBy = carrier.Name
+	carrier, carried = get(r.fakePlatform, carrier, carrier.Name), get(r.fakePlatform, carried, carried.Name)
 	r.end(carrier, opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack)
 	r.end(carried, opsv1alpha1.Failed, opsv1alpha1.ReasonMemberNotBack)
 	r.scale = nil

@@ -123,9 +123,10 @@ var examples = []struct {
 	{name: "an old request", state: idle(defrag(Defrag{Old: "d"})), rule: "DeleteRequest"},
 
 	{name: "an OOM kill", state: idle(killed), rule: "Grow", want: values{3072, 1024, 768}},
-	{name: "all members are OOM-killed", state: idle(killed, func(s *Observed) { s.Unavailable, s.Down, s.Memory.Crashing = true, "down", 512*mi }),
-		rule: "Grow",
-		want: values{3072, 1024, 768}},
+	{name: "all members are OOM-killed",
+		state: idle(killed, func(s *Observed) { s.Unavailable, s.Down, s.Memory.Crashing = true, "down", 512*mi }),
+		rule:  "Grow",
+		want:  values{3072, 1024, 768}},
 	{name: "high usage", state: idle(func(s *Observed) { s.Memory.Strained, s.Memory.Max = 512*mi, 600*mi }), rule: "Grow",
 		want: values{3072, 1024, 600}},
 	{name: "the same OOM kill again", state: idle(killed, memoryRaised), rule: "AwaitRollout"},
