@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the named tools into bin/, at the versions pinned by their modules in hack/tools. Up-to-date tools are skipped.
 # With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
-# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|chart|prometheus|all]...   (demo: only what the demo runs; all: not prometheus)
+# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|apidiff|chart|prometheus|all]...   (demo: only what the demo runs; all: not prometheus)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
@@ -48,6 +48,7 @@ lint() {
   want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4
   want actionlint actionlint github.com/rhysd/actionlint/cmd/actionlint 0
 }
+apidiff() { want apidiff apidiff github.com/cozy-etcd/cozy-etcd/hack/tools/apidiff 0; }
 prometheus() { for name in prometheus promtool; do want $name prometheus github.com/prometheus/prometheus/cmd/$name 4; done; }
 chart() {
   want kubeconform gen github.com/yannh/kubeconform/cmd/kubeconform 0
@@ -91,7 +92,7 @@ build_all() {
   wait
 }
 
-all() { etcd; kube; s3; gen; lint; chart; }
+all() { etcd; kube; s3; gen; lint; apidiff; chart; }
 for family in "${@:-all}"; do "$family"; done
 if [ $published = 1 ]; then
   echo "Building Kubernetes and etcd from source once, about $(($(printf '%s+' "${minutes[@]}")0)) min on two cores. PREBUILT=1 downloads them instead: make demo PREBUILT=1" >&2

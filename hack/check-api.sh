@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Fails if the public Go packages in the current directory are incompatible with those of a released commit.
+# hack/api-exceptions.txt lists the accepted changes.
+# usage: hack/check-api.sh COMMIT...
+set -euo pipefail
+hack=$(cd "$(dirname "$0")" && pwd)
+export CGO_ENABLED=0
+
+trees=()
+for commit in "$@"; do
+  # A source archive has no history, even if it is unpacked inside another repository.
+  if [ ! -e .git ] || ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+    echo "check-api: skipped the comparison with release $commit, which this checkout lacks: use a clone with full history"
+    continue
+  fi
+  # Go's build cache recognizes a tree only at the same path.
+  tree=$PWD/bin/releases/$commit
+  if [ ! -d "$tree" ]; then
+    rm -rf "$tree.new" && mkdir -p "$tree.new"
+    git archive "$commit" -- . ':!*.md' ':!*_test.go' ':!*/testdata/*' ':!charts' ':!hack' ':!examples' | tar -x -C "$tree.new"
+    mv "$tree.new" "$tree"
+  fi
+  trees+=("$tree")
+done
+[ ${#trees[@]} != 0 ] || exit 0
+
+"$hack/build-tools.sh" apidiff
+changes=$("${BIN:-$hack/../bin}/apidiff" . "${trees[@]}")
+if [ -n "$changes" ] && grep -vxFf "$hack/api-exceptions.txt" <<<"$changes"; then
+  echo "check-api: the changes above break programs that were written for those releases: keep the old names and types" >&2
+  exit 1
+fi
