@@ -209,3 +209,23 @@ func TestHungUninstallTimesOut(t *testing.T) {
 	f.patchRelease(`{"metadata":{"finalizers":null}}`)
 	f.patchCluster(`{"metadata":{"finalizers":null}}`)
 }
+
+// An etcd can be one part of a larger release, such as that of a Kubernetes application. Flux would recreate it from there.
+func TestTheReleaseThatContainsTheEtcdIsSuspendedAndResumed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("restore")
+	owner := newRelease()
+	owner.SetName("kubernetes-prod")
+	f.create(owner)
+	f.patchCluster(`{"metadata":{"labels":{"` + fluxv2.LabelName + `":"kubernetes-prod","` + fluxv2.LabelNamespace + `":"` + f.ns + `"}}}`)
+	suspended := func(name string) bool {
+		hr := &fluxv2.HelmRelease{}
+		require.NoError(t, f.admin.Get(t.Context(), client.ObjectKey{Namespace: f.ns, Name: name}, hr))
+		return hr.Spec.Suspend
+	}
+	f.run("restore", func(*backupsv1alpha1.RestoreJob) bool { return suspended("kubernetes-prod") })
+	require.False(t, suspended("etcd"), "a release that only has the etcd's name")
+	require.EqualValues(t, "Succeeded", f.finish("restore").Status.Phase)
+	require.False(t, suspended("kubernetes-prod"))
+}
