@@ -56,8 +56,7 @@ chart() {
 }
 
 fetch_all() {
-  local out module
-  go run ./hack/prebuilt "${download[@]#* * }"
+  local out module; go run ./hack/prebuilt "${download[@]#* * }"
   for part in "${download[@]}"; do
     read -r out module _ <<<"$part"
     stamp "$module" >"$BIN/$out.stamp"
