@@ -44,7 +44,7 @@ var noise = []struct {
 	{regexp.MustCompile(`(\\"sizeBytes\\":)[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`[0-9]{8}T[0-9]{6}Z`), "<time>"},
 	// In the report, which is JSON within a string.
-	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds)\\": )[0-9]+`), `$1<bytes>`},
+	{regexp.MustCompile(`(\\"(objectBytes|inUseBytes|sleptSeconds|keptMilliseconds|startupSeconds|(?:last|median|max)Seconds)\\": )[0-9]+`), `$1<bytes>`},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{8} UTC`), "<time>"},
 	{regexp.MustCompile(`("resourceVersion":)"[0-9]+"`), `$1"<rv>"`},
 	// Elections and the operator's requests add entries to the raft log.

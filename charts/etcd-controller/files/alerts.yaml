@@ -183,8 +183,11 @@
   labels: {severity: warning}
   annotations:
     summary: "Reconciles of the etcd-controller's {{ $labels.controller }} controller have been failing for 30 minutes"
-- alert: EtcdControllerAbsent
-  expr: absent(leader_election_master_status{name="etcd-controller.cozy-etcd.io"} == 1)
+- alert: EtcdControllerAbsent # only in a store that knows of the controller, because each VMAlert of Cozystack loads all rules
+  expr: |
+    absent(leader_election_master_status{name="etcd-controller.cozy-etcd.io"} == 1)
+      and on () (max_over_time(leader_election_master_status{name="etcd-controller.cozy-etcd.io"}[1d])
+        or kube_deployment_spec_replicas{namespace="cozy-etcd-system", deployment=~"(.+-)?etcd-controller"})
   for: 10m
   labels: {severity: critical}
   annotations:

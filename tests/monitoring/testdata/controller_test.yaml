@@ -46,6 +46,27 @@ tests:
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollerabsent
       - {alertname: EtcdControllerAbsent, eval_time: 41m}
 
+  - name: all rules are silent in a store that does not know of the controller
+    interval: 1m
+    input_series:
+      - {series: 'leader_election_master_status{name="other", job="other", instance="c"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+
+  - name: a controller that has disappeared alerts
+    interval: 1m
+    input_series:
+      - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x5 stale'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 2h, exp_samples: [{value: 1}]}
+
+  - name: a controller that was never scraped alerts if the store knows its Deployment
+    interval: 1m
+    input_series:
+      - {series: 'kube_deployment_spec_replicas{namespace="platform", deployment="etcd-controller"}', values: '0x20'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 20m, exp_samples: [{value: 1}]}
+
   - name: an unready Pod in the release's namespace alerts, unless it was evicted
     interval: 1m
     input_series:

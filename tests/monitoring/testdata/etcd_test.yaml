@@ -29,13 +29,21 @@ tests:
       - {alertname: EtcdQuorumLost, eval_time: 41m}
       - {alertname: EtcdMemberMissing, eval_time: 41m}
 
-  - name: no Pod at all is a lost quorum
+  - name: all rules are silent in a store that has only another tenant's series
     interval: 1m
     input_series:
-      - {series: 'up{job="tenant-b/etcd-pod-scrape", pod="m1"}', values: '1x5'}
+      - {series: 'up{job="tenant-b/etcd-pod-scrape", pod="m1"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+
+  - name: the disappearance of all Pods is a lost quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1x5 stale'}
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m2"}', values: '1x5 stale'}
     alert_rule_test:
       - alertname: EtcdQuorumLost
-        eval_time: 4m
+        eval_time: 2h
         exp_alerts:
           - exp_labels: {severity: critical, namespace: tenant-a}
             exp_annotations:

@@ -13,6 +13,9 @@ const (
 	ReasonWaking               = "Waking" // control planes are being scaled back up
 )
 
+// ReasonControlPlaneNotReady fails a RestoreJob that has restored the data, if an API server that it restarted does not become ready.
+const ReasonControlPlaneNotReady = "ControlPlaneNotReady"
+
 // ReasonControllerRestarted fails a RestoreJob if the controller has restarted repeatedly during the same step.
 const ReasonControllerRestarted = "ControllerRestarted"
 

@@ -174,6 +174,10 @@ var restoreAdvice = map[string]advice{
 	backupsv1alpha1.ReasonWriteUnfinished: {
 		text: "The control plane is half restored, and stays stopped. Repeat the restore to finish it, or restore its safety snapshot",
 	},
+	backupsv1alpha1.ReasonControlPlaneNotReady: {
+		text:    "Read the log of the API server. Restoring the same data again does not help. To see whether it is still down",
+		command: showStatus, noRetry: true,
+	},
 	backupsv1alpha1.ReasonIncomplete: {
 		text: "The cluster has the right data, so do not restore again. Get its remaining members running", command: showStatus, noRetry: true,
 	},

@@ -165,9 +165,11 @@ func (rc *reconcileContext) observeRestore() error {
 		return fmt.Errorf("read RestoreJob %q: %w", backupstrategy.SnapshotName(rc.Request), err)
 	}
 	ended, err := rc.locks.Ended(rc.ctx, job.Namespace, lock.RestoreClaim(job))
-	rc.state.Restore = &Restore{
-		Name: job.Name, Ended: ended, Succeeded: job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded, Message: job.Status.Message,
-	}
+	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+	// The cluster has its new spec and its data even if an API server did not return. The request's message repeats that of the job.
+	recreated := job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded ||
+		ready != nil && ready.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
+	rc.state.Restore = &Restore{Name: job.Name, Ended: ended, Succeeded: recreated, Message: job.Status.Message}
 	return err
 }
 

@@ -195,9 +195,14 @@ func liveCases() []decideCase {
 			func(s *state.Observed) { running(s); s.Checkpoint.DowntimeSeconds, s.Cluster.RestoreListed = 9, false }),
 		at("Succeeded", "everything is done", statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded, writeFinished(),
 			func(s *state.Observed) { running(s); s.Checkpoint.DowntimeSeconds = 9 }),
-		at("Succeeded", "the wait for API servers times out", statemachine.Succeed, "", "", writeFinished(), func(s *state.Observed) {
+		at("ControlPlaneNotReady", "the wait for API servers times out", statemachine.Fail, "", backupsv1alpha1.ReasonControlPlaneNotReady,
+			writeFinished(), func(s *state.Observed) {
+				running(s)
+				s.Live.ControlPlanes[0].Ready, s.Now = 0, now.Add(time.Hour)
+			}),
+		at("AwaitScaleUp", "no controller ran for an hour", statemachine.Wait, "", "", writeFinished(), func(s *state.Observed) {
 			running(s)
-			s.Live.ControlPlanes[0].Ready, s.Now = 0, now.Add(time.Hour)
+			s.Live.ControlPlanes[0].Ready, s.Now, s.ActiveSince = 0, now.Add(time.Hour), now.Add(time.Hour)
 		}),
 	}
 }

@@ -269,7 +269,7 @@ func (rc *reconcileContext) fencedCondition(c status.Conditions) {
 	}
 }
 
-// apiServersCondition reports the restart of the tenant API servers, which does not affect the result of the restore.
+// apiServersCondition reports the restart of the tenant API servers.
 func (rc *reconcileContext) apiServersCondition(c status.Conditions) {
 	o := rc.State.Checkpoint.Outcome
 	if o == nil || !o.ClusterRecreated() || rc.State.Checkpoint.DryRun {

@@ -73,7 +73,7 @@ var (
 )
 
 // restartsAPIServers reports whether a restored or rolled back cluster is up, and its API servers are to be restarted. Each step has a
-// time limit, and none affects the result of the restore.
+// time limit. Only a replacement that does not become ready affects the result of the restore.
 func restartsAPIServers(s state.Observed) bool {
 	return state.Decided(s) && s.Checkpoint.Outcome.ClusterRecreated() && !s.Checkpoint.DryRun && !s.Checkpoint.SkipAPIServerRestart &&
 		s.Ours() && s.Bootstrapped() && !s.Job.Deleting && !s.Namespace.Terminating
@@ -97,6 +97,11 @@ func (rc *reconcileContext) observeAPIServers(ctx context.Context) error {
 	step := kamaji.AdvanceRestart(cp.APIServerRestart, listPods, rc.State.Now)
 	rc.APIServers = step.Restart
 	f.Changed, f.Next, f.Waiting = step.Changed, step.Next, status.Brief(step.Waiting)
+	for _, p := range cp.APIServerRestart.Pods {
+		if p.ReplacementFailed {
+			f.NotReady = append(f.NotReady, p.Namespace+"/"+p.ControlPlane)
+		}
+	}
 	count := report.SummarizeRestart(cp.APIServerRestart)
 	f.Reported = rc.Report == nil || count.Empty() || rc.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Progress()
 	return nil

@@ -39,6 +39,9 @@ var keepCheckpointRules = []rule{
 
 // resultRules write the outcome to the status.
 var resultRules = []rule{
+	{Name: "ControlPlaneNotReady",
+		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded && len(unreadyControlPlanes(s)) > 0 },
+		Then: decideControlPlaneNotReady},
 	{Name: "Succeeded",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded },
 		Then: func(s state.Observed) decision {

@@ -174,7 +174,7 @@ func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, err
 	}
 	if cp.Live() {
 		out.Scope = report.ScopeOf(cp)
-		return out, nil
+		return out, rc.forecastDowntime(ctx, &out)
 	}
 	past, err := rc.pastRestores(ctx)
 	out.Downtime = report.SummarizeDowntime(past)

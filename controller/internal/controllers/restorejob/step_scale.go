@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 const (
@@ -229,8 +230,33 @@ func stoppedTimeUnrecorded(s state.Observed) bool {
 // awaitsScaleUp reports whether a control plane was scaled up and has no ready API server yet. An aborted job does not wait for that.
 func awaitsScaleUp(s state.Observed) bool {
 	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
-	return wasScaledDown(s) && !aborted && anyControlPlane(observed.ControlPlane.Starting)(s) &&
-		s.Now.Before(s.Checkpoint.DecidedAt.Add(scaleTimeout))
+	scaledUp := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor)
+	since := slices.MaxFunc([]time.Time{s.Checkpoint.DecidedAt, scaledUp, s.ActiveSince}, time.Time.Compare)
+	return wasScaledDown(s) && !aborted && anyControlPlane(observed.ControlPlane.Starting)(s) && s.Now.Before(since.Add(scaleTimeout))
+}
+
+// unreadyControlPlanes describes the control planes whose API servers the restore has restarted in vain. Call it after the waits for them.
+func unreadyControlPlanes(s state.Observed) []string {
+	unready := slices.Clone(s.APIServers.NotReady)
+	for _, p := range s.Live.ControlPlanes {
+		switch {
+		case !wasScaledDown(s) || !p.Starting():
+		case p.Failure != "":
+			unready = append(unready, p.Name+" ("+status.Brief(p.Failure)+")")
+		default:
+			unready = append(unready, p.Name)
+		}
+	}
+	return unready
+}
+
+func decideControlPlaneNotReady(s state.Observed) decision {
+	remedy := "Read the log of its Pods"
+	if s.Safety.Backup != "" {
+		remedy += fmt.Sprintf(". If the restored data is the cause, restore Backup %q, which holds the previous state", s.Safety.Backup)
+	}
+	return decide.Fail(backupsv1alpha1.ReasonControlPlaneNotReady, "the data was restored, but the API server of %s did not become ready. %s%s",
+		joinNames(unreadyControlPlanes(s)), remedy, aftermathNote(s))
 }
 
 // downtimeUnrecorded reports whether all control planes serve again, and their downtime is not recorded yet.

@@ -39,6 +39,9 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 		p.Observed.Servers++
 		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
 			p.Observed.Ready++
+			p.Observed.Startup = max(p.Observed.Startup, startup(pod))
+		} else if failure := pods.Diagnose(pod, time.Now()); failure != "" {
+			p.Observed.Failure = "Pod " + pod.Name + ": " + failure
 		}
 		why, err := pods.StuckTerminating(ctx, s.Reader, pod, time.Now())
 		if err != nil {
@@ -50,6 +53,16 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 		}
 	}
 	return nil
+}
+
+// startup returns how long a ready Pod took to become ready. It returns 0 if that took so long that the Pod was probably ready before.
+func startup(pod *corev1.Pod) time.Duration {
+	for _, c := range pod.Status.Conditions {
+		if took := c.LastTransitionTime.Sub(pod.CreationTimestamp.Time); c.Type == corev1.PodReady && !c.LastTransitionTime.IsZero() && took <= PodRestartTimeout {
+			return max(took, time.Second)
+		}
+	}
+	return 0
 }
 
 // ignoredByKamaji returns why Kamaji would not scale a running Deployment down, or "".

@@ -62,6 +62,7 @@ func AdvanceRestart(saved *Restart, listPods func(namespace, controlPlane string
 		s.setState(i, RestartDone, now, "")
 	case timedOut:
 		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", PodRestartTimeout))
+		c.Pods[i].ReplacementFailed = true
 	default:
 		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", name)
 	}
@@ -179,4 +180,6 @@ type APIServerPod struct {
 	// TriedAt is when the eviction was last refused.
 	TriedAt *metav1.Time `json:"triedAt,omitempty"`
 	Message string       `json:"message,omitempty"`
+	// ReplacementFailed means that the Pod was evicted, and that its replacement did not become ready in time.
+	ReplacementFailed bool `json:"replacementFailed,omitempty"`
 }

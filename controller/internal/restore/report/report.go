@@ -159,6 +159,7 @@ type Compatibility struct {
 }
 
 // Downtime describes the application's earlier restores, from the deletion of the previous cluster until a member served the restored data.
+// In the report of a live restore, it describes how long the API servers took to stop and to start.
 type Downtime struct {
 	Restores      int   `json:"restores"` // the number of measured restores
 	LastSeconds   int64 `json:"lastSeconds,omitempty"`

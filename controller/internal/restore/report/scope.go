@@ -14,6 +14,10 @@ type Scope struct {
 	checkpoint.Scope
 	// WriteSeconds estimates the duration of the writes. The downtime also includes the shutdown and startup of the API servers.
 	WriteSeconds int64 `json:"writeSeconds"`
+	// KeepsRunning means that no API server is stopped.
+	KeepsRunning bool `json:"keepsRunning,omitempty"`
+	// StartupSeconds is how long the slowest of the running API servers took to start, or 0 if that is unknown.
+	StartupSeconds int64 `json:"startupSeconds,omitempty"`
 	// DowntimeSeconds is the measured downtime, and StoppedMilliseconds the part of it between shutdown and startup. Both are 0 until
 	// the API servers are ready again.
 	DowntimeSeconds     int64 `json:"sleptSeconds,omitempty"`
@@ -63,10 +67,5 @@ func (r Report) writeScope(line printer) {
 		line("  %s", text.Count(rest, "other"))
 	}
 	s.writeNeeds(line)
-	switch {
-	case s.DowntimeSeconds > 0:
-		line("Downtime:  %s, including %dms for the snapshot and the write", seconds(s.DowntimeSeconds), s.StoppedMilliseconds)
-	case o.ScalesDown():
-		line("Downtime:  about %s, plus API server shutdown and startup", seconds(s.WriteSeconds))
-	}
+	line("Downtime:  %s", s.downtime(r.Downtime))
 }

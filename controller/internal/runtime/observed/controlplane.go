@@ -1,6 +1,9 @@
 package observed
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // ControlPlane is a tenant control plane that is scaled to zero and back up.
 type ControlPlane struct {
@@ -16,6 +19,10 @@ type ControlPlane struct {
 	// ones.
 	WantsServers   bool
 	Servers, Ready int
+	// Startup is the longest time that one of its ready Pods took to become ready, or 0 if that is unknown.
+	Startup time.Duration
+	// Failure says why one of its Pods is not ready, if the Pod shows that.
+	Failure string
 	// Deployed is spec.replicas of its Deployment.
 	Deployed int
 	// Paused reports that Kamaji does not reconcile it, and OwnPause that this controller set the annotation.

@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"strings"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
 // Terminal reports whether the restore has ended and its status says so. A final phase is not enough, since any client can set one, and
@@ -14,7 +16,8 @@ func Terminal(s Observed) bool {
 	case s.Checkpoint == nil:
 		return true
 	}
-	return Decided(s) && s.Job.EndReason == s.Checkpoint.Outcome.Reason
+	return Decided(s) && (s.Job.EndReason == s.Checkpoint.Outcome.Reason ||
+		s.Checkpoint.Outcome.Succeeded && s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady)
 }
 
 // Decided reports whether the outcome is recorded.

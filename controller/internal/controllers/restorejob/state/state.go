@@ -218,6 +218,8 @@ type APIServers struct {
 	Reported bool   // the report matches the checkpoint, or there is no report
 	Next     string // namespace/name of the Pod to evict now, if any
 	Waiting  string // what the next eviction waits for; empty when all are done
+	// NotReady names the control planes in which the replacement of an evicted Pod did not become ready.
+	NotReady []string
 }
 
 // Live is the state of the control planes and keys of a live restore.
