@@ -23,6 +23,9 @@ rules:
   - apiGroups: [autoscaling.cozy-etcd.io]
     resources: [etcdautoscalers]
     verbs: [get, list, watch]
+  - apiGroups: [gitops.cozy-etcd.io]
+    resources: [etcds]
+    verbs: [get, list, watch]
   # Every type of request but ReconfigureTLS.
   - apiGroups: [ops.cozy-etcd.io]
     resources: [etcdopsrequests]

@@ -175,6 +175,7 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	defer mu.Unlock()
 	require.ElementsMatch(t, []string{
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
-		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000",
+		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
+		"tenantcontrolplanes?limit=1000",
 	}, paths)
 }

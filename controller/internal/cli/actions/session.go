@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
@@ -186,7 +187,14 @@ func (s *session) explainer() why.Explainer {
 		}
 		return status.Alarms(ctx, s.client, config, client.ObjectKey{Namespace: s.namespace, Name: etcd})
 	}
-	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Hints: s.hints, Now: s.Now()}
+	etcds := func(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
+		source, err := fleet.NewSource(s.Env)
+		if err != nil {
+			return nil, err
+		}
+		return source.Load(ctx, s.namespace, omitted)
+	}
+	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Etcds: etcds, Hints: s.hints, Now: s.Now()}
 }
 
 // nameOr returns the value of --name, or else a new name.

@@ -10,6 +10,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -19,17 +20,14 @@ const writerName = "etcd-change-log-writer"
 // checkChangeLogs checks the writer if a Plan uses it. A tenant cannot read the writer, but still learns of the lag from the Plan.
 func (c *checker) checkChangeLogs(ctx context.Context, r *result) error {
 	etcds, _ := c.etcds() // other checks report the error
-	var behind []string
+	var behind result
 	logged := 0
 	for _, e := range etcds {
 		if !e.ChangeLog.Enabled() {
 			continue
 		}
 		logged++
-		switch {
-		case e.ChangeLog.Behind:
-			behind = append(behind, fmt.Sprintf("%s/%s: %s", e.Namespace, e.Name, e.ChangeLogAdvice()))
-		case len(e.ChangeLog.Windows) == 0:
+		if behind.present(e, fleet.AreaChangeLog); !e.ChangeLog.Behind && len(e.ChangeLog.Windows) == 0 {
 			r.warnf("%s/%s cannot be restored to a time yet: %s", e.Namespace, e.Name, e.ChangeLog.Message)
 		}
 	}
@@ -37,7 +35,7 @@ func (c *checker) checkChangeLogs(ctx context.Context, r *result) error {
 		return errUnused
 	}
 	shards, err := c.checkWriter(ctx, r)
-	r.Failures = append(r.Failures, behind...) // they follow their causes
+	r.Failures, r.Warnings = append(r.Failures, behind.Failures...), append(r.Warnings, behind.Warnings...) // they follow their causes
 	r.Summary = fmt.Sprintf("%s %s the changes of %s", text.Count(shards, "writer"), text.Form(shards, "records", "record"),
 		text.Count(logged, "etcd"))
 	return err

@@ -164,6 +164,9 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"ChangeLogs", failed, "has no public key", func(i in) { i.Log("ChangeLogCurrent", 0) }},
 		{"Autoscalers", passed, "1 autoscaled etcd", func(i in) { i.Autoscale("MemoryLimited") }},
 		{"Autoscalers", failed, "cannot grow the memory: remedy", func(i in) { i.Autoscale("MemoryLimited", "MemoryPressure") }},
+		{"Health", failed, "2 of 3 members are ready", func(i in) { i.Cluster.Status.ReadyMembers = 2 }},
+		{"Mirrors", failed, "offsite: Not Ready (Why)", func(i in) { i.Mirror("Unknown", "Copied") }},
+		{"ChangeLogs", failed, "ChangeLogMismatch: details", func(i in) { i.log("ChangeLogMismatch") }},
 		{"Plans", warning, "backup --wait", func(i in) { i.Backup = nil }},
 	} {
 		i := newInstallation(t)

@@ -61,18 +61,19 @@ func (r *result) warnf(format string, args ...any) {
 type checker struct {
 	client.Client
 	now        time.Time
+	omitted    *command.Omissions // of etcds
 	etcds      func() ([]*fleet.Etcd, error)
 	controller func() (*appsv1.Deployment, error)
 }
 
 // newChecker returns a checker for the etcds of a namespace, or of all if it is empty.
 func newChecker(ctx context.Context, c client.Client, source fleet.Source, namespace string) *checker {
+	omitted := &command.Omissions{}
 	return &checker{
-		Client: c, now: source.Now,
+		Client: c, omitted: omitted, now: source.Now,
 		controller: sync.OnceValues(func() (*appsv1.Deployment, error) { return findDeployment(ctx, c, controllerName) }),
 		etcds: sync.OnceValues(func() ([]*fleet.Etcd, error) {
-			var omitted command.Omissions
-			etcds, err := source.Load(ctx, namespace, &omitted)
+			etcds, err := source.Load(ctx, namespace, omitted)
 			if err == nil && slices.ContainsFunc(etcds, incomplete) {
 				return nil, missingPermission(omitted.List()[0].Permission)
 			}
@@ -102,6 +103,7 @@ func (c *checker) run(ctx context.Context) []result {
 	}{
 		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
 		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
+		{"Health", c.checkHealth},
 		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors}, {"ChangeLogs", c.checkChangeLogs},
 	} {
 		r := result{Name: check.name}
@@ -146,7 +148,7 @@ func Command(env *command.Env) *cobra.Command {
 		Use:   "check",
 		Short: "Check that the installation is sound",
 		Long: `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
-DataStores, that each etcd has a Plan, and the writer of the change log if a Plan uses it.
+DataStores, that each etcd is healthy and has a Plan, and the writer of the change log if a Plan uses it.
 Each finding names its remedy. Nothing is changed.
 
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the

@@ -92,13 +92,36 @@ func (c *checker) checkAutoscalers(_ context.Context, r *result) error {
 			continue
 		}
 		count++
-		for _, problem := range e.Autoscaler.Problems {
-			r.failf("%s/%s: %s", e.Namespace, e.Name, problem)
-		}
+		r.present(e, fleet.AreaAutoscaler)
 	}
 	if count == 0 {
 		return errUnused
 	}
 	r.Summary = text.Count(count, "autoscaled etcd") + " can grow as needed"
 	return nil
+}
+
+func (c *checker) checkHealth(_ context.Context, r *result) error {
+	etcds, err := c.etcds()
+	for _, e := range etcds {
+		r.present(e, fleet.AreaService)
+	}
+	r.Summary = "no problem with the members, control planes or changes of " + text.Count(len(etcds), "etcd")
+	if omitted := c.omitted.List(); err == nil && len(omitted) > 0 {
+		return missingPermission(omitted[0].Permission)
+	}
+	return err
+}
+
+// present adds an etcd's problems in one area.
+func (r *result) present(e *fleet.Etcd, area fleet.Area) {
+	for _, p := range e.Problems() {
+		switch {
+		case p.Area != area:
+		case p.Warning:
+			r.warnf("%s/%s: %s", e.Namespace, e.Name, p.Text)
+		default:
+			r.failf("%s/%s: %s", e.Namespace, e.Name, p.Text)
+		}
+	}
 }

@@ -35,6 +35,8 @@ type ChangeLog struct {
 	bases  []logstate.Base
 	since  time.Time // of the condition's status
 	maxLag time.Duration
+	// starting means that it has had no base for less than startPatience.
+	starting bool
 }
 
 // Window is a period in which any moment can be restored.
@@ -120,7 +122,7 @@ func (c *ChangeLog) conclude(now time.Time, running bool) (behind bool) {
 	case c.Reason == backupsv1alpha1.ReasonChangeLogCurrent: // the condition is stale if the controller is down too
 		c.Behind = c.maxLag > 0 && now.Sub(c.Through) > c.maxLag
 	case c.Reason == backupsv1alpha1.ReasonChangeLogStarting, c.Reason == backupsv1alpha1.ReasonWaitingForBase:
-		c.Behind = now.Sub(c.since) > startPatience
+		c.Behind, c.starting = true, now.Sub(c.since) <= startPatience
 	default:
 		c.Behind = true
 	}

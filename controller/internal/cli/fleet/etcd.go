@@ -5,13 +5,17 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/requests"
 )
 
 // Health is the state of an etcd's members.
@@ -28,12 +32,14 @@ const (
 	NoQuorum     Health = "NoQuorum"    // according to the members themselves
 	Alarm        Health = "Alarm"       // according to the members themselves
 	Missing      Health = "Missing"     // it has Plans or Backups, but no EtcdCluster
+	// ControlPlaneDown means that the members are healthy, but a control plane on them has no API server.
+	ControlPlaneDown Health = "ControlPlaneDown"
 	// HealthUnknown means that the user may not read EtcdClusters.
 	HealthUnknown Health = "Unknown"
 )
 
 // Bad reports whether the state needs attention.
-func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero && h != HealthUnknown }
+func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero }
 
 // Protection is the state of an etcd's backups.
 type Protection string
@@ -53,7 +59,7 @@ const (
 )
 
 // Bad reports whether the state needs attention.
-func (p Protection) Bad() bool { return p != Protected && p != ProtectionUnknown }
+func (p Protection) Bad() bool { return p != Protected }
 
 // Etcd is the summary of one etcd. Its JSON form is the output of "status -o json".
 type Etcd struct {
@@ -83,6 +89,17 @@ type Etcd struct {
 	recovered    time.Time // since when the operator has seen all members ready
 	hints        hint.Scope
 	hasNeighbors bool
+
+	now, created       time.Time
+	bootstrapped       bool
+	troubled           bool              // it had a problem when it was loaded
+	unavailable        string            // the operator's explanation
+	membersCurrent     *metav1.Condition // nil without a cluster
+	refusedCommit      *metav1.Condition
+	requests           []*opsv1alpha1.EtcdOpsRequest // oldest first
+	lastRestore        *Operation
+	controlPlanes      []controlPlane
+	controlPlanesKnown bool
 }
 
 // Backup describes a Backup.
@@ -122,7 +139,8 @@ type Operation struct {
 	Since   time.Time `json:"since"`
 	Message string    `json:"message,omitempty"`
 
-	started bool
+	started, finished bool
+	reason            string
 }
 
 // Values of Operation.Type, beside the types of EtcdOpsRequests.
@@ -131,10 +149,8 @@ const (
 	typeRestore = "Restore"
 )
 
-// NeedsAttention reports whether the etcd is unhealthy or unprotected, or cannot grow as it must.
-func (e *Etcd) NeedsAttention() bool {
-	return e.Health.Bad() || e.Protection.Bad() || e.Autoscaler.Blocked()
-}
+// NeedsAttention reports whether the etcd has a problem.
+func (e *Etcd) NeedsAttention() bool { return len(e.Problems()) > 0 }
 
 // Command returns a command of the plugin for this etcd's cluster and namespace.
 func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
@@ -162,6 +178,8 @@ func (e *Etcd) Advice() string {
 		return "Its newest Backups have no off-site copy. See: " + e.Command("why", "backup/"+e.Mirror.newestPending.Name)
 	case ChangeLogBehind:
 		return e.ChangeLogAdvice()
+	case ProtectionUnknown:
+		return "Its protection is unknown, because you may not list Backups and Plans."
 	}
 	return ""
 }
@@ -170,7 +188,7 @@ func (e *Etcd) Advice() string {
 func (e *Etcd) ChangeLogAdvice() string {
 	problem := "lags"
 	if reason := e.ChangeLog.Reason; reason != backupsv1alpha1.ReasonChangeLogCurrent && reason != backupsv1alpha1.ReasonChangeLogLagging {
-		problem = "reports " + reason
+		problem = "reports " + reason + ": " + strings.TrimSuffix(e.ChangeLog.Message, ".")
 	}
 	return "Its change log " + problem + ". See: " + e.Command("why", "plan/"+e.ChangeLog.Plan)
 }
@@ -180,6 +198,19 @@ const grace = 2 * time.Hour
 
 // conclude derives what depends on several kinds of objects.
 func (e *Etcd) conclude(now time.Time) {
+	e.concludeHealth(now)
+	e.concludeProtection(now)
+}
+
+func (e *Etcd) concludeHealth(now time.Time) {
+	e.now = now
+	requests.Sort(e.requests)
+	for _, o := range e.Operations {
+		if o.finished && (e.lastRestore == nil || o.Since.After(e.lastRestore.Since)) {
+			e.lastRestore = &o
+		}
+	}
+	e.Operations = slices.DeleteFunc(e.Operations, func(o Operation) bool { return o.finished })
 	for _, list := range [][]Operation{e.Operations, e.PendingApprovals} {
 		slices.SortFunc(list, func(a, b Operation) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
 	}
@@ -187,6 +218,15 @@ func (e *Etcd) conclude(now time.Time) {
 		e.Health != Degraded {
 		e.Health = Restoring
 	}
+	switch {
+	case e.Health == Starting && e.failedRestore() != nil:
+		e.Health = Unavailable
+	case e.Health == Healthy && len(e.controlPlaneProblems()) > 0:
+		e.Health = ControlPlaneDown
+	}
+}
+
+func (e *Etcd) concludeProtection(now time.Time) {
 	overdue, behind := false, e.Mirror.conclude(now)
 	logBehind := e.ChangeLog.conclude(now, e.Health != ScaledToZero && e.Health != Missing && e.Health != Restoring)
 	for _, p := range e.Plans {
@@ -231,7 +271,7 @@ func compare(a, b *Etcd) int {
 	urgency := func(e *Etcd) (n int) {
 		for _, applies := range []bool{
 			e.Health.Bad() && e.Health != Degraded, e.Protection == NoBackup, e.Health.Bad(), e.Autoscaler.Blocked(), e.Protection.Bad(),
-			len(e.PendingApprovals) > 0,
+			e.troubled, len(e.PendingApprovals) > 0,
 		} {
 			if n *= 2; applies {
 				n++

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -31,6 +32,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/requests"
 )
 
 // Source is where the summaries come from.
@@ -62,12 +64,14 @@ type loader struct {
 	mu       sync.Mutex
 	etcds    map[client.ObjectKey]*Etcd
 	restores map[client.ObjectKey][]Operation // by their Backup, which names the etcd
+	requests map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest
 }
 
 // Load summarizes the etcds of a namespace, or of all if it is empty. Those that need attention come first. Kinds that the user may not
 // list are added to omitted, unless that leaves nothing to show.
 func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omissions) ([]*Etcd, error) {
 	l := &loader{etcds: map[client.ObjectKey]*Etcd{}, restores: map[client.ObjectKey][]Operation{}}
+	l.requests = map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest{}
 	in := client.InNamespace(namespace)
 	unfinished, _ := labels.NewRequirement(backupsv1alpha1.LabelFinished, selection.DoesNotExist, nil)
 	var clustersErr, plansErr, backupsErr error
@@ -98,6 +102,14 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	})
 	scalers := autoscalers{}
 	group.Go(func() error { return omitted.Tolerate("the autoscaler", scalers.read(gctx, s.Reader, in)) })
+	var planes controlPlanes
+	group.Go(func() error { return omitted.Tolerate("current control planes", planes.read(gctx, s.Reader)) })
+	group.Go(func() error {
+		if err := each(gctx, s.Reader, l, &gitopsv1alpha1.EtcdList{}, l.addCommit, in); !meta.IsNoMatchError(err) { // optional
+			return omitted.Tolerate("refused commits", err)
+		}
+		return nil
+	})
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -113,6 +125,7 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	}
 	for key, e := range l.etcds {
 		e.hints, e.hasNeighbors, e.Autoscaler = s.Hints, perNamespace[key.Namespace] > 1, scalers.of(key)
+		e.requests, e.controlPlanes, e.controlPlanesKnown = l.requests[key], planes.of(key), planes.known
 	}
 	return l.conclude(s.Now, clustersErr == nil, backupsErr == nil && plansErr == nil), nil
 }
@@ -145,6 +158,7 @@ func (l *loader) conclude(now time.Time, healthKnown, protectionKnown bool) []*E
 		if !protectionKnown {
 			e.Protection = ProtectionUnknown
 		}
+		e.troubled = e.NeedsAttention()
 	}
 	return slices.SortedFunc(maps.Values(l.etcds), compare)
 }
@@ -160,7 +174,11 @@ func (l *loader) etcd(namespace, name string) *Etcd {
 func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
 	e := l.etcd(c.Namespace, c.Name)
 	e.Replicas, e.ReadyMembers, e.Version = specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers), c.Spec.Version
-	e.cluster = lineageFields(c)
+	e.cluster, e.created, e.bootstrapped = lineageFields(c), c.CreationTimestamp.Time, c.Status.ClusterID != ""
+	e.membersCurrent = new(kinds.Condition(c.Status.Conditions, requests.ConditionMembersCurrent))
+	if a := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); a.Status != metav1.ConditionTrue {
+		e.unavailable = cmp.Or(a.Message, a.Reason)
+	}
 	if d := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d != nil && d.Status == metav1.ConditionFalse {
 		e.recovered = d.LastTransitionTime.Time
 	}
@@ -270,16 +288,26 @@ func (l *loader) addBackupJob(j *backupsv1alpha1.BackupJob) {
 }
 
 func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
-	if !j.Status.Phase.Terminal() {
-		o := operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message)
-		// A dry run, or a restore that is still being checked, is not the cause of an outage.
-		o.started = meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
-		backup := client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}
+	o, relevant := operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message), true
+	// A dry run, or a restore that is still being checked, is not the cause of an outage.
+	o.started = meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
+	if j.Status.Phase.Terminal() {
+		o, relevant = finishedRestore(j)
+	}
+	if backup := (client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}); relevant {
 		l.restores[backup] = append(l.restores[backup], o)
 	}
 }
 
+func (l *loader) addCommit(g *gitopsv1alpha1.Etcd) {
+	if g.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed {
+		l.etcd(g.Namespace, g.Name).refusedCommit = new(kinds.Ready(g.Status.Conditions))
+	}
+}
+
 func (l *loader) addRequest(r *opsv1alpha1.EtcdOpsRequest) {
+	key := client.ObjectKey{Namespace: r.Namespace, Name: r.Spec.ClusterRef.Name}
+	l.requests[key] = append(l.requests[key], r)
 	if r.Status.Phase.Terminal() {
 		return
 	}

@@ -56,7 +56,7 @@ func MirrorFindings(m *mirrorv1alpha1.BackupMirror, now time.Time) (failures, wa
 	for _, c := range m.Status.Conditions {
 		finding := fmt.Sprintf("%s (%s): %s", c.Type, c.Reason, cmp.Or(c.Message, "no details"))
 		switch {
-		case c.Status != metav1.ConditionFalse, c.Reason == mirrorv1alpha1.ReasonNoIdentity:
+		case c.Status == metav1.ConditionTrue, c.Reason == mirrorv1alpha1.ReasonNoIdentity:
 		case c.Type == mirrorv1alpha1.ConditionPruned:
 			warnings = append(warnings, "Not "+finding)
 		case c.Type == backupsv1alpha1.ConditionReady, c.Type == mirrorv1alpha1.ConditionChecked, c.Type == mirrorv1alpha1.ConditionTestRestored:

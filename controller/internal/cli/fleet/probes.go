@@ -66,7 +66,7 @@ func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
 				failing++
 			}
 		}
-		if (e.Health == Healthy || e.Health == Degraded) && failing > e.Replicas/2 {
+		if (e.Health == Healthy || e.Health == Degraded || e.Health == ControlPlaneDown) && failing > e.Replicas/2 {
 			e.Health, e.ReadyMembers = Unavailable, min(e.ReadyMembers, max(e.Replicas-failing, 0))
 		}
 	}

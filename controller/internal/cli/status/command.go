@@ -39,7 +39,8 @@ The control planes' shares are bytes of live keys and values, as counted in the 
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
 from the first failed readiness probes.
 
-The exit code is 3 if an etcd is unhealthy or unprotected, or if its autoscaler cannot grow what it needs. It is protected if it has a
+The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, or that is unknown; a control plane is down; a request
+has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if it has a
 usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
 by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,7 +14,10 @@ const nearQuota = 80
 // diagnose corrects the health with the members' own answers, and lists the problems.
 func (s *report) diagnose() {
 	s.correctHealth()
-	s.explainHealth()
+	s.explainAlarms()
+	for _, p := range s.Etcd.Problems() {
+		s.Problems = append(s.Problems, p.Text)
+	}
 	for _, m := range s.Members {
 		switch {
 		case m.Problem != "" && s.Health != fleet.Restoring && s.Health != fleet.ScaledToZero:
@@ -24,22 +26,8 @@ func (s *report) diagnose() {
 			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.CommandOn("ops", "defrag"))
 		}
 	}
-	if s.Autoscaler != nil {
-		s.Problems = append(s.Problems, s.Autoscaler.Problems...)
-	}
-	for _, p := range s.ControlPlanes {
-		if p.State == halfRestored && len(s.Operations) == 0 {
-			s.problemf("Control plane %s is half restored. Restore it again to finish.", p.Name)
-		}
-	}
-	if advice := s.Advice(); advice != "" {
-		s.problemf("%s", advice)
-	}
 	if j := s.failedBackup; j != nil {
 		s.problemf("The last backup failed. See: %s", s.Command("why", "backupjob/"+j.Name))
-	}
-	if b := s.NewestBackup; b != nil && b.StoreError != "" {
-		s.problemf("Backup %s cannot be read: %s", b.Name, b.StoreError)
 	}
 }
 
@@ -72,7 +60,7 @@ func (s *report) correctHealth() {
 		s.Health = fleet.NoQuorum
 	case len(s.Alarms) > 0:
 		s.Health = fleet.Alarm
-	case down > 0 && s.Health == fleet.Healthy, led > 0 && s.Health == fleet.Unavailable:
+	case down > 0 && (s.Health == fleet.Healthy || s.Health == fleet.ControlPlaneDown), led > 0 && s.Health == fleet.Unavailable:
 		s.Health = fleet.Degraded
 	}
 }
@@ -82,30 +70,6 @@ func (s *report) votersDown() bool {
 	voters := slices.DeleteFunc(slices.Clone(s.Members), func(m *member) bool { return m.Learner })
 	up := slices.DeleteFunc(slices.Clone(voters), func(m *member) bool { return m.down })
 	return len(up) <= len(voters)/2 && !slices.ContainsFunc(up, func(m *member) bool { return m.Status != nil && m.Status.HasLeader })
-}
-
-func (s *report) explainHealth() {
-	s.explainAlarms()
-	switch s.Health {
-	case fleet.NoQuorum:
-		s.problemf("There is no quorum, so etcd serves no requests. Bring the members back, or create an EtcdOpsRequest of type " +
-			"RecoverFromQuorumLoss.")
-	case fleet.Unavailable:
-		s.problemf("etcd is unavailable: %s. An alarm such as NOSPACE also makes all members unready.",
-			cmp.Or(s.unavailable, "no member is ready"))
-	case fleet.Degraded:
-		s.problemf("%d of %d members are ready. See: %s", s.ReadyMembers, s.Replicas, s.Command("why", "etcdcluster/"+s.Name))
-	case fleet.Starting:
-		s.problemf("etcd has not started yet.")
-	case fleet.Restoring:
-		s.problemf("etcd is being restored, and is unavailable until that ends.")
-	case fleet.Missing:
-		if j := s.failedRestore; j != nil {
-			s.problemf("There is no EtcdCluster, and a restore has failed. See: %s", s.Command("why", "restorejob/"+j.Name))
-		} else {
-			s.problemf("There is no EtcdCluster. To find a Backup to restore, run: %s", s.CommandOn("backups"))
-		}
-	}
 }
 
 func (s *report) explainAlarms() {

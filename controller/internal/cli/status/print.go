@@ -57,6 +57,16 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 			protection(e.Protection), age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
 	}
 	table.Print()
+	troubled := slices.DeleteFunc(slices.Clone(etcds), func(e *fleet.Etcd) bool { return !e.NeedsAttention() })
+	if len(troubled) > 0 {
+		t.Printf("\n%s\n", terminal.Red("Needs attention:"))
+	}
+	for _, e := range troubled[:min(len(troubled), maxRows)] {
+		t.Printf("- %s/%s: %s\n", e.Namespace, e.Name, e.Problems()[0].Text)
+	}
+	if len(troubled) > maxRows {
+		t.Printf("… and %d more\n", len(troubled)-maxRows)
+	}
 }
 
 func mirrorLag(m *fleet.Mirror, now time.Time) string {

@@ -42,9 +42,7 @@ type report struct {
 	Errors  []string           `json:"errors,omitempty"`
 	Omitted []command.Omission `json:"omitted,omitempty"`
 
-	unavailable   string // the operator's explanation
-	failedBackup  *backupsv1alpha1.BackupJob
-	failedRestore *backupsv1alpha1.RestoreJob
+	failedBackup *backupsv1alpha1.BackupJob
 }
 
 type member struct {
@@ -147,10 +145,6 @@ func (r *reader) readCluster(ctx context.Context, s *report) {
 	if !r.ok("members", err) {
 		return
 	}
-	c := meta.FindStatusCondition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
-	if c != nil && c.Status != metav1.ConditionTrue {
-		s.unavailable = cmp.Or(c.Message, c.Reason)
-	}
 	in := []client.ListOption{client.InNamespace(s.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: s.Name}}
 	members, podList := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}
 	if !r.ok("members", r.List(ctx, members, in...)) {
@@ -246,8 +240,7 @@ func (s *report) addSizes() {
 	}
 }
 
-// readFailedJobs finds the failures that explain the present: a backup after the newest Backup, and a restore that left no cluster.
-// The summary has already reported the errors of these lists.
+// readFailedJobs finds the last backup that failed after the newest Backup. The summary has already reported the error of this list.
 func (r *reader) readFailedJobs(ctx context.Context, s *report) {
 	_ = command.Each(ctx, r, &backupsv1alpha1.BackupJobList{}, func(j *backupsv1alpha1.BackupJob) {
 		ours := backupstrategy.IsEtcdApplication(j.Spec.ApplicationRef) && j.Spec.ApplicationRef.Name == s.Name
@@ -255,15 +248,6 @@ func (r *reader) readFailedJobs(ctx context.Context, s *report) {
 			s.failedBackup != nil && j.CreationTimestamp.Before(&s.failedBackup.CreationTimestamp)
 		if ours && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
 			s.failedBackup = j.DeepCopy()
-		}
-	}, client.InNamespace(s.Namespace))
-	if s.Health != fleet.Missing {
-		return
-	}
-	_ = command.Each(ctx, r, &backupsv1alpha1.RestoreJobList{}, func(j *backupsv1alpha1.RestoreJob) {
-		superseded := s.failedRestore != nil && j.CreationTimestamp.Before(&s.failedRestore.CreationTimestamp)
-		if !superseded && j.Status.Phase == backupsv1alpha1.RestoreJobFailed {
-			s.failedRestore = j.DeepCopy()
 		}
 	}, client.InNamespace(s.Namespace))
 }

@@ -12,6 +12,8 @@ type Explanation struct {
 	// NeedsAttention is false if the object has succeeded, is healthy, or is making progress as far as can be seen.
 	NeedsAttention bool     `json:"needsAttention"`
 	Object         *Finding `json:"object"`
+	// Problems are those of the etcd that concern the object, as "status" lists them.
+	Problems []string `json:"problems,omitempty"`
 	// Remedy starts with the deepest cause.
 	Remedy []hint.Step `json:"remedy,omitempty"`
 	// Unreadable lists the reads that failed. The cause may be there.
@@ -94,6 +96,12 @@ func explanationOf(root *Finding, unreadable []string) Explanation {
 // Print prints the chain of causes, and then the remedy.
 func (e Explanation) Print(printf func(format string, args ...any)) {
 	e.Object.print(printf, "", "  ")
+	if len(e.Problems) > 0 {
+		printf("\n%s\n", terminal.Red("Needs attention:"))
+	}
+	for _, problem := range e.Problems {
+		printf("- %s\n", problem)
+	}
 	if len(e.Unreadable) > 0 {
 		printf("\n%s\n", terminal.Bold("Could not check:"))
 		for _, line := range e.Unreadable {

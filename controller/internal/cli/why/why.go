@@ -20,6 +20,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
@@ -34,26 +35,34 @@ type Explainer struct {
 	Logs func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error)
 	// Alarms asks the members of an etcd for its alarms. It maps each type to the member that it names, if any.
 	Alarms func(ctx context.Context, etcd string) (map[string]string, error)
-	Hints  hint.Scope
-	Now    time.Time
+	// Etcds returns the summaries of the namespace, whose problems an explanation includes. It may be nil.
+	Etcds func(context.Context, *command.Omissions) ([]*fleet.Etcd, error)
+	Hints hint.Scope
+	Now   time.Time
 }
 
 // Explain explains the object that a reference names. It returns an error only if that object cannot be read.
 func (e Explainer) Explain(ctx context.Context, ref kinds.Ref) (Explanation, error) {
 	o := ref.Kind.New()
 	err := e.Reader.Get(ctx, client.ObjectKey{Namespace: e.Hints.Namespace, Name: ref.Name}, o)
-	if err == nil {
-		return e.ExplainObject(ctx, o), nil
-	}
 	w := &walker{Explainer: e}
-	var instead *Finding
-	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		instead = w.missing(ctx, ref)
+	var root *Finding
+	switch {
+	case err == nil:
+		root = w.explain(ctx, o)
+		root.because(w.terminating(ctx))
+	case apierrors.IsNotFound(err) || meta.IsNoMatchError(err):
+		if root = w.terminating(ctx); root == nil {
+			root = w.missing(ctx, ref)
+		}
 	}
-	if instead == nil {
+	if root == nil {
 		return Explanation{}, fmt.Errorf("read %s in namespace %s: %w", ref, e.Hints.Namespace, err)
 	}
-	return explanationOf(instead, w.unreadable), nil
+	problems := w.problems(ctx, ref, o)
+	explanation := explanationOf(root, w.unreadable)
+	explanation.Problems, explanation.NeedsAttention = problems, explanation.NeedsAttention || len(problems) > 0
+	return explanation, nil
 }
 
 // ExplainObject explains an object that the caller has read.

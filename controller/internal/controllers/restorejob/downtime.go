@@ -45,7 +45,9 @@ func (rc *reconcileContext) pastRestarts(ctx context.Context) (past []report.Pas
 		ended := observeJob(&j)
 		return j.Status.CompletedAt == nil || ended.EndReason != backupsv1alpha1.ReasonSucceeded || ended.Deleted
 	})
-	slices.SortFunc(done, func(a, b backupsv1alpha1.RestoreJob) int { return b.Status.CompletedAt.Compare(a.Status.CompletedAt.Time) })
+	slices.SortFunc(done, func(a, b backupsv1alpha1.RestoreJob) int {
+		return b.Status.CompletedAt.Compare(a.Status.CompletedAt.Time)
+	})
 	for _, job := range done[:min(len(done), maxPastReports)] {
 		cm, stored := &corev1.ConfigMap{}, report.Report{}
 		if err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(job.Name)), cm); client.IgnoreNotFound(err) != nil {

@@ -2,10 +2,6 @@ package state
 
 import (
 	"cmp"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/requests"
 )
 
 var (
@@ -28,8 +25,7 @@ var (
 		"namespace", "application", "type", "request")
 )
 
-// conditionMembersCurrent is the condition in which the drift controller reports whether the members run with the spec.
-const conditionMembersCurrent = "MembersCurrent"
+const conditionMembersCurrent = requests.ConditionMembersCurrent
 
 type request = opsv1alpha1.EtcdOpsRequest
 
@@ -47,19 +43,17 @@ func (o *objects) collectRequests(emit emitFunc) {
 			byCluster[key] = append(byCluster[key], r)
 		}
 	}
-	for key, requests := range byCluster {
-		slices.SortFunc(requests, func(a, b *request) int {
-			return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
-		})
-		collectPhases(emit, key, requests)
-		collectUnfinished(emit, key, requests)
-		collectFailures(emit, key, requests, clusters[key])
+	for key, all := range byCluster {
+		requests.Sort(all)
+		collectPhases(emit, key, all)
+		collectUnfinished(emit, key, all)
+		collectFailures(emit, key, all, clusters[key])
 	}
 }
 
-func collectPhases(emit emitFunc, key client.ObjectKey, requests []*request) {
+func collectPhases(emit emitFunc, key client.ObjectKey, all []*request) {
 	counts := map[opsv1alpha1.Phase]int64{}
-	for _, r := range requests {
+	for _, r := range all {
 		counts[cmp.Or(r.Status.Phase, opsv1alpha1.Pending)]++
 	}
 	for phase, n := range counts {
@@ -71,7 +65,7 @@ func collectPhases(emit emitFunc, key client.ObjectKey, requests []*request) {
 func collectUnfinished(emit emitFunc, key client.ObjectKey, oldestFirst []*request) {
 	reported := map[*prometheus.Desc]sets.Set[opsv1alpha1.Type]{requestProposed: {}, requestProgress: {}}
 	for _, r := range oldestFirst {
-		d, since := requestProgress, lastProgress(r)
+		d, since := requestProgress, requests.LastProgress(r)
 		if r.AwaitsWord() {
 			d, since = requestProposed, r.CreationTimestamp.Time
 		}
@@ -82,49 +76,15 @@ func collectUnfinished(emit emitFunc, key client.ObjectKey, oldestFirst []*reque
 	}
 }
 
-func lastProgress(r *request) time.Time {
-	last := cmp.Or(r.Status.StartedAt, &r.CreationTimestamp).Time
-	for _, m := range r.Status.Members {
-		if m.Current && m.Since != nil && m.Since.After(last) {
-			last = m.Since.Time
-		}
-	}
-	return last
-}
-
 // collectFailures reports the newest unresolved failure of each type. The cluster may be nil.
 func collectFailures(emit emitFunc, key client.ObjectKey, oldestFirst []*request, cluster *unstructured.Unstructured) {
-	reported, retried := sets.New[opsv1alpha1.Type](), sets.New[opsv1alpha1.Type]()
-	for _, r := range slices.Backward(oldestFirst) {
-		if failed(r) && !reported.Has(r.Spec.Type) && unresolved(r, retried.Has(r.Spec.Type), cluster) {
-			reported.Insert(r.Spec.Type)
-			emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, readyReason(r.Status.Conditions))
-		}
-		if r.Status.StartedAt != nil || r.Status.Phase == opsv1alpha1.Successful {
-			retried.Insert(r.Spec.Type)
-		}
+	var current *metav1.Condition
+	if cluster != nil {
+		current = new(membersCurrent(cluster))
 	}
-}
-
-// failed counts a denial only if the controller created the request. It changed nothing, and a user who wrote it sees the answer.
-func failed(r *request) bool {
-	return r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied && metav1.GetControllerOfNoCopy(r) != nil
-}
-
-// unresolved reports whether a failure still needs attention. A failed request is kept after its cause is gone.
-func unresolved(r *request, retried bool, cluster *unstructured.Unstructured) bool {
-	if r.Labels[opsv1alpha1.LabelEdited] == "" || cluster == nil {
-		return !retried
+	for _, r := range requests.Failures(oldestFirst, current) {
+		emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, readyReason(r.Status.Conditions))
 	}
-	c := membersCurrent(cluster)
-	if c.Status != metav1.ConditionFalse {
-		return false // the edit was corrected or reverted
-	}
-	// An edit that is made again after a revert reuses its old request. Only the message shows that.
-	if strings.Contains(c.Message, strconv.Quote(r.Name)) {
-		return true
-	}
-	return !retried && !r.Status.CompletedAt.Before(&c.LastTransitionTime)
 }
 
 // membersCurrent returns the cluster's condition of that name, or the zero value.

@@ -1,0 +1,87 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+)
+
+func TestEachProblemIsShownWithItsCause(t *testing.T) {
+	type tenant = *fleettest.Tenant
+	earlier := new(metav1.NewTime(fleettest.Now.Add(-20 * time.Minute)))
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "a", Name: name} }
+	withRequest := func(phase opsv1alpha1.Phase) func(tenant) {
+		return func(a tenant) {
+			r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: named("r")}
+			r.Spec.ClusterRef.Name, r.Status.Phase, r.Status.StartedAt, r.Status.Message = "etcd", phase, earlier, "the cause"
+			a.Others = append(a.Others, r)
+		}
+	}
+	for want, change := range map[string]func(tenant){
+		"Healthy Protected.*No problem found": func(tenant) {},
+		"ChangeLogBehind.*Needs attention.*WaitingForBase: details": func(a tenant) {
+			a.Log("WaitingForBase", 0)
+			a.Plan.Status.Conditions[0].LastTransitionTime.Time = fleettest.Now
+		},
+		"Needs attention.*no progress for 20m: the cause": withRequest(opsv1alpha1.Progressing),
+		"Needs attention.*ended as Failed: the cause":     withRequest(opsv1alpha1.Failed),
+		"Needs attention.*not rolled out .VolumeShrinks.: the cause": func(a tenant) {
+			e := &gitopsv1alpha1.Etcd{ObjectMeta: named("etcd")}
+			e.Status.GitOps.ChangeRequestStatus = gitopsv1alpha1.Failed
+			e.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: "VolumeShrinks", Message: "the cause"}}
+			a.Others = append(a.Others, e)
+		},
+		"^Unavailable.*Needs attention.*failed .RollbackFailed.*: the cause": func(a tenant) {
+			j := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}
+			j.Status.Phase, j.Status.CompletedAt, j.Status.Message = backupsv1alpha1.RestoreJobFailed, earlier, "the cause"
+			j.Status.Conditions = append(fleettest.True("Deleted"), metav1.Condition{Type: "Ready", Reason: "RollbackFailed"})
+			a.Cluster.Status.ClusterID, a.Cluster.Status.ReadyMembers, a.Others = "", 0, append(a.Others, j)
+		},
+		"^ControlPlaneDown.*Needs attention.*a/kube has no ready API server": func(a tenant) {
+			s, p := &kamajiv1alpha1.DataStore{}, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named("kube")}
+			s.Name, s.Spec.Driver, s.Spec.Endpoints = "s", kamajiv1alpha1.DriverEtcd, []string{"etcd.a.svc:2379"}
+			p.Spec.DataStore, p.Status.Kubernetes.Version.Status = "s", "NotReady"
+			a.Others = append(a.Others, s, p)
+		},
+		"finalizers: finalizer.kamaji.clastix.io/soot.*kubectl patch tenantcontrolplane kube": func(a tenant) {
+			n, p := &corev1.Namespace{}, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named("kube")}
+			n.Name, n.DeletionTimestamp, n.Finalizers = "a", earlier, []string{"example.com/wait"}
+			p.Finalizers = []string{"finalizer.kamaji.clastix.io/soot"}
+			a.Cluster, a.Others = nil, append(a.Others, n, p)
+		},
+	} {
+		a := fleettest.NewTenant("a")
+		change(a)
+		c := fleettest.Builder(a).Build()
+		var out strings.Builder
+		e, err := Explainer{
+			Reader: c, Hints: hint.Scope{Namespace: "a"}, Now: fleettest.Now,
+			Alarms: func(context.Context, string) (map[string]string, error) { return nil, nil },
+			Etcds: func(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
+				etcds, err := fleettest.Source(c).Load(ctx, "a", omitted)
+				fmt.Fprintln(&out, etcds[0].Health, etcds[0].Protection)
+				return etcds, err
+			},
+		}.Explain(t.Context(), kinds.Ref{Kind: kinds.Cluster, Name: "etcd"})
+		require.NoError(t, err, want)
+		e.Print(func(format string, args ...any) { fmt.Fprintf(&out, format, args...) })
+		require.Regexp(t, "(?s)"+want, out.String())
+		require.Equal(t, !strings.HasSuffix(want, "No problem found"), e.NeedsAttention, want)
+	}
+}

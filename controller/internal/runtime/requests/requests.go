@@ -1,0 +1,73 @@
+// Package requests decides which EtcdOpsRequests need attention, for the plugin and the metrics alike.
+package requests
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// ConditionMembersCurrent is the condition in which the drift controller reports whether the members run with the spec.
+const ConditionMembersCurrent = "MembersCurrent"
+
+type request = opsv1alpha1.EtcdOpsRequest
+
+// Sort puts the oldest request first.
+func Sort(all []*request) {
+	slices.SortFunc(all, func(a, b *request) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// LastProgress returns when a request was created, started or last finished a member.
+func LastProgress(r *request) time.Time {
+	last := cmp.Or(r.Status.StartedAt, &r.CreationTimestamp).Time
+	for _, m := range r.Status.Members {
+		if m.Current && m.Since != nil && m.Since.After(last) {
+			last = m.Since.Time
+		}
+	}
+	return last
+}
+
+// Failures returns the newest unresolved failure of each type. current is the cluster's ConditionMembersCurrent, or nil without a cluster.
+func Failures(oldestFirst []*request, current *metav1.Condition) (found []*request) {
+	reported, retried := sets.New[opsv1alpha1.Type](), sets.New[opsv1alpha1.Type]()
+	for _, r := range slices.Backward(oldestFirst) {
+		if failed(r) && !reported.Has(r.Spec.Type) && unresolved(r, retried.Has(r.Spec.Type), current) {
+			reported.Insert(r.Spec.Type)
+			found = append(found, r)
+		}
+		if r.Status.StartedAt != nil || r.Status.Phase == opsv1alpha1.Successful {
+			retried.Insert(r.Spec.Type)
+		}
+	}
+	return found
+}
+
+// failed counts a denial only if the controller created the request. It changed nothing, and a user who wrote it sees the answer.
+func failed(r *request) bool {
+	return r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied && metav1.GetControllerOfNoCopy(r) != nil
+}
+
+// unresolved reports whether a failure still needs attention. A failed request is kept after its cause is gone.
+func unresolved(r *request, retried bool, c *metav1.Condition) bool {
+	if r.Labels[opsv1alpha1.LabelEdited] == "" || c == nil {
+		return !retried
+	}
+	if c.Status != metav1.ConditionFalse {
+		return false // the edit was corrected or reverted
+	}
+	// An edit that is made again after a revert reuses its old request. Only the message shows that.
+	if strings.Contains(c.Message, strconv.Quote(r.Name)) {
+		return true
+	}
+	return !retried && !r.Status.CompletedAt.Before(&c.LastTransitionTime)
+}
