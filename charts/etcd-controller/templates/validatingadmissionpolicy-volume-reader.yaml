@@ -18,11 +18,11 @@ spec:
   matchConditions:
     - name: by-the-controller
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ $name }}'
-    # This dry run shows how other admission plugins would change a member's Pod. It stores nothing.
-    - name: not-the-ca-check
+    # These dry runs show what other admission plugins would do with a member's Pod. They store nothing.
+    - name: not-a-check
       expression: >-
         !(request.operation == 'CREATE' && request.?dryRun.orValue(false)
-        && object.metadata.?generateName.orValue('') == 'cozy-etcd-ca-check-')
+        && object.metadata.?generateName.orValue('') in ['cozy-etcd-ca-check-', 'cozy-etcd-dry-run-'])
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
     - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}

@@ -15,7 +15,7 @@ var classParameters = []string{"proof.level", "proof.sample", "proof.verifyEvery
 var userAnnotations = []string{
 	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes", "defragment",
 	"defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof", "release-lineages", "remove",
-	"secrets-recipients", "autoscaling",
+	"secrets-recipients", "skip-pod-dry-run", "autoscaling",
 }
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
@@ -27,5 +27,5 @@ var otherNames = []string{
 	"ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by", "replicas-before", "restore", "restored",
 	"restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
-	"verification-attempts", "volume-reader", "wrapper", "overridden",
+	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden",
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/missingpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
@@ -39,7 +40,7 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 	}
 	r := &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
-			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: &preflight.Checks{Reader: live},
+			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: preflightChecks(mgr, o),
 			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v, Readers: readers,
 			MemberClient: connector, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
 			ControllerNamespace: o.namespace,
@@ -54,7 +55,8 @@ func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verif
 		Client: mgr.GetClient(), Reader: live, MemberClient: connector, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
 	}
 	return errors.Join(add(mgr, "EtcdOpsRequests", r), add(mgr, "the drift controller", edits),
-		add(mgr, "scheduled defragmentation", defragger))
+		add(mgr, "scheduled defragmentation", defragger),
+		add(mgr, "the retries of missing Pods", &missingpods.Reconciler{Client: mgr.GetClient(), Checks: r.Preflight, Now: time.Now}))
 }
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
@@ -100,4 +102,8 @@ func operatorCapabilities(mgr ctrl.Manager, o options) etcdoperator.Capabilities
 	return etcdoperator.Capabilities{
 		Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors(),
 	}
+}
+
+func preflightChecks(mgr ctrl.Manager, o options) *preflight.Checks {
+	return &preflight.Checks{Reader: mgr.GetAPIReader(), Writer: mgr.GetClient(), Images: operatorCapabilities(mgr, o).Images}
 }

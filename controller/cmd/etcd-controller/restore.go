@@ -38,6 +38,7 @@ func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.
 		Now:                time.Now,
 		RestoreMinors:      operator.RestorableMinors,
 		OperatorRuns:       operator.CheckAvailable,
+		OperatorImages:     operator.Images,
 		StoreCA:            storeTrust(mgr, o),
 		Locks:              &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
 		QueueLimit:         o.queueLimit,

@@ -25,6 +25,13 @@ const LabelEdited = "cozy-etcd.io/edited-cluster"
 // AnnotationApproved approves a request that has LabelEdited, unless its value is "false", "no", "off" or "0".
 const AnnotationApproved = "cozy-etcd.io/approved"
 
+// AnnotationPodMissing is set on an EtcdMember while it has no Pod. It holds the cause.
+const AnnotationPodMissing = "cozy-etcd.io/pod-missing"
+
+// AnnotationSkipPodDryRun set to "true" on an EtcdCluster turns off the dry runs of its members' Pods. It is for a policy that admits
+// these Pods only from the etcd-operator.
+const AnnotationSkipPodDryRun = "cozy-etcd.io/skip-pod-dry-run"
+
 // AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.
 const AnnotationRotatedBy = "cozy-etcd.io/rotated-by"
 

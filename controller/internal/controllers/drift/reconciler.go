@@ -15,6 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -164,7 +165,7 @@ func (r *Reconciler) desiredStateOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
 ) (want desiredState, err error) {
 	want.version, want.automatic = cluster.Spec.Version, policyOf(cluster) == opsv1alpha1.ChangesAutomatic
-	if want.members, err = specdiff.Members(ctx, r.Reader, cluster); err != nil {
+	if want.members, err = (&preflight.Checks{Reader: r.Reader, Writer: r.Client}).Members(ctx, cluster); err != nil {
 		return want, err
 	}
 	if want.compared = policyOf(cluster) != opsv1alpha1.ChangesOff && cluster.Spec.Storage.Medium == ""; !want.compared {

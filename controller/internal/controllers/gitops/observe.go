@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
 // reconcileContext holds the objects that one reconcile has read, for its action and its status.
@@ -121,7 +122,7 @@ func (p *reconcileContext) observeDesired(ctx context.Context) error {
 		return err
 	}
 	var err error
-	if p.members, err = specdiff.Members(ctx, p.Reader, p.cluster); err != nil {
+	if p.members, err = (&preflight.Checks{Reader: p.Reader, Writer: p.Client}).Members(ctx, p.cluster); err != nil {
 		return err
 	}
 	c := p.state.Cluster

@@ -11,6 +11,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
@@ -22,7 +23,7 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 		if !m.hasOldPod() || m.Restart.RolledBack && !m.Healthy {
 			return nil, nil
 		}
-		return rc.checkReschedulable(m)
+		return rc.checkReturn(m)
 	}
 	next := s.next()
 	if next == nil || !s.Started.IsZero() && (next.WaitingFor != "" || !s.disrupts(next)) {
@@ -32,7 +33,7 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 		return running, err
 	}
 	if s.Replaces {
-		return rc.CheckReplaceable(rc.ctx, rc.Member(next.Name))
+		return rc.checkReplacement(rc.Member(next.Name))
 	}
 	if corrupt := rc.Corruption(); corrupt != nil {
 		return corrupt, nil
@@ -47,29 +48,46 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 		if refusal, err := rc.restartRefusal(); refusal != nil || err != nil {
 			return refusal, err
 		}
-		return rc.checkReschedulable(next)
+		return rc.checkReturn(next)
 	}
 	if rc.hooks.CopyValues == nil {
 		return nil, nil
 	}
-	for _, m := range s.order() {
-		if refusal, err := rc.checkReschedulable(m); refusal != nil || err != nil {
-			return refusal, err
-		}
-	}
-	return nil, nil
+	return rc.checkReturn(s.order()...)
 }
 
-func (rc *reconcileContext) checkReschedulable(member *Member) (*Refusal, error) {
-	if member.Crashing {
-		return nil, nil // it is down already
+// checkReturn explains why one of these members would not come back if they were restarted in this order.
+func (rc *reconcileContext) checkReturn(members ...*Member) (*Refusal, error) {
+	var successors []specdiff.Member
+	for _, member := range members {
+		m := rc.Member(member.Name)
+		values, metadata := m.Values(), m.Spec.AdditionalMetadata
+		if rc.hooks.CopyValues != nil && member.Restart == nil {
+			rc.hooks.CopyValues(&values, new(rc.desired()))
+			metadata = rc.Cluster.Spec.AdditionalMetadata
+		}
+		if !member.Crashing { // a node that is gone costs it nothing more
+			if refusal, err := rc.CheckReschedulable(rc.ctx, m, values); refusal != nil || err != nil {
+				return refusal, err
+			}
+		}
+		if !member.Ended { // such a Pod never runs again
+			next := handler.Member{Member: m.Member}
+			next.EtcdMember = m.DeepCopy()
+			next.SetValues(values)
+			next.Spec.AdditionalMetadata = metadata
+			successors = append(successors, next.Member)
+		}
 	}
-	m := rc.Member(member.Name)
-	values := m.Values()
-	if rc.hooks.CopyValues != nil && member.Restart == nil {
-		rc.hooks.CopyValues(&values, new(rc.desired()))
+	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckRestart(rc.ctx, rc.Cluster, successors...))
+}
+
+// checkReplacement explains why no member could take the place of this one. A corrupt member must go even if none is admitted.
+func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error) {
+	if refusal, err := rc.CheckReplaceable(rc.ctx, m); refusal != nil || err != nil || rc.IsCorrupt(m) {
+		return refusal, err
 	}
-	return rc.CheckReschedulable(rc.ctx, m, values)
+	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), 1, m.Member))
 }
 
 // operatorDefrag finds a running EtcdDefrag of the cluster. Only newer operators have that kind.

@@ -83,7 +83,7 @@ func (rc *reconcileContext) observeCarrier() error {
 
 // sharesRestart reports whether this request and one of another type can be applied together now.
 func (rc *reconcileContext) sharesRestart(other opsv1alpha1.Type) bool {
-	version, members := rc.Cluster.Spec.Version, rc.specMembers()
+	version, members := rc.Cluster.Spec.Version, rc.SpecMembers()
 	return specdiff.SharesRestart(rc.Request.Spec.Type, version, members) && specdiff.SharesRestart(other, version, members)
 }
 

@@ -177,7 +177,7 @@ func (rc *reconcileContext) observeMembers() error {
 	if rc.Cluster == nil {
 		return nil
 	}
-	found, err := specdiff.Members(rc.ctx, rc.Reader, rc.Cluster)
+	found, err := rc.Preflight.Members(rc.ctx, rc.Cluster)
 	if err != nil {
 		return err
 	}
@@ -210,13 +210,6 @@ func (rc *reconcileContext) observeMembers() error {
 		rc.state.Members = append(rc.state.Members, rc.memberState(m))
 	}
 	return nil
-}
-
-func (rc *reconcileContext) specMembers() (members []specdiff.Member) {
-	for _, m := range rc.Members {
-		members = append(members, m.Member)
-	}
-	return members
 }
 
 // observeHealth asks the members for their status and alarms, and checks the nodes of those that do not respond.

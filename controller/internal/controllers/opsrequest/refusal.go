@@ -85,7 +85,7 @@ func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
 	if desired == nil {
 		return nil, err
 	}
-	edits := specdiff.Edits(*desired, rc.specMembers())
+	edits := specdiff.Edits(*desired, rc.SpecMembers())
 	if !slices.ContainsFunc(edits, func(e specdiff.Edit) bool { return e.Type == rc.Request.Spec.Type }) {
 		return nil, nil
 	}

@@ -88,6 +88,9 @@ func awaitMember(s Observed) Decision {
 	}
 	m := s.restarting()
 	d := decide.Wait(recheckMember, opsv1alpha1.ReasonWaitingForMember, "waiting for member %s: %s", m.Name, m.Problem)
+	if m.Pod == "" && m.Problem != handler.NoPod {
+		return d // the cause is known
+	}
 	if !m.hasNewPod() {
 		d.Message = fmt.Sprintf("waiting for the old Pod of member %s to terminate%s", m.Name, s.problems(m.Name))
 	}
@@ -208,6 +211,7 @@ func (rc *reconcileContext) patchMember(m *handler.Member, record *restartRecord
 		values := m.Values()
 		rc.hooks.CopyValues(&values, from)
 		m.SetValues(values)
+		m.Spec.AdditionalMetadata = rc.Cluster.Spec.AdditionalMetadata // not rolled back: a policy may require it
 	}
 	delete(m.Annotations, opsv1alpha1.AnnotationUnderWay)
 	if record != nil {

@@ -190,7 +190,7 @@ func (rc *reconcileContext) checkMembersCanStart(ctx context.Context) (*observed
 		err = rc.preflight().CheckDefaultClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
 	}
 	if err == nil {
-		err = rc.preflight().CheckLimits(ctx, cluster, rc.Cluster != nil, largestStagedSize(rc.Checkpoint))
+		err = rc.preflight().CheckRecreation(ctx, cluster, rc.Cluster != nil, largestStagedSize(rc.Checkpoint))
 	}
 	// A Pod that would not terminate is reported first, and its node may still come back.
 	if err == nil && rc.Cluster != nil && rc.checkPodsCanTerminate(ctx) == nil {

@@ -168,7 +168,7 @@ func TestQuotaTakenByOtherPodsIsReported(t *testing.T) {
 	job := f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return strings.Contains(j.Status.Message, "ResourceQuota") })
 	require.Contains(t, job.Status.Message, `ResourceQuota "tenant" allows 3 of pods`)
 	require.Contains(t, job.Status.Message, "largest: Pod greedy-0 1, Pod greedy-1 1")
-	require.Contains(t, job.Status.Message, "it starts automatically once there is capacity")
+	require.Contains(t, job.Status.Message, "it starts automatically once the cause is gone")
 	f.setQuotaUsage(amounts("pods", "6"), amounts("pods", "3"))
 	job = f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -81,6 +82,8 @@ type Tools struct {
 	RestoreMinors func(context.Context) ([]string, error)
 	// OperatorRuns, if set, returns an error if no operator would recreate a deleted cluster.
 	OperatorRuns func(context.Context) error
+	// OperatorImages, if set, returns the images of the operator's Pods.
+	OperatorImages func(context.Context) (etcdoperator.Images, error)
 }
 
 // NewBackground returns the runner for the long steps of restores.
@@ -92,7 +95,9 @@ func (t *Tools) members() *members.Connector {
 	return &members.Connector{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
 }
 
-func (t *Tools) preflight() *preflight.Checks { return &preflight.Checks{Reader: t.Reader} }
+func (t *Tools) preflight() *preflight.Checks {
+	return &preflight.Checks{Reader: t.Reader, Writer: t.Client, Images: t.OperatorImages}
+}
 
 func (t *Tools) finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
 

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -92,11 +93,11 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 	}
 	for _, m := range podless {
 		if rc.State.Now.Sub(m.CreationTimestamp.Time) > pods.SlowStart {
-			why, err := rc.preflight().ExplainMissingPod(ctx, m)
+			why, err := rc.preflight().For(rc.Cluster.GetAnnotations()).ExplainMissingPod(ctx, m)
 			if err != nil {
 				return err
 			}
-			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, why))
+			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, cmp.Or(why, "see the etcd-operator's log")))
 		}
 	}
 	// The operator reports this during every start, until the first member answers.

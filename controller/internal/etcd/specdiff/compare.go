@@ -51,7 +51,13 @@ func (m Member) OOMKilledSince(since time.Time) bool {
 func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 	c := m.container()
 	return SameResources(m.Spec.Resources, want) &&
-		(c == nil || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
+		(c == nil || m.Adjusted || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
+}
+
+// RunsLike reports whether the containers of two members have the same resources.
+func (m Member) RunsLike(other Member) bool {
+	a, b := m.container(), other.container()
+	return a != nil && b != nil && SameResources(a.Resources, b.Resources)
 }
 
 func has(actual, wanted corev1.ResourceList) bool {

@@ -20,6 +20,8 @@ type Member struct {
 	*etcdv1alpha2.EtcdMember
 	Pod   *corev1.Pod                   // nil if there is none
 	Claim *corev1.PersistentVolumeClaim // nil if there is none
+	// Adjusted means that admission is why the Pod's resources differ from the member's spec. Only preflight.Checks.Members sets it.
+	Adjusted bool
 }
 
 // Members returns a cluster's members, sorted by name. Use an uncached reader if the result leads to a change.

@@ -98,18 +98,23 @@ func (c Capabilities) CheckAvailable(ctx context.Context) error {
 		"recreate the cluster, so nothing is deleted. Deployment %s has no available replica", c.Deployment)
 }
 
-// operatorTag returns the image tag of the container whose image is named etcd-operator, or else of the first container.
+// operatorTag returns the image tag of the operator's container.
 func operatorTag(containers []corev1.Container) string {
+	_, tag := splitImage(operatorContainer(containers).Image)
+	return tag
+}
+
+// operatorContainer returns the container whose image is named etcd-operator, or else the first one.
+func operatorContainer(containers []corev1.Container) corev1.Container {
 	for _, container := range containers {
-		if name, tag := splitImage(container.Image); strings.HasSuffix(name, "etcd-operator") {
-			return tag
+		if name, _ := splitImage(container.Image); strings.HasSuffix(name, "etcd-operator") {
+			return container
 		}
 	}
 	if len(containers) == 0 {
-		return ""
+		return corev1.Container{}
 	}
-	_, tag := splitImage(containers[0].Image)
-	return tag
+	return containers[0]
 }
 
 // splitImage splits an image reference into name and tag. A colon before a slash belongs to the registry's port.

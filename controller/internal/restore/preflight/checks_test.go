@@ -132,7 +132,7 @@ func TestUnreadableStorageClassIsNotChecked(t *testing.T) {
 }
 
 func TestUnreadableLimitsAreNotChecked(t *testing.T) {
-	require.NoError(t, (&Checks{Reader: forbiddenReader{}}).CheckLimits(t.Context(), &etcdv1alpha2.EtcdCluster{}, true, 0))
+	require.NoError(t, (&Checks{Reader: forbiddenReader{}}).CheckNewMembers(t.Context(), &etcdv1alpha2.EtcdCluster{}, nil, 3))
 }
 
 // forbiddenReader simulates the API server for a controller with an outdated role.

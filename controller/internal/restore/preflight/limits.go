@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // Limits are the ResourceQuotas and LimitRanges of a namespace.
@@ -25,32 +26,37 @@ type Objects struct {
 	Counts map[corev1.ResourceName]int64
 }
 
-// Refusal returns why admission would refuse the added objects after the removed ones are gone, with a remedy, or "". It reproduces
-// the API server's logic, because a dry run would also count the running members and fail for every tenant that fills its quota.
+// Refusal returns why the limits would refuse the added objects after the removed ones are gone, with a remedy, or "". It reproduces
+// the API server's logic without a dry run, and so knows nothing of policies and webhooks.
 func (l Limits) Refusal(added, removed, remaining Objects) string {
 	added.Pods = slices.Clone(added.Pods)
 	for i := range added.Pods {
 		added.Pods[i] = l.Defaulted(added.Pods[i])
-		if problem := l.outOfRange(&added.Pods[i]); problem != "" {
+		if problem := l.podProblem(&added.Pods[i]); problem != "" {
 			return problem
 		}
 	}
+	return l.capacityProblem(added, removed, remaining)
+}
+
+// podProblem returns why the limits refuse a Pod however much quota is free.
+func (l Limits) podProblem(pod *corev1.Pod) string {
+	problem := l.outOfRange(pod)
+	for i := range l.Quotas {
+		problem = cmp.Or(problem, missingResource(&l.Quotas[i], []corev1.Pod{*pod}))
+	}
+	return problem
+}
+
+// capacityProblem checks what no dry run of a Pod shows: the sizes of claims, and quotas after the removed objects are gone.
+func (l Limits) capacityProblem(added, removed, remaining Objects) (problem string) {
 	for i := range added.Claims {
-		if problem := l.claimOutOfRange(&added.Claims[i]); problem != "" {
-			return problem
-		}
+		problem = cmp.Or(problem, l.claimOutOfRange(&added.Claims[i]))
 	}
 	for i := range l.Quotas {
-		if problem := missingResource(&l.Quotas[i], added.Pods); problem != "" {
-			return problem
-		}
+		problem = cmp.Or(problem, exceeded(&l.Quotas[i], added, removed, remaining))
 	}
-	for i := range l.Quotas {
-		if problem := exceeded(&l.Quotas[i], added, removed, remaining); problem != "" {
-			return problem
-		}
-	}
-	return ""
+	return problem
 }
 
 // sorted makes the choice of the first problem deterministic.
@@ -73,16 +79,19 @@ const (
 	memoryDivisor = 64
 )
 
-// MemoryProblem returns why the init container would be OOM-killed while restoring size bytes, or "". Its only limit is the default
-// of a LimitRange.
-func (l Limits) MemoryProblem(size int64) string {
-	pod := l.Defaulted(ClusterObjects(etcdv1alpha2.EtcdClusterSpec{Replicas: new(int32(1))}, "", "").Pods[0])
-	limit, limited := pod.Spec.InitContainers[0].Resources.Limits[corev1.ResourceMemory]
+// memoryProblem returns why the init container of a Pod would be OOM-killed while restoring size bytes, or "". Its only limit is a
+// default that admission adds.
+func memoryProblem(pod *corev1.Pod, size int64) string {
+	c := etcdoperator.RestoreAgent.ContainerOf(pod)
+	if c == nil {
+		return ""
+	}
+	limit, limited := c.Resources.Limits[corev1.ResourceMemory]
 	need := resource.NewQuantity((baseMemory+size/memoryDivisor)>>20<<20, resource.BinarySI)
 	if !limited || limit.Cmp(*need) >= 0 {
 		return ""
 	}
-	return fmt.Sprintf("a LimitRange gives %s %s of memory by default, but unpacking %d bytes takes about %s, "+
+	return fmt.Sprintf("a LimitRange or a policy gives %s %s of memory by default, but unpacking %d bytes takes about %s, "+
 		"so it would be OOM-killed repeatedly: raise default.memory there",
-		describe(&pod.Spec.InitContainers[0]), limit.String(), size, need.String())
+		describe(c), limit.String(), size, need.String())
 }

@@ -176,8 +176,9 @@ func TestTerminatedPodFreesNoQuota(t *testing.T) {
 // Cozystack gives a tenant with quotas a default limit of 128Mi.
 func TestDefaultMemoryLimitMustFitTheSnapshot(t *testing.T) {
 	l := Limits{Ranges: limitRange(corev1.LimitRangeItem{Default: amounts("memory", "128Mi")})}
-	require.Empty(t, l.MemoryProblem(2<<30))
-	require.Contains(t, l.MemoryProblem(6<<30), "raise default.memory there")
-	require.Contains(t, l.MemoryProblem(6<<30), "takes about 160Mi")
-	require.Empty(t, Limits{}.MemoryProblem(6<<30))
+	first := ClusterObjects(chartDefaults(), "", "").Pods[0]
+	require.Empty(t, memoryProblem(new(l.Defaulted(first)), 2<<30))
+	require.Contains(t, memoryProblem(new(l.Defaulted(first)), 6<<30), "raise default.memory there")
+	require.Contains(t, memoryProblem(new(l.Defaulted(first)), 6<<30), "takes about 160Mi")
+	require.Empty(t, memoryProblem(&first, 6<<30))
 }

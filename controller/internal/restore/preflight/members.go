@@ -1,54 +1,113 @@
 package preflight
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // defaultReplicas is the operator's default of spec.replicas.
 const defaultReplicas = 3
 
-// restoreContainer is the init container in which the first member unpacks the snapshot.
-const restoreContainer = "restore"
+const (
+	restoreContainer = etcdoperator.RestoreContainer
+	memberCount      = "count/etcdmembers.etcd-operator.cozystack.io"
+)
 
-// restoreResources are the fixed requests of that container. The etcd-operator sets no limits on it.
-var restoreResources = corev1.ResourceList{
-	corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+// template is what a member's spec does not say about its Pod and claim.
+type template struct {
+	images etcdoperator.Images
+	// class is the StorageClass, and priority the default PriorityClass, because the operator sets none.
+	class, priority string
 }
 
-// ClusterObjects returns the objects of a cluster that starts from a snapshot. class is the default StorageClass, and priority the
-// default PriorityClass, because the operator sets none.
-func ClusterObjects(spec etcdv1alpha2.EtcdClusterSpec, class, priority string) Objects {
-	replicas := int(ptr.Deref(spec.Replicas, defaultReplicas))
-	member := corev1.Pod{Spec: corev1.PodSpec{
-		PriorityClassName: priority, Containers: []corev1.Container{{Name: "etcd", Resources: spec.Resources}},
-	}}
-	o := Objects{Pods: slices.Repeat([]corev1.Pod{member}, replicas), Counts: objectCounts(replicas)}
-	if replicas > 0 {
-		o.Pods[0].Spec.InitContainers = []corev1.Container{
-			{Name: restoreContainer, Resources: corev1.ResourceRequirements{Requests: restoreResources}},
-		}
-	}
-	if spec.Storage.Medium == "" {
+func (t template) pod(m *etcdv1alpha2.EtcdMember) corev1.Pod {
+	pod := etcdoperator.MemberPod(m, t.images)
+	pod.Spec.PriorityClassName = t.priority
+	return *pod
+}
+
+// members returns the objects of n members like m.
+func (t template) members(m *etcdv1alpha2.EtcdMember, n int) Objects {
+	o := Objects{Pods: slices.Repeat([]corev1.Pod{t.pod(m)}, n), Counts: map[corev1.ResourceName]int64{memberCount: int64(n)}}
+	if storage := m.Spec.Storage; storage.Medium == "" {
 		o.Claims = slices.Repeat([]corev1.PersistentVolumeClaim{{Spec: corev1.PersistentVolumeClaimSpec{
-			StorageClassName: ptr.To(ptr.Deref(spec.Storage.StorageClassName, class)),
-			Resources:        corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: spec.Storage.Size}},
-		}}}, replicas)
+			StorageClassName: ptr.To(ptr.Deref(storage.StorageClassName, t.class)),
+			Resources:        corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: storage.Size}},
+		}}}, n)
 	}
 	return o
+}
+
+// restored returns the objects of a cluster that starts from a snapshot.
+func (t template) restored(cluster *etcdv1alpha2.EtcdCluster) Objects {
+	m, replicas := etcdoperator.NewMember(cluster), specdiff.Replicas(cluster.Spec)
+	o := t.members(m, replicas)
+	if o.Counts = objectCounts(replicas); replicas > 0 {
+		m.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
+		o.Pods[0] = t.pod(m)
+	}
+	return o
+}
+
+// ClusterObjects returns the objects of a cluster that starts from a snapshot, given the default StorageClass and PriorityClass.
+func ClusterObjects(spec etcdv1alpha2.EtcdClusterSpec, class, priority string) Objects {
+	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd"}, Spec: spec}
+	return template{class: class, priority: priority}.restored(cluster)
+}
+
+// objectsOf returns the Pods and claims that members have.
+func objectsOf(members ...specdiff.Member) (o Objects) {
+	for _, m := range members {
+		if m.Pod != nil {
+			o.Pods = append(o.Pods, *m.Pod)
+		}
+		if m.Claim != nil {
+			o.Claims = append(o.Claims, *m.Claim)
+		}
+	}
+	return o
+}
+
+// Members returns a cluster's members. For a Pod that lacks the resources of its member's spec, a dry run shows whether admission is the
+// cause, so that a restart would change nothing. A Pod whose successor is not admitted now cannot be restarted, and counts as current.
+func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]specdiff.Member, error) {
+	members, err := specdiff.Members(ctx, c.Reader, cluster)
+	for i := range members {
+		m := &members[i]
+		if m.HasResources(m.Spec.Resources) {
+			continue
+		}
+		t, err := c.podTemplateOf(ctx, objectsOf(*m).Pods)
+		if err != nil {
+			return nil, err
+		}
+		v, err := c.For(cluster.Annotations).dryRun(ctx, Limits{}, new(t.pod(m.EtcdMember)))
+		if err != nil {
+			return nil, err
+		}
+		if v.outcome == admitted {
+			m.Adjusted = specdiff.Member{Pod: &v.pod}.RunsLike(*m)
+		} else {
+			m.Adjusted = v.outcome != untried
+		}
+	}
+	return members, err
 }
 
 // objectCounts returns the numbers of a cluster's objects other than Pods and claims.
 func objectCounts(members int) map[corev1.ResourceName]int64 {
 	return map[corev1.ResourceName]int64{
 		corev1.ResourceServices: 2, "count/services": 2, "count/poddisruptionbudgets.policy": 1,
-		"count/etcdclusters.etcd-operator.cozystack.io": 1, "count/etcdmembers.etcd-operator.cozystack.io": int64(members),
+		"count/etcdclusters.etcd-operator.cozystack.io": 1, memberCount: int64(members),
 	}
 }
 

@@ -48,10 +48,11 @@ func exceeded(q *corev1.ResourceQuota, added, removed, remaining Objects) string
 	needed := usage(q, added)
 	for _, name := range sorted(needed) {
 		hard, limited := q.Status.Hard[name]
-		if !limited {
+		need := needed[name]
+		if !limited || need.IsZero() {
 			continue
 		}
-		need, others := needed[name], usedByOthers(q, name, added, removed, remaining)
+		others := usedByOthers(q, name, added, removed, remaining)
 		after := others.DeepCopy()
 		after.Add(need)
 		if after.Cmp(hard) <= 0 {

@@ -177,10 +177,17 @@ func (h *Context) Patch(ctx context.Context, before, after client.Object, option
 	return h.Client.Patch(ctx, after, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), options...)
 }
 
-// CheckLimits refuses a request if the namespace's quotas or limit ranges would reject the members of this cluster.
-func (h *Context) CheckLimits(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (*Refusal, error) {
-	err := h.Preflight.CheckLimits(ctx, cluster, true, 0)
-	if fault.ClassOf(err) == fault.Terminal {
+// SpecMembers returns the members without their responses.
+func (h *Context) SpecMembers() (members []specdiff.Member) {
+	for _, m := range h.Members {
+		members = append(members, m.Member)
+	}
+	return members
+}
+
+// RefuseUnlessAdmitted turns the result of a preflight check of new Pods into a refusal. A failed check stays an error.
+func RefuseUnlessAdmitted(err error) (*Refusal, error) {
+	if preflight.IsRefusal(err) {
 		return Refuse(opsv1alpha1.ReasonMembersNotAdmitted, "%v", err), nil
 	}
 	return nil, err

@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
@@ -18,6 +20,9 @@ import (
 
 // maxLag is how many revisions a member may be behind. It exceeds what clients write while the members are queried.
 const maxLag = 5000
+
+// NoPod is the problem of a member without a Pod, until the cause is known.
+const NoPod = "it has no Pod"
 
 // Problem explains why a member is not healthy, or returns an empty string. Any alarm fails the readiness probe of every member, so
 // readiness is ignored while one is active.
@@ -27,7 +32,7 @@ func (h *Context) Problem(m *Member) string {
 	case !m.DeletionTimestamp.IsZero():
 		return "it is being deleted"
 	case m.Pod == nil:
-		return "it has no Pod"
+		return strings.TrimSuffix(NoPod+": "+m.Annotations[opsv1alpha1.AnnotationPodMissing], ": ")
 	case m.StuckReason != "":
 		return "its Pod is unreachable and cannot terminate: " + m.StuckReason
 	case !m.Pod.DeletionTimestamp.IsZero():

@@ -139,7 +139,5 @@ func admitScaling(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 	if refusal := h.CheckVersion(); refusal != nil { // new members are created with spec.version
 		return refusal, nil
 	}
-	larger := h.Cluster.DeepCopy()
-	larger.Spec.Replicas = ptr.To(int32(to))
-	return h.CheckLimits(ctx, larger)
+	return handler.RefuseUnlessAdmitted(h.Preflight.CheckNewMembers(ctx, h.Cluster, h.SpecMembers(), max(0, to-len(h.Members))))
 }

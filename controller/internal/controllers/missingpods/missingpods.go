@@ -1,0 +1,97 @@
+// Package missingpods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of up to 16 minutes,
+// but at once when the member changes. The annotation changes when the cause is gone, so it also triggers that retry.
+package missingpods
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// recheck is how long a Pod may be missing before the first check, and the interval between checks. Quotas and policies have no watch.
+const recheck = 5 * time.Second
+
+// Reconciler annotates members that have no Pod.
+type Reconciler struct {
+	Client client.Client
+	Checks *preflight.Checks
+	Now    func() time.Time
+
+	since sync.Map // when each member was first seen without a Pod
+}
+
+// SetupWithManager watches members and the metadata of their Pods. It ignores its own annotation.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	b := ctrl.NewControllerManagedBy(mgr).Named("missingpods").
+		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Owns(&corev1.Pod{}, builder.OnlyMetadata)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+}
+
+// Reconcile updates the annotation of one member.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	m, pod := &etcdv1alpha2.EtcdMember{}, &metav1.PartialObjectMetadata{}
+	if err := r.Client.Get(ctx, req.NamespacedName, m); err != nil {
+		r.since.Delete(req)
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	pod.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
+	err := r.Client.Get(ctx, req.NamespacedName, pod)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return ctrl.Result{}, err
+	}
+	if err == nil || m.Spec.Dormant || !m.DeletionTimestamp.IsZero() {
+		r.since.Delete(req)
+		return ctrl.Result{}, r.annotate(ctx, m, "")
+	}
+	first, _ := r.since.LoadOrStore(req, r.Now())
+	since, _ := first.(time.Time)
+	if missing := r.Now().Sub(since); missing >= recheck {
+		if err := r.explain(ctx, m, missing); err != nil {
+			return ctrl.Result{}, err
+		}
+	}
+	return ctrl.Result{RequeueAfter: recheck}, nil
+}
+
+func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missing time.Duration) error {
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	if err := r.Checks.Reader.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	why, err := r.Checks.For(cluster.Annotations).ExplainMissingPod(ctx, m)
+	if err != nil {
+		return err
+	}
+	if why == "" && (missing >= time.Minute || m.Annotations[opsv1alpha1.AnnotationPodMissing] != "") {
+		// The text changes every minute, so the operator also retries after a cause that is not known here.
+		why = fmt.Sprintf("no cause is known after %dm; if the Pod stays missing, see the etcd-operator's log", missing/time.Minute)
+	}
+	return r.annotate(ctx, m, why)
+}
+
+func (r *Reconciler) annotate(ctx context.Context, m *etcdv1alpha2.EtcdMember, why string) error {
+	if m.Annotations[opsv1alpha1.AnnotationPodMissing] == why {
+		return nil
+	}
+	before := m.DeepCopy()
+	if delete(m.Annotations, opsv1alpha1.AnnotationPodMissing); why != "" {
+		metav1.SetMetaDataAnnotation(&m.ObjectMeta, opsv1alpha1.AnnotationPodMissing, why)
+	}
+	return client.IgnoreNotFound(r.Client.Patch(ctx, m, client.MergeFrom(before)))
+}
