@@ -19,6 +19,9 @@ image:
   # Image digest, sha256:…. It takes precedence over the tag.
   # @schema {"pattern": "^(sha256:[a-f0-9]{64})?$"}
   digest: ""
+  # Other repositories from which volume readers may run this image. List the one to which admission rewrites it.
+  # @schema {"items": {"type": "string", "minLength": 1}}
+  mirrors: []
   # Image pull policy.
   # @schema {"enum": ["Always", "IfNotPresent", "Never", "always", "ifNotPresent", "ifnotpresent", "never", "ALWAYS", "IFNOTPRESENT", "NEVER"]}
   # @required
@@ -71,6 +74,10 @@ podDisruptionBudget:
   # Create it.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: false
+# Security context of the chart's Pods, added to `runAsNonRoot` and the default seccomp profile. Empty means user and groups 65532. Where
+# the platform assigns user IDs, set `{runAsNonRoot: true}`.
+# @type map
+podSecurityContext: {}
 # PriorityClass of the Pod.
 # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
 priorityClassName: ""

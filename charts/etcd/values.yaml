@@ -62,6 +62,14 @@ progressDeadlineSeconds: 1800
 # @schema {"items": {"type": "object", "required": ["name"], "properties": {"name": {"type": "string", "minLength": 1}}, "additionalProperties": false}}
 imagePullSecrets: []
 
+# Additional labels of the members' Pods and the operator's other objects. An existing member gets them with its next rolling restart.
+# @type map
+podLabels: {}
+
+# Annotations of the same objects.
+# @type map
+podAnnotations: {}
+
 # @section Storage quota and names
 # Database size at which etcd refuses writes, between 1Mi and `size`. Empty means `size` minus 512 MiB for etcd's log, at least half of
 # `size` and at most 8 GiB; a running cluster with a larger quota keeps it. Never set it below the current database size: the next new

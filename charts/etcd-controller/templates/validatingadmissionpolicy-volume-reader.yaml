@@ -4,6 +4,9 @@ creates none until this policy has rejected a dry run. The permission is in this
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- $name := include "etcd-controller.name" . -}}
+{{- $image := include "etcd-controller.image" . -}}
+{{- $images := list $image -}}
+{{- range .Values.image.mirrors }}{{ $images = append $images (print . (trimPrefix $.Values.image.repository $image)) }}{{ end -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -26,6 +29,7 @@ spec:
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
     - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}
+    - {name: images, expression: {{ $images | toJson | toJson }}}
     - {name: spec, expression: object.spec}
     - {name: containers, expression: "variables.spec.?initContainers.orValue([]) + variables.spec.containers"}
   validations:
@@ -38,9 +42,11 @@ spec:
         && !object.metadata.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/'))
       reason: Forbidden
       message: the Pod must have the label cozy-etcd.io/volume-reader, and none of the etcd-operator's
-    - expression: variables.deletes || variables.containers.all(c, c.image == variables.image)
+    - expression: variables.deletes || variables.containers.all(c, c.image in variables.images)
       reason: Forbidden
-      messageExpression: "'the Pod may run only the image ' + variables.image"
+      messageExpression: >-
+        'the Pod may run only the image ' + variables.image
+        + '. If admission rewrites it, add the new repository to image.mirrors of the chart etcd-controller'
     - expression: >-
         variables.deletes || size(variables.containers) == 2 && size(variables.spec.containers) == 1
         && variables.containers[0].args == ['read-volume', '--key-file=/run/reader/key', '--public-key-file=/dev/termination-log']

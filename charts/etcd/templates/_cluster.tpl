@@ -32,6 +32,13 @@ options:
 additionalMetadata:
   labels:
     cozystack.io/service: etcd
+    {{- with include "etcd.strings" (omit (.Values.podLabels | default dict) "cozystack.io/service") | trim }}
+    {{- . | nindent 4 }}
+    {{- end }}
+  {{- with include "etcd.strings" .Values.podAnnotations | trim }}
+  annotations:
+    {{- . | nindent 4 }}
+  {{- end }}
 # Immutable. Existing tenants have this form: Secrets by name, and no issuer of the operator.
 tls:
   {{- include "etcd.clusterTLS" . | nindent 2 }}
@@ -52,4 +59,13 @@ keeps its policy, so that upgrading only the chart does not roll out old edits.
     Automatic
   {{- end -}}
 {{- end -}}
+{{- end }}
+
+{{/* etcd.strings: a map of labels or annotations. Values such as true become strings, and null values are dropped. */}}
+{{- define "etcd.strings" -}}
+{{- range $name, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{ $name | quote }}: {{ ternary (toJson $value) (toString $value) (kindIs "float64" $value) | quote }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -6,7 +6,7 @@ etcd.check.names: {values, prefix}. Refuses a key that this chart does not know,
 {{- $types := include "etcd.types" . | fromYaml -}}
 {{- range $name, $value := .values -}}
   {{- $path := print $.prefix $name -}}
-  {{- if or (has $path $ignored) (hasPrefix "x-" $path) (eq $path "affinity") -}}
+  {{- if or (has $path $ignored) (hasPrefix "x-" $path) (has $path (list "affinity" "podLabels" "podAnnotations")) -}}
   {{- else if or (not (hasKey $types $path)) (contains "." $name) -}}
     {{- $advice := include "etcd.unknown.advice" (dict "path" $path "value" $value) -}}
     {{- $similar := include "etcd.unknown.similar" (dict "name" $name "prefix" $.prefix "paths" (keys $types | sortAlpha)) -}}

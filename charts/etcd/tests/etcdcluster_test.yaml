@@ -199,3 +199,9 @@ tests:
     set: {changes: Manual, defragment: null}
     asserts:
       - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
+  - it: adds labels and annotations to the members
+    set: {podLabels: {example.com/team: platform, tier: 1}, podAnnotations: {scrape: true}}
+    asserts:
+      - equal:
+          path: spec.additionalMetadata
+          value: {labels: {cozystack.io/service: etcd, example.com/team: platform, tier: "1"}, annotations: {scrape: "true"}}
