@@ -55,6 +55,29 @@ func candidate(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOps
 	return nil
 }
 
+// ReasonEarlierRequestFailed is a reason of the condition AutoApproved.
+const ReasonEarlierRequestFailed = "EarlierRequestFailed"
+
+// reportBlocked tells the requests behind a failed one why they are not approved, and returns them.
+func (r *Reconciler) reportBlocked(ctx context.Context, want desiredState) (blocked []*opsv1alpha1.EtcdOpsRequest, err error) {
+	failed := slices.IndexFunc(want.requests, func(o *opsv1alpha1.EtcdOpsRequest) bool { return o.Status.Phase == opsv1alpha1.Failed })
+	if !want.automatic || failed < 0 {
+		return nil, nil
+	}
+	message := fmt.Sprintf("Not approved, because EtcdOpsRequest %q has failed. Correct or revert that edit, "+
+		"or delete that request to retry it", want.requests[failed].Name)
+	for _, o := range want.requests[failed+1:] {
+		if o.UID == "" || !o.AwaitsWord() || o.Status.Phase.Terminal() || o.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true" {
+			continue
+		}
+		if err := r.setApproval(ctx, o, metav1.ConditionFalse, ReasonEarlierRequestFailed, message); err != nil {
+			return nil, err
+		}
+		blocked = append(blocked, o)
+	}
+	return blocked, nil
+}
+
 // approve approves a request, or reports on it why it has to wait. It returns when to check again.
 func (r *Reconciler) approve(
 	ctx context.Context, cluster *unstructured.Unstructured, next *opsv1alpha1.EtcdOpsRequest, want desiredState,

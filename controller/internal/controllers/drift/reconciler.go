@@ -96,7 +96,11 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (reche
 		return 0, err
 	}
 	next := candidate(cluster, existing.Items, want)
-	if err := r.clearApprovals(ctx, existing.Items, append(want.sharingSlot(), next)); err != nil {
+	blocked, err := r.reportBlocked(ctx, want)
+	if err != nil {
+		return 0, err
+	}
+	if err := r.clearApprovals(ctx, existing.Items, append(slices.Concat(want.sharingSlot(), blocked), next)); err != nil {
 		return 0, err
 	}
 	if next == nil {
