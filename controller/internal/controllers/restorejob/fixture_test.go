@@ -149,6 +149,9 @@ func (f *fixture) interceptedClient() client.WithWatch {
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			options := client.CreateOptions{}
 			options.ApplyOptions(opts)
+			if _, isPod := o.(*corev1.Pod); isPod && len(options.DryRun) > 0 { // part of each observation, like a read
+				return c.Create(ctx, o, opts...)
+			}
 			verb := "create"
 			if len(options.DryRun) > 0 {
 				verb = "dry-run"

@@ -153,6 +153,9 @@ func (c *Checks) ExplainMissingPod(ctx context.Context, m *etcdv1alpha2.EtcdMemb
 
 // Refusal returns why the limits would not admit the members of a restored cluster after the current ones are gone, or "".
 func (c *Checks) Refusal(ctx context.Context, limits Limits, cluster *etcdv1alpha2.EtcdCluster, live bool) (string, error) {
+	if len(limits.Quotas)+len(limits.Ranges) == 0 {
+		return "", nil
+	}
 	s, err := c.recreation(ctx, cluster, live)
 	if err != nil {
 		return "", err
