@@ -83,7 +83,9 @@ func TestMembersAreEvictedOnlyIfTheirSuccessorsAreAdmitted(t *testing.T) {
 			require.Len(c, requests.Items, 1)
 			require.Contains(c, requests.Items[0].Status.Message, part)
 		})
-		require.Len(t, memberPods(t, tenant), pods)
+		list := &corev1.PodList{}
+		require.NoError(t, tenant.Client.List(ctx, list, in))
+		require.Len(t, list.Items, pods)
 	}
 	allow("1Gi")
 	values["autoCompactionRetention"] = "7m"
