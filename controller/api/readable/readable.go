@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // annotation holds the decoding problem of an object in memory. It never reaches the API server, because the controller only patches.
@@ -74,8 +76,15 @@ func salvage(data []byte, into reflect.Value, path string) string {
 	return advice(t, path, data)
 }
 
-// value accepts a timestamp in lower case, which RFC 3339 allows and Go does not.
+// value accepts a timestamp in lower case, which RFC 3339 allows and Go does not, and every spelling of a duration.
 func value(data []byte, into reflect.Value, path string) string {
+	var text string
+	if target, isDuration := into.Addr().Interface().(*metav1.Duration); isDuration && json.Unmarshal(data, &text) == nil {
+		if d, ok := spelling.Duration(text); ok {
+			target.Duration = d
+			return ""
+		}
+	}
 	if strings.HasSuffix(into.Type().Name(), "Time") && utiljson.Unmarshal(bytes.ToUpper(data), into.Addr().Interface()) == nil {
 		return ""
 	}

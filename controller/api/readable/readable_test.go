@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 )
 
@@ -25,6 +26,12 @@ func decode(t *testing.T, text string) runtime.Object {
 	o, _, err := serializer.NewCodecFactory(api.NewScheme()).UniversalDeserializer().Decode([]byte(text), nil, nil)
 	require.NoError(t, err)
 	return o
+}
+
+func TestEverySpellingOfADurationIsAccepted(t *testing.T) {
+	r := decode(t, `{"apiVersion":"ops.cozy-etcd.io/v1alpha1","kind":"EtcdOpsRequest","spec":{"timeout":"1.5 days"}}`)
+	require.Empty(t, readable.Problem(r.(metav1.Object)))
+	require.Equal(t, "36h0m0s", r.(*opsv1alpha1.EtcdOpsRequest).Spec.Timeout.Duration.String())
 }
 
 func TestLowerCaseTimestampIsAccepted(t *testing.T) {

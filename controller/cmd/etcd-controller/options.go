@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
@@ -54,8 +55,9 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.healthAddress, "health-probe-bind-address", ":8081", "`address` of /healthz and /readyz")
 	fs.BoolVar(&o.leaderElect, "leader-elect", true, "enable leader election; required with more than one replica")
 	fs.BoolVar(&o.plans, "plans", true, "create BackupJobs for Plans; false leaves Plans to Cozystack's backup-controller")
-	fs.DurationVar(&o.backupDeadline, "backup-deadline", backupjob.DefaultDeadline,
-		"`duration` after its start at which a BackupJob fails, including all waiting; at least 1m")
+	o.backupDeadline, o.queueLimit = backupjob.DefaultDeadline, lock.DefaultQueueLimit
+	fs.Func("backup-deadline", "`duration` after its start at which a BackupJob fails, including all waiting; at least 1m "+
+		"(default "+o.backupDeadline.String()+")", parseDuration(&o.backupDeadline))
 	fs.StringVar(&o.restoreMinors, "operator-restore-minors", "3.6",
 		"comma-separated etcd minor `versions` that the etcd-operator can restore, unless --operator-deployment determines them; "+
 			"other versions are refused before anything is changed")
@@ -70,8 +72,8 @@ func (o *options) register(fs *flag.FlagSet) {
 			"new jobs start only if the admission policies of charts/etcd-controller are active")
 	fs.BoolVar(&o.handBack, "hand-back", false,
 		"list the jobs in progress, wait until they have finished, and exit; used by the Helm hook of charts/etcd-controller")
-	fs.DurationVar(&o.queueLimit, "queue-limit", lock.DefaultQueueLimit,
-		"`duration` after its creation at which a BackupJob or RestoreJob fails if it has not acquired its application's lock; at least 1m")
+	fs.Func("queue-limit", "`duration` after its creation at which a BackupJob or RestoreJob fails if it has not acquired its application's "+
+		"lock; at least 1m (default "+o.queueLimit.String()+")", parseDuration(&o.queueLimit))
 	fs.BoolVar(&o.missingFence, "allow-missing-fence", false,
 		"restore even if the fence, an admission policy of charts/etcd-controller, is not active; "+
 			"an edit of the application during a restore can then create an empty cluster")
@@ -94,6 +96,16 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "", "`directory` with at least one etcdutl-X.Y.Z for each etcd minor version to restore "+
 		"(default: the directory of this program, or else bin in it or in the working directory)")
 	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind")
+}
+
+func parseDuration(d *time.Duration) func(string) error {
+	return func(text string) error {
+		var ok bool
+		if *d, ok = spelling.Duration(text); !ok {
+			return errors.New("write a duration such as 45m or 2d")
+		}
+		return nil
+	}
 }
 
 // parseNamespacedName parses NAMESPACE/NAME. An empty value clears it.
@@ -144,12 +156,4 @@ func (o *options) validate() error {
 	return errors.Join(errs...)
 }
 
-func (o *options) minors() []string {
-	var minors []string
-	for m := range strings.SplitSeq(o.restoreMinors, ",") {
-		if m = strings.TrimSpace(m); m != "" {
-			minors = append(minors, m)
-		}
-	}
-	return minors
-}
+func (o *options) minors() []string { return spelling.List(o.restoreMinors) }

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -31,10 +32,10 @@ func DiscardLibraryLogs() {
 
 // Run runs the plugin, prints its error, and returns the exit code.
 func Run(ctx context.Context, env *command.Env, args []string) int {
-	root := Root(env)                         //nolint:contextcheck // commands get the context from ExecuteContextC
-	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
+	root := Root(env) //nolint:contextcheck // commands get the context from ExecuteContextC
+	root.SetArgs(command.JoinValues(root, args, env.Now()))
 	started := false
-	onStart(root, func() { started = true })
+	onStart(root, func(cmd *cobra.Command) { started, env.Reword = true, restoreflags.Reword(cmd.Flags()) })
 	cmd, err := root.ExecuteContextC(ctx)
 	env.ClearProgress()
 	if err == nil {
@@ -57,10 +58,10 @@ func Run(ctx context.Context, env *command.Env, args []string) int {
 }
 
 // onStart calls started when a command's flags and arguments have been accepted. cobra's own errors have no type to recognize them by.
-func onStart(cmd *cobra.Command, started func()) {
+func onStart(cmd *cobra.Command, started func(*cobra.Command)) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			started()
+			started(cmd)
 			return run(cmd, args)
 		}
 	}
@@ -90,6 +91,7 @@ func Root(env *command.Env) *cobra.Command {
 	addGroup(root, "Recover from a disaster:", recovery.Command(env))
 	addGroup(root, "Read objects in a Backup or the change log:", objects.Commands(env)...)
 	root.AddCommand(completionCommand(env), check.VersionCommand(env))
+	command.UseCommonGrammar(root)
 	return root
 }
 

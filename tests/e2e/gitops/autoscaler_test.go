@@ -137,7 +137,7 @@ func requireInvalidAutoscalersRefused(t *testing.T, tenant *harness.Tenant) {
 		{"storage", "maxQuota", "8Ei", "must be from 1Mi to 1Pi"},
 		{"storage", "threshold", int64(0), "greater than or equal to 10"},
 		{"compute", "maxMemory", "512m", "must be from 16Mi"},
-		{"compute", "cooldown", "1d", "must be a duration such as"},
+		{"compute", "cooldown", "1 month", "must be a duration such as"},
 		{"etcdRef", "name", "tenant-b/etcd", "without a namespace or kind"},
 	} {
 		o := objects[0].DeepCopy()

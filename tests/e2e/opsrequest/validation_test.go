@@ -18,7 +18,7 @@ import (
 func TestTimeoutMustBeADuration(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(t.Context(), "ops-timeout"))
 	for text, valid := range map[string]bool{"90s": true, "10m": true, "1h30m0s": true, "1.5h": true, "soon": false, "10": false, "": false,
-		"0s": false, "-5m": false, "10 m": false} {
+		"0s": false, "-5m": false, "10 m": true, "1d": true, "an hour": true, "6M": false} {
 		r := &unstructured.Unstructured{
 			Object: map[string]any{"spec": map[string]any{"type": "Restart", "timeout": text, "clusterRef": map[string]any{"name": "etcd"}}},
 		}

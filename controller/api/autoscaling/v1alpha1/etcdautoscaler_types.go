@@ -69,7 +69,7 @@ type ComputeSpec struct {
 	// +kubebuilder:default="10m"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,7}(s|m|h)){1,3}$')",message="must be a duration such as 90s, 10m or 1h30m"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an? )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?( *(?i:and ))?)+) *$')",message="must be a duration such as 90s, 10m or 1h30m"
 	Cooldown *metav1.Duration `json:"cooldown,omitempty"`
 }
 

@@ -39,9 +39,9 @@ type BackupMirrorList struct {
 	Items           []BackupMirror `json:"items"`
 }
 
-// Duration is a length of time such as 12h, 30d or 1d12h. The units are s, m, h, d, w and y.
+// Duration is a length of time such as 12h, 30d, 1d12h or "2 weeks".
 // +kubebuilder:validation:MaxLength=32
-// +kubebuilder:validation:XValidation:rule="self.matches('^(0|([0-9]+[smhdwy])+)$')",message="write a duration such as 12h or 30d"
+// +kubebuilder:validation:XValidation:rule="self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an? )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?( *(?i:and ))?)+) *$')",message="write a duration such as 12h or 30d"
 type Duration string
 
 // Recipient is an age public key.

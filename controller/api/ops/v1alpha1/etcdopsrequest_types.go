@@ -134,7 +134,7 @@ type EtcdOpsRequestSpec struct {
 	// +kubebuilder:default="10m"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self) > duration('0s')",messageExpression=`'"' + self + '" is not a valid timeout: use a positive duration such as 90s, 10m or 1h30m'`
+	// +kubebuilder:validation:XValidation:rule="self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an? )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?( *(?i:and ))?)+) *$') && self.matches('[1-9]|(?i:^ *an? )')",messageExpression=`'"' + self + '" is not a valid timeout: use a positive duration such as 90s, 10m or 1h30m'`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 	// AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
 	// cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.

@@ -228,7 +228,7 @@ func TestRestoreRefusesBadInputBeforeItCreatesAnything(t *testing.T) {
 	for args, want := range map[string]int{
 		"missing": command.ExitNotFound, "other-kind": command.ExitUsage, "plan/b": command.ExitUsage, "b --name taken": command.ExitUsage,
 		"b --name Not_Valid": command.ExitUsage, "b --control-plane=": command.ExitUsage, "b --dry-run --skip-dry-run": command.ExitUsage,
-		"b --timeout=-1s": command.ExitUsage, "b --skip-dry-run": command.ExitError,
+		"b --skip-dry-run": command.ExitError,
 	} {
 		output, code := execute(t, cluster, strings.NewReader(""), "restore "+args)
 		require.Equal(t, want, code, "%s: %s", args, output)

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -65,7 +66,7 @@ A quorum recovery can lose writes, so you must type the name of the surviving me
 }
 
 func parseRequests(args []string) (refs []kinds.Ref, err error) {
-	if len(args) == 0 {
+	if args = spelling.List(args...); len(args) == 0 {
 		return nil, command.Errorf(command.ExitUsage, "name the requests to approve. '%s ops list' lists the choices", command.Name)
 	}
 	for _, arg := range args {

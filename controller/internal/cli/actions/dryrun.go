@@ -52,7 +52,7 @@ func (r *restoration) dryRun(ctx context.Context) (*report.Report, error) {
 func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*report.Report, error) {
 	state := kinds.StateOf(job)
 	if state.Reason == backupsv1alpha1.ReasonOptionsInvalid {
-		return nil, command.Errorf(command.ExitUsage, "%s", restoreflags.Reword(state.Message))
+		return nil, command.Errorf(command.ExitUsage, "%s", state.Message)
 	}
 	findings, text, err := r.readReport(ctx, job)
 	switch {
@@ -71,7 +71,12 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 	if job.Spec.Options, err = r.jobOptions.Raw(); err != nil {
 		return nil, err
 	}
-	r.printFailure(ctx, job)
+	explanation := r.explain(ctx, job)
+	if findings != nil && findings.Compatibility.Reason == state.Reason {
+		explanation.Object.Message = "" // the report has just shown it
+	}
+	r.Notef("\n")
+	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")
 }
 

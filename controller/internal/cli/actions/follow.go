@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/why"
 )
 
 func followCommand(env *command.Env) *cobra.Command {
@@ -129,12 +130,16 @@ func (s *session) printSuccess(ctx context.Context, o client.Object) {
 
 // printFailure explains an operation that the command will not follow any further.
 func (s *session) printFailure(ctx context.Context, o client.Object) {
+	s.Notef("\n")
+	s.explain(ctx, o).Print(s.Notef)
+}
+
+func (s *session) explain(ctx context.Context, o client.Object) why.Explanation {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	explanation := s.explainer().ExplainObject(ctx, o)
 	explanation.Remedy = slices.DeleteFunc(explanation.Remedy, func(step hint.Step) bool { return step == follow.HowToFollow(o, s.hints) })
-	s.Notef("\n")
-	explanation.Print(s.Notef)
+	return explanation
 }
 
 // completeRefs completes KIND/NAME, and NAME after KIND.

@@ -99,9 +99,12 @@ func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (r
 		return kinds.Parse(args, kinds.Backup)
 	case len(args) == 0 && !r.target.IsZero():
 		return ref, nil
+	case len(args) > 1:
+		return ref, command.Errorf(command.ExitUsage, "the only argument is the Backup, but there are %q. "+
+			"Quote a value with spaces, and write that of a switch as in --add-only=false", args)
 	}
-	return ref, command.Errorf(command.ExitUsage, "give exactly one argument: the Backup to restore, or none with --to. "+
-		"'%s backups' lists the choices", command.Name)
+	return ref, command.Errorf(command.ExitUsage, "name the Backup to restore, or a time with --to. '%s backups' lists the choices",
+		command.Name)
 }
 
 // oneArg requires one argument, and names the command that lists the choices.
@@ -130,6 +133,9 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 		return err
 	}
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
+		return err
+	}
+	if err := r.chooseControlPlane(ctx); err != nil {
 		return err
 	}
 	r.printTarget()
@@ -206,10 +212,10 @@ func (r *restoration) newJob(name string, options restoreflags.Options) (*backup
 // selection names the selected part of a control plane, as the start of a phrase such as "configmaps in namespace shop of ".
 func (r *restoration) selection() string {
 	var parts []string
-	if resources, _ := r.jobOptions[restoreflags.OnlyResources].([]string); len(resources) > 0 {
+	if resources := r.jobOptions.Names(restoreflags.OnlyResources); len(resources) > 0 {
 		parts = append(parts, strings.Join(resources, ", "))
 	}
-	if namespaces, _ := r.jobOptions[restoreflags.OnlyNamespaces].([]string); len(namespaces) > 0 {
+	if namespaces := r.jobOptions.Names(restoreflags.OnlyNamespaces); len(namespaces) > 0 {
 		parts = append(parts, text.Form(len(namespaces), "namespace ", "namespaces ")+strings.Join(namespaces, ", "))
 	}
 	if len(parts) == 0 {

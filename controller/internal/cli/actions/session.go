@@ -64,9 +64,6 @@ func connect(env *command.Env, o options) (*session, error) {
 	if problems := validation.IsDNS1123Subdomain(o.name); o.name != "" && len(problems) > 0 {
 		return nil, command.Errorf(command.ExitUsage, "--name %q is invalid: use at most 253 lowercase letters, digits, dashes and dots", o.name)
 	}
-	if o.timeout < 0 {
-		return nil, command.Errorf(command.ExitUsage, "--timeout %s is negative: give a duration such as 10m, or 0 for no limit", o.timeout)
-	}
 	c, namespace, err := env.Connect()
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -46,11 +47,7 @@ func (r *restoration) chooseBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	raw, err := r.jobOptions.Raw()
-	if err != nil {
-		return err
-	}
-	flags, _ := restoreflags.ToFlags(raw) // they were flags
+	flags, _ := r.jobOptions.Flags() // they were flags
 	r.backup, err = set.Choose(r.target, func(backup string) string {
 		return r.hints.Plugin(slices.Concat([]string{"restore", backup}, flags)...)
 	})
@@ -97,4 +94,24 @@ func (r *restoration) restoredState(findings *report.Report) string {
 		return fmt.Sprint("revision ", r.target.Revision)
 	}
 	return moment.Describe(r.target.Time, r.Now())
+}
+
+// chooseControlPlane names the etcd's only control plane, if the flags need one and name none.
+func (r *restoration) chooseControlPlane(ctx context.Context) error {
+	o := r.jobOptions
+	method, _ := o[restoreflags.Method].(string)
+	needed := len(o.Names(restoreflags.OnlyNamespaces))+len(o.Names(restoreflags.OnlyResources)) > 0 ||
+		o[restoreflags.AddOnly] == true || o[restoreflags.PauseControlPlane] == false
+	if !needed || o[restoreflags.ControlPlane] != nil || o[restoreflags.Prefix] != nil || strings.EqualFold(method, "Replace") {
+		return nil
+	}
+	switch names, complete := command.ControlPlanesOf(ctx, r.client, r.backup); {
+	case len(names) == 1 && complete:
+		o[restoreflags.ControlPlane] = names[0]
+		r.Notef("Using control plane %s, the only one on %s.\n", names[0], r.cluster())
+	case len(names) > 0:
+		return command.Errorf(command.ExitUsage, "these flags apply to a single control plane. Set --control-plane to one of: %s",
+			strings.Join(names, ", "))
+	}
+	return nil
 }

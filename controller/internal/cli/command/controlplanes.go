@@ -28,14 +28,26 @@ func (e *Env) CompleteControlPlanes(backup string) cobra.CompletionFunc {
 		if !recorded {
 			return currentControlPlanes(ctx, r, namespace, b.Spec.ApplicationRef.Name)
 		}
-		for _, p := range listed {
-			// The list may come from a bucket that tenants write, and a shell inserts what it is given.
-			if len(validation.IsDNS1123Label(p.Namespace))+len(validation.IsDNS1123Subdomain(p.Name)) == 0 {
-				names = append(names, p.Namespace+"/"+p.Name)
-			}
-		}
-		return names, nil
+		return namesOf(listed), nil
 	})
+}
+
+// ControlPlanesOf returns the control planes that a Backup lists and those that use its etcd now, as far as the user may see them.
+// complete reports whether the Backup has a list.
+func ControlPlanesOf(ctx context.Context, r client.Reader, b *backupsv1alpha1.Backup) (names []string, complete bool) {
+	listed, complete := backupstrategy.ControlPlanesOf(b)
+	names, _ = currentControlPlanes(ctx, r, b.Namespace, b.Spec.ApplicationRef.Name)
+	return slices.Compact(slices.Sorted(slices.Values(append(names, namesOf(listed)...)))), complete
+}
+
+func namesOf(listed []backupstrategy.ManifestControlPlane) (names []string) {
+	for _, p := range listed {
+		// The list may come from a bucket that tenants write, and a shell inserts what it is given.
+		if len(validation.IsDNS1123Label(p.Namespace))+len(validation.IsDNS1123Subdomain(p.Name)) == 0 {
+			names = append(names, p.Namespace+"/"+p.Name)
+		}
+	}
+	return names
 }
 
 // currentControlPlanes returns the control planes that use the etcds. For a user who may not see that, it returns those of the namespace.

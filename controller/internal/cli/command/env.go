@@ -2,6 +2,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -121,4 +122,18 @@ func (e *Env) Connect() (client.WithWatch, string, error) {
 	}
 	namespace, err := e.Namespace()
 	return c, namespace, err
+}
+
+// Confirm names the kubeconfig's context before it prompts, because management clusters often have tenants of the same name.
+func (e *Env) Confirm(ctx context.Context, prompt, want string) error {
+	raw, _ := e.Flags.ToRawKubeConfigLoader().RawConfig() // without a kubeconfig, there is no context to name
+	name := cmp.Or(*e.Flags.Context, raw.CurrentContext)
+	switch {
+	case name == "":
+	case *e.Flags.APIServer != "" || *e.Flags.ClusterName != "":
+		e.Notef("Kubeconfig context: %s, with the cluster of --server or --cluster\n", name)
+	default:
+		e.Notef("Kubeconfig context: %s\n", terminal.Bold(name))
+	}
+	return e.Terminal.Confirm(ctx, prompt, want)
 }

@@ -4,12 +4,11 @@ package moment
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -17,7 +16,7 @@ import (
 const Latest = "latest"
 
 // Examples lists spellings for help texts and errors.
-const Examples = `2026-12-24T14:02:00Z, "2026-12-24 15:02 Europe/Berlin", "14:02 UTC" or "10m ago"`
+const Examples = spelling.TimeExamples
 
 // clockSkew is how far the user's clock may be behind that of the cluster.
 const clockSkew = time.Minute
@@ -28,21 +27,15 @@ func Parse(s string, now time.Time) (changelog.Target, error) {
 		return changelog.Target{Latest: true}, nil
 	}
 	t, err := ParseTime(s, now)
-	if errors.Is(err, errSyntax) {
+	if errors.Is(err, spelling.ErrNotATime) {
 		err = fmt.Errorf("%w, or %s", err, Latest)
 	}
 	return changelog.Target{Time: t}, err
 }
 
-var errSyntax = errors.New("is not a time. Write it like " + Examples)
-
 // ParseTime is Parse without "latest".
 func ParseTime(s string, now time.Time) (time.Time, error) {
-	words := strings.Join(strings.Fields(s), " ")
-	if d, ok := parseAge(strings.ToLower(words)); ok {
-		return now.Add(-d).Truncate(time.Second).UTC(), nil
-	}
-	t, err := parseAbsolute(words, now)
+	t, err := spelling.Clock{Now: now, Local: now.Location()}.Time(s)
 	switch {
 	case err != nil:
 		return time.Time{}, fmt.Errorf("%q %w", s, err)
@@ -51,42 +44,7 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	case t.Unix() <= 0:
 		return time.Time{}, fmt.Errorf("%q is before any Backup", s)
 	}
-	return t.UTC(), nil
-}
-
-var (
-	agePart = regexp.MustCompile(`^(\d+(?:\.\d+)? ?|an? )([a-z]+),? ?(?:and )?`)
-	units   = map[string]time.Duration{
-		"s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
-		"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
-		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-	}
-)
-
-// parseAge parses "10m ago", "1 hour 30 minutes ago", "-10m" and "10m".
-func parseAge(s string) (age time.Duration, ok bool) {
-	const limit = 50 * 365 * 24 * time.Hour
-	s = strings.TrimPrefix(strings.TrimSuffix(s, " ago"), "-")
-	for ok = s != ""; s != ""; {
-		part := agePart.FindStringSubmatch(s)
-		if part == nil {
-			return 0, false
-		}
-		count, err := strconv.ParseFloat(strings.TrimSpace(part[1]), 64)
-		if err != nil {
-			count = 1 // "an hour"
-		}
-		name := part[2]
-		if len(name) > 2 { // "ms" is not a plural
-			name = strings.TrimSuffix(name, "s")
-		}
-		unit, known := units[name]
-		if !known || count*float64(unit) > float64(limit-age) {
-			return 0, false
-		}
-		age, s = age+time.Duration(count*float64(unit)), s[len(part[0]):]
-	}
-	return age, ok
+	return t, nil
 }
 
 // Format returns a time in RFC 3339 and UTC, with all its digits.

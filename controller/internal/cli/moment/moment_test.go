@@ -39,7 +39,7 @@ func TestNothingIsGuessed(t *testing.T) {
 		"14:02 CET": "ambiguous time zone", "2:02 PM": "ambiguous time zone", "2:02 PM UTC": "not a time", "14:02 Mars/Olympus": "unknown",
 		"2026-10-25 02:30 Europe/Berlin": "2026-10-25T00:30:00Z or 2026-10-25T01:30:00Z", "2026-03-29 02:30 Europe/Berlin": "did not occur",
 		"15:02 UTC": "in the future", "2026-12-24": "not a time", "01/02/2026 14:02 UTC": "not a time", "2026-02-30 14:02 UTC": "not a time",
-		"25:00 UTC": "not a time", "": "or latest", "12345": "not a time", "10ms ago": "not a time", "1 month ago": "not a time",
+		"25:00 UTC": "not a time", "": "or latest", "12345": "not a time", "+10m": "not a time", "0": "not a time", "1 month ago": "not a time",
 		"99999999999 days ago": "not a time", "0001-01-02T00:00:00Z": "before any Backup",
 	} {
 		_, err := Parse(s, now)

@@ -8,10 +8,16 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
 
 // Names of the options that the plugin reads.
@@ -19,6 +25,7 @@ const (
 	DryRun            = "dryRun"
 	ControlPlane      = "controlPlane"
 	Prefix            = "prefix"
+	Method            = "method"
 	SafetySnapshot    = "safetySnapshot"
 	PauseControlPlane = "pauseControlPlane"
 	OnlyNamespaces    = "onlyNamespaces"
@@ -80,6 +87,7 @@ func Add(flags *pflag.FlagSet) {
 		default:
 			flags.String(o.flag, "", o.usage)
 		}
+		flags.Lookup(o.flag).Annotations = map[string][]string{command.OptionAnnotation: {o.name}}
 	}
 }
 
@@ -98,6 +106,7 @@ func FromFlags(flags *pflag.FlagSet) (Options, error) {
 		switch {
 		case strings.TrimSpace(value) == "":
 			return nil, fmt.Errorf("--%s is empty: give a value, or leave the flag out", o.flag)
+		case o.value == offByDefault && value == "false": // the controller would refuse it for the other method
 		case o.value == text:
 			set[o.name] = value
 		case o.value == list:
@@ -125,24 +134,65 @@ func (o Options) Raw() (*runtime.RawExtension, error) {
 	return &runtime.RawExtension{Raw: raw}, err
 }
 
-// ToFlags returns the flags that repeat spec.options. It reports false if they cannot, since a dropped option could widen the restore.
-func ToFlags(raw *runtime.RawExtension) (flags []string, ok bool) {
-	var set Options
-	if raw != nil && json.Unmarshal(raw.Raw, &set) != nil {
-		return nil, false
+// Of returns the options of a job in the form that flags give them. A relative time is made absolute, so that it means the same later.
+// It returns nil if they are not an object.
+func Of(job *backupsv1alpha1.RestoreJob) Options {
+	set := Options{}
+	if raw := job.Spec.Options; raw != nil && json.Unmarshal(raw.Raw, &set) != nil {
+		return nil
 	}
 	for _, o := range options {
-		value, isSet := set[o.name]
+		if value, isSet := set[o.name]; isSet {
+			set[o.name] = o.normalize(value, job.CreationTimestamp.Time)
+		}
+	}
+	return set
+}
+
+// normalize returns a value that it does not understand unchanged.
+func (o option) normalize(value any, created time.Time) any {
+	s, isString := value.(string)
+	if items, isList := value.([]any); isList && o.value == list {
+		for _, item := range items {
+			s += fmt.Sprint(item) + ","
+		}
+		isString = true
+	}
+	switch {
+	case o.value == offByDefault || o.value == onByDefault:
+		if b, ok := spelling.Bool(fmt.Sprint(value)); ok {
+			return b
+		}
+	case o.value == list && isString:
+		return spelling.List(s)
+	case o.name == RecoveryTime:
+		if t, err := (spelling.Clock{Now: created}).Time(s); err == nil {
+			return moment.Format(t)
+		}
+	}
+	return value
+}
+
+// Names returns the value of an option that is a list.
+func (o Options) Names(option string) []string {
+	names, _ := o[option].([]string)
+	return names
+}
+
+// Flags returns the flags that repeat the options. It reports false if they cannot, since a dropped option could widen the restore.
+func (o Options) Flags() (flags []string, ok bool) {
+	for _, each := range options {
+		value, isSet := o[each.name]
 		if !isSet {
 			continue
 		}
-		s, ok := o.format(value)
+		s, ok := each.format(value)
 		if !ok {
 			return nil, false
 		}
-		flags = append(flags, "--"+o.flag+s)
+		flags = append(flags, "--"+each.flag+s)
 	}
-	return flags, len(flags) == len(set)
+	return flags, o != nil && len(flags) == len(o)
 }
 
 // format returns what follows the name of the flag.
@@ -155,16 +205,11 @@ func (o option) format(value any) (string, bool) {
 		}
 		return "=false", isBool
 	case string:
-		_, err := strconv.ParseBool(value)
-		return "=" + value, !isBool || err == nil
+		return "=" + value, !isBool
 	case float64:
 		return "=" + strconv.FormatFloat(value, 'f', -1, 64), o.value == text
-	case []any:
-		names := make([]string, len(value))
-		for i, name := range value {
-			names[i] = fmt.Sprint(name)
-		}
-		return "=" + strings.Join(names, ","), o.value == list && len(names) > 0
+	case []string:
+		return "=" + strings.Join(value, ","), len(value) > 0
 	case map[string]any:
 		encoded, err := json.Marshal(value)
 		return "=" + string(encoded), o.value == object && err == nil
@@ -172,16 +217,28 @@ func (o option) format(value any) (string, bool) {
 	return "", false
 }
 
-var optionPath = regexp.MustCompile(`spec\.options\.\w+`)
+// mention matches an option in a message, and the value that the message proposes. Without its path, only a name in camel case counts.
+var mention = regexp.MustCompile(`(?:spec\.options\.(\w+)|( )([a-z]+[A-Z]\w*))(?:(?: to|:) (true|false|Replace|Live)\b)?`)
 
-// Reword replaces the names of options in a message of the controller with those of their flags.
-func Reword(message string) string {
-	return optionPath.ReplaceAllStringFunc(message, func(path string) string {
-		for _, o := range options {
-			if path == "spec.options."+o.name {
-				return "--" + o.flag
-			}
+// Reword returns a function that replaces the options in a message of the controller with their flags, if a command has those.
+func Reword(flags *pflag.FlagSet) func(string) string {
+	flagOf := map[string]string{}
+	flags.VisitAll(func(f *pflag.Flag) {
+		for _, name := range f.Annotations[command.OptionAnnotation] {
+			flagOf[name] = "--" + f.Name
 		}
-		return path
 	})
+	return func(message string) string {
+		return mention.ReplaceAllStringFunc(message, func(found string) string {
+			m := mention.FindStringSubmatch(found)
+			switch flag := flagOf[m[1]+m[3]]; {
+			case flag == "" || m[3] == "storageClassName": // that is also a field of claims
+				return found
+			case m[4] == "" || m[4] == "true":
+				return m[2] + flag
+			default:
+				return m[2] + flag + "=" + m[4]
+			}
+		})
+	}
 }

@@ -3,15 +3,23 @@ package restoreflags
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
 func raw(s string) *runtime.RawExtension { return &runtime.RawExtension{Raw: []byte(s)} }
+
+func job(options string) *backupsv1alpha1.RestoreJob {
+	j := &backupsv1alpha1.RestoreJob{Spec: backupsv1alpha1.RestoreJobSpec{Options: raw(options)}}
+	j.CreationTimestamp.Time = time.Date(2026, 12, 24, 14, 12, 0, 0, time.UTC)
+	return j
+}
 
 func parse(args ...string) (*runtime.RawExtension, error) {
 	flags := pflag.NewFlagSet("restore", pflag.ContinueOnError)
@@ -40,15 +48,16 @@ func TestEveryOptionOfTheControllerHasAFlag(t *testing.T) {
 func TestFlagsRepeatTheOptionsOfAJob(t *testing.T) {
 	for _, written := range []string{
 		`{}`,
+		`{"recoveryTime": "10m ago", "dryRun": "yes", "safetySnapshot": 0}`,
 		`{"controlPlane": "a/b", "pauseControlPlane": false, "dryRun": true, "restoreTimeoutSeconds": 604800}`,
 		`{"prefix": "/it's here/", "safetySnapshot": "false", "allowUnknownEncryptionKeys": true, "includeControlPlanes": ["a/b", "c/d"]}`,
 		`{"controlPlane": "a/b", "onlyNamespaces": ["shop", "blog"], "onlyResources": "cm,deploy", "addOnly": true}`,
 		`{"method": "Replace", "allowOtherMinor": true, "restartConsumers": false, "keepOldVolumes": "30d", "unwritten": true}`,
 		`{"storageClassName": "fast", "storageSize": "8Gi", "tls": {"peer":{"secretRef":{"name":"p"}}}, "restoreTimeoutSeconds": "45m"}`,
 	} {
-		want, problem := state.ParseOptions(raw(written), "")
+		want, problem := state.OptionsOf(job(written), "")
 		require.Nil(t, problem, written)
-		args, ok := ToFlags(raw(written))
+		args, ok := Of(job(written)).Flags()
 		require.True(t, ok, written)
 		again, err := parse(args...)
 		require.NoError(t, err, args)
@@ -59,8 +68,8 @@ func TestFlagsRepeatTheOptionsOfAJob(t *testing.T) {
 }
 
 func TestOptionsThatFlagsCannotRepeat(t *testing.T) {
-	for _, written := range []string{`{"controlplane": "a/b"}`, `{"controlPlane": null}`, `{"dryRun": "yes"}`, `{"prefix": true}`, `[]`} {
-		_, ok := ToFlags(raw(written))
+	for _, written := range []string{`{"controlplane": "a/b"}`, `{"controlPlane": null}`, `{"dryRun": "maybe"}`, `{"prefix": true}`, `[]`} {
+		_, ok := Of(job(written)).Flags()
 		require.False(t, ok, written)
 	}
 }
@@ -75,6 +84,17 @@ func TestOnlyGivenFlagsBecomeOptions(t *testing.T) {
 	require.ErrorContains(t, err, "--tls is invalid")
 }
 
-func TestReword(t *testing.T) {
-	require.Equal(t, "--deadline is 1, see spec.options.other", Reword("spec.options.restoreTimeoutSeconds is 1, see spec.options.other"))
+func TestMessagesNameFlags(t *testing.T) {
+	flags := pflag.NewFlagSet("restore", pflag.ContinueOnError)
+	Add(flags)
+	for message, want := range map[string]string{
+		"spec.options.restoreTimeoutSeconds is 1, see spec.options.other":          "--deadline is 1, see spec.options.other",
+		"set spec.options.safetySnapshot to false, or spec.options.addOnly":        "set --safety-snapshot=false, or --add-only",
+		"with spec.options.safetySnapshot: false. Set spec.options.method to Live": "with --safety-snapshot=false. Set --method=Live",
+		"set spec.options.allowOtherMinor to true, without controlPlane":           "set --allow-other-minor, without --control-plane",
+		"the prefix, spec.controlPlane, and the storageClassName":                  "the prefix, spec.controlPlane, and the storageClassName",
+	} {
+		require.Equal(t, want, Reword(flags)(message))
+		require.Equal(t, message, Reword(&pflag.FlagSet{})(message), "a command without these flags")
+	}
 }

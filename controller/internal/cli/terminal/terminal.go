@@ -22,6 +22,8 @@ type Terminal struct {
 	Out, Err io.Writer
 	// Interactive reports whether stdin is a terminal.
 	Interactive bool
+	// Reword is applied to all text for people, but not to JSON and YAML. Set it before anything is printed.
+	Reword func(string) string
 
 	in       *bufio.Reader
 	out, err stream
@@ -38,6 +40,7 @@ type stream struct {
 // New returns a Terminal for the streams.
 func New(in io.Reader, out, errOut io.Writer) *Terminal {
 	t := &Terminal{Interactive: printers.IsTerminal(in), in: bufio.NewReader(in), out: newStream(out), err: newStream(errOut)}
+	t.Reword = func(s string) string { return s }
 	t.Out, t.Err = &safeWriter{terminal: t, stream: &t.out}, &safeWriter{terminal: t, stream: &t.err}
 	return t
 }
@@ -53,12 +56,12 @@ func newStream(w io.Writer) stream {
 
 // Printf prints a result to stdout. Arguments may be Colored or Lines.
 func (t *Terminal) Printf(format string, args ...any) {
-	_ = t.write(&t.out, sprintf(t.out.color, format, args...))
+	_ = t.write(&t.out, t.Reword(sprintf(t.out.color, format, args...)))
 }
 
 // Notef prints to stderr what is not part of the result. Arguments may be Colored or Lines.
 func (t *Terminal) Notef(format string, args ...any) {
-	_ = t.write(&t.err, sprintf(t.err.color, format, args...))
+	_ = t.write(&t.err, t.Reword(sprintf(t.err.color, format, args...)))
 }
 
 // Progressf shows one line on stderr until the next output replaces it. It prints nothing unless stderr is a terminal.
@@ -66,7 +69,7 @@ func (t *Terminal) Progressf(format string, args ...any) {
 	if t.err.width == 0 {
 		return
 	}
-	line := []rune(sanitize(sprintf(false, format, args...), unsafe))
+	line := []rune(sanitize(t.Reword(sprintf(false, format, args...)), unsafe))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_ = t.writeLocked(&t.err, string(line[:min(len(line), t.err.width-1)])) // a wrapped line could not be erased

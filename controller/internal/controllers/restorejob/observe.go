@@ -85,7 +85,7 @@ func (rc *reconcileContext) observeCheckpointAndLock(ctx context.Context) (err e
 		return err
 	}
 	if rc.Checkpoint == nil {
-		options, _ := state.ParseOptions(rc.Job.Spec.Options, "") // the timeout is valid in any case
+		options, _ := state.OptionsOf(rc.Job, "") // the timeout is valid in any case
 		rc.State.Request = &state.Request{Timeout: seconds(options.TimeoutSeconds)}
 		return nil
 	}

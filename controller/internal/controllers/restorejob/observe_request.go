@@ -41,7 +41,7 @@ type request struct {
 
 // observeRequest resolves the job's spec. What is invalid becomes part of the state; only failed reads are errors.
 func (rc *reconcileContext) observeRequest(ctx context.Context) error {
-	options, problem := state.ParseOptions(rc.Job.Spec.Options, "")
+	options, problem := state.OptionsOf(rc.Job, "")
 	f := &state.Request{BackupName: rc.Job.Spec.BackupRef.Name, Timeout: seconds(options.TimeoutSeconds), Options: problem}
 	rc.Request, rc.State.Request, f.Live = &request{Options: options}, f, options.Live()
 	f.LacksRunAs = !options.DryRun && rc.Job.Annotations[backupsv1alpha1.AnnotationRunAs] == ""
@@ -97,7 +97,7 @@ func (rc *reconcileContext) observeMethod(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rc.Request.Options, rc.State.Request.Options = state.ParseOptions(rc.Job.Spec.Options, method)
+	rc.Request.Options, rc.State.Request.Options = state.OptionsOf(rc.Job, method)
 	rc.State.Request.Live = rc.Request.Options.Live()
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -111,7 +112,7 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 	sum := fnv.New32a()
 	_, _ = sum.Write([]byte(b.UID))
 	text, wanted := b.Annotations[backupsv1alpha1.AnnotationNextProof]
-	at, invalid := time.Parse(time.RFC3339, text)
+	at, invalid := spelling.Clock{}.Time(text)
 	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
 	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
 	s.CopyRequested = r.worker.copyRequested && s.AwaitsCopy

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
@@ -35,7 +36,7 @@ func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
 		imported: backupsv1alpha1.IsImported(o),
 	}
 	text, wanted := o.Annotations[backupsv1alpha1.AnnotationNextProof]
-	next, err := time.Parse(time.RFC3339, text)
+	next, err := spelling.Clock{}.Time(text)
 	// Earlier releases planned no further check of a failed Backup.
 	k.scheduled, k.next, k.requested = wanted || k.level == backupsv1alpha1.ProofFailed, next, wanted && err != nil
 	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o) && !offsite.OnlyInMirror(o)

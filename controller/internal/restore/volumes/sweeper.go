@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
@@ -44,7 +45,7 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 	var failed error
 	for i := range retained.Items {
 		pv := &retained.Items[i]
-		until, err := time.Parse(time.RFC3339, pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
+		until, err := spelling.Clock{}.Time(pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
 		if err != nil {
 			log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation", "volume", pv.Name,
 				"label", backupsv1alpha1.LabelKeptBy, "annotation", backupsv1alpha1.AnnotationKeptUntil)

@@ -26,7 +26,7 @@ func TestReleaseOfAnExpiredVolumeIsLogged(t *testing.T) {
 		pv := &corev1.PersistentVolume{}
 		pv.Name, pv.Labels = name, map[string]string{backupsv1alpha1.LabelKeptBy: "job"}
 		pv.Annotations = map[string]string{
-			backupsv1alpha1.AnnotationKeptUntil: "2020-01-01T00:00:00Z", backupsv1alpha1.AnnotationKeptClaim: "claim",
+			backupsv1alpha1.AnnotationKeptUntil: "2020-01-01 00:00 UTC", backupsv1alpha1.AnnotationKeptClaim: "claim",
 			backupsv1alpha1.AnnotationPriorPolicy: policy,
 		}
 		pv.Spec.PersistentVolumeReclaimPolicy, pv.Spec.ClaimRef = corev1.PersistentVolumeReclaimRetain, &corev1.ObjectReference{UID: "claim"}

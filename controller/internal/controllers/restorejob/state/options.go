@@ -45,6 +45,8 @@ type option struct {
 type decoded struct {
 	checkpoint.Options
 	method, controlPlane, prefix string
+	// created is when the options were written, if that is known.
+	created time.Time
 }
 
 // options declares all options, in the order in which they are validated.
@@ -73,10 +75,19 @@ var options = []option{
 	{"prefix", liveOnly, nonEmpty(func(o *decoded, v string) { o.prefix = v })},
 }
 
-// ParseOptions decodes and validates spec.options. The default method applies if they imply none; "" means Replace.
-// The timeout in the result is usable even if there is a problem.
+// OptionsOf decodes and validates a job's options. The default method applies if they imply none; "" means Replace. A relative time
+// counts from the job's creation, so every reconcile gets the same result. The timeout in the result is usable even if there is a problem.
+func OptionsOf(job *backupsv1alpha1.RestoreJob, defaultMethod string) (checkpoint.Options, *observed.Problem) {
+	return parseOptions(job.Spec.Options, defaultMethod, job.CreationTimestamp.Time)
+}
+
+// ParseOptions is OptionsOf for a job that does not exist yet.
 func ParseOptions(raw *runtime.RawExtension, defaultMethod string) (checkpoint.Options, *observed.Problem) {
-	o := decoded{Options: checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}}
+	return parseOptions(raw, defaultMethod, time.Time{})
+}
+
+func parseOptions(raw *runtime.RawExtension, defaultMethod string, created time.Time) (checkpoint.Options, *observed.Problem) {
+	o := decoded{Options: checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)}, created: created}
 	err := o.decode(raw, defaultMethod)
 	if err != nil {
 		return o.Options, &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: err.Error()}
@@ -107,7 +118,8 @@ func (o *decoded) decode(raw *runtime.RawExtension, defaultMethod string) error 
 		return err
 	case live && len(given[replaceOnly]) > 0:
 		return fmt.Errorf("spec.options.%s applies only to a cluster that is replaced, and this restore writes into the running etcd: "+
-			"leave it out, or set method to Replace, without controlPlane and prefix", slices.Min(given[replaceOnly]))
+			"leave it out, or set spec.options.method to Replace, without spec.options.controlPlane and spec.options.prefix",
+			slices.Min(given[replaceOnly]))
 	case live:
 		return o.setScope()
 	case len(given[liveOnly]) > 0:
@@ -145,17 +157,17 @@ func knownFields(raw *runtime.RawExtension) (map[string]json.RawMessage, error) 
 func (o *decoded) isLive(defaultMethod string) (bool, error) {
 	method, from, partial := o.method, "spec.options.method", o.controlPlane != "" || o.prefix != ""
 	if method == "" && !partial {
-		method, from = defaultMethod, "spec.options has no method, and that of the BackupClass"
+		method, from = defaultMethod, "spec.options.method is not set, and that of the BackupClass"
 	}
 	live, replace := strings.EqualFold(method, "Live"), strings.EqualFold(method, "Replace")
 	switch {
 	case method != "" && !live && !replace:
 		return false, fmt.Errorf("%s is %q: give Replace or Live", from, text.Truncate(method, maxQuoted))
 	case o.controlPlane != "" && o.prefix != "":
-		return false, errors.New("spec.options has both controlPlane and prefix: give one of them")
+		return false, errors.New("spec.options.controlPlane and spec.options.prefix are both set: give one of them")
 	case replace && partial:
 		return false, errors.New("spec.options.method is Replace, which restores all control planes on this etcd: " +
-			"leave it out to restore only one of them, or leave out controlPlane and prefix")
+			"leave it out to restore only one of them, or leave out spec.options.controlPlane and spec.options.prefix")
 	}
 	return live || partial, nil
 }

@@ -3,12 +3,17 @@ package state
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
+
+// maxTimeBytes bounds a time, which messages repeat.
+const maxTimeBytes = 200
 
 // Recovery is the state of the recovery target.
 type Recovery struct {
@@ -26,15 +31,22 @@ func (f *Checkpoint) RestoredState() string {
 	return "in the Backup"
 }
 
-// decodeRecoveryTime requires a zone, since the controller's is not the user's. It stores the time in UTC.
+// decodeRecoveryTime knows no local zone, since the controller's is not the user's. It stores the time in UTC.
 func decodeRecoveryTime(o *decoded, value json.RawMessage) error {
-	target, err := changelog.ParseTarget(scalar(value), "")
-	if err != nil || target.IsZero() {
-		return invalid(value, `an RFC 3339 time with its zone, such as "2026-12-24T14:02:00Z", or "latest"`)
-	}
-	if o.RecoveryTime = checkpoint.FormatTime(target.Time); target.Latest {
+	if strings.EqualFold(scalar(value), checkpoint.RecoveryLatest) {
 		o.RecoveryTime = checkpoint.RecoveryLatest
+		return nil
 	}
+	t, err := spelling.Clock{Now: o.created}.Time(scalar(value))
+	switch {
+	case errors.Is(err, spelling.ErrNotATime) || len(value) > maxTimeBytes:
+		return invalid(value, `"latest", or a time like `+spelling.TimeExamples)
+	case err != nil:
+		return fmt.Errorf("is %s, which %w", value, err)
+	case t.Unix() <= 0 || t.Year() > 9999:
+		return invalid(value, "a time after the Backup was taken")
+	}
+	o.RecoveryTime = checkpoint.FormatTime(t)
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // maxSelected bounds each list of a selection, which the checkpoint and the messages repeat.
@@ -31,22 +33,18 @@ func selectionList(value json.RawMessage, want string, problems func(string) []s
 		return nil, invalid(value, fmt.Sprintf("a list of 1 to %d %s", maxSelected, want))
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	return names, nil
 }
 
-// stringList accepts a list of strings, or one string with commas. It trims each.
+// stringList accepts a list of strings, or one string. Each may have several names.
 func stringList(value json.RawMessage) (names []string, ok bool) {
 	if json.Unmarshal(value, &names) != nil {
-		var joined string
-		if json.Unmarshal(value, &joined) != nil {
+		names = make([]string, 1)
+		if json.Unmarshal(value, &names[0]) != nil {
 			return nil, false
 		}
-		names = strings.Split(joined, ",")
 	}
-	for i := range names {
-		names[i] = strings.TrimSpace(names[i])
-	}
-	return names, true
+	return spelling.List(names...), true
 }
 
 // checkSelection refuses a selection for all control planes, whose namespaces have only their names in common.

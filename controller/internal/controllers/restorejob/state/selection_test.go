@@ -13,6 +13,7 @@ func TestSelectionOptions(t *testing.T) {
 	for in, want := range map[string]checkpoint.Selection{
 		`{"controlPlane":"a","onlyNamespaces":["b"," a","b"]}`:  {OnlyNamespaces: []string{"a", "b"}},
 		`{"controlPlane":"a","onlyResources":"cm, Deployment"}`: {OnlyResources: []string{"Deployment", "cm"}},
+		`{"controlPlane":"a","onlyNamespaces":["b, a","c a,"]}`: {OnlyNamespaces: []string{"a", "b", "c"}},
 		`{"prefix":"/registry","addOnly":true}`:                 {AddOnly: true},
 		`{"method":"Live","addOnly":false}`:                     {},
 	} {

@@ -1,4 +1,4 @@
-package moment
+package spelling
 
 import (
 	"cmp"
@@ -11,33 +11,73 @@ import (
 	_ "time/tzdata" // Windows has no time zone database
 )
 
+// TimeExamples lists spellings of a time for help texts and errors.
+const TimeExamples = `2026-12-24T14:02:00Z, "2026-12-24 15:02 Europe/Berlin", "14:02 UTC" or "10m ago"`
+
+var (
+	// ErrNotATime is the error for a text that has none of the forms of a time.
+	ErrNotATime = errors.New("is not a time. Write it like " + TimeExamples)
+	errRelative = errors.New("depends on when it is read. Write the date too, as in 2026-12-24T14:02:00Z")
+)
+
+// Clock is what is known about the author of a time. The zero value reads only times that mean the same everywhere and on any day.
+type Clock struct {
+	// Now is when the time was written. Ages and times without a date need it.
+	Now time.Time
+	// Local is the author's zone, which "local" needs.
+	Local *time.Location
+}
+
+// Time parses a time or an age, and returns it in UTC. It never guesses a zone. An error reads well after the quoted text.
+func (c Clock) Time(text string) (time.Time, error) {
+	t, err := c.parse(strings.Join(strings.Fields(text), " "))
+	return t.UTC(), err
+}
+
+// parseAge parses "10m ago", "1 hour 30 minutes ago", "-10m" and "10m". "+10m" would be in the future, and "0" may be a revision.
+func parseAge(s string) (time.Duration, bool) {
+	s = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(s), " ago"), "-")
+	age, ok := Duration(s)
+	return age, ok && s != "0" && !strings.Contains(s, "+")
+}
+
 // written matches DAY CLOCK ZONE YEAR, of which only the clock is required. The year comes last in the output of date(1).
 var written = regexp.MustCompile(`^(?:(.*?),?[ Tt_])?(\d{1,2}:\d\d(?::\d\d(?:[.,]\d+)?)?) ?([+-]\d{4} [A-Z]+|\S*)( \d{4})?$`)
 
 // dayLayouts are those of ISO 8601, kubectl describe and date(1). Those with the month and day as bare numbers are ambiguous.
 var dayLayouts = []string{time.DateOnly, "2006/01/02", "Mon, 2 Jan 2006", "2 Jan 2006", "Mon Jan 2 2006", "Jan 2 2006", "Jan 2, 2006"}
 
-func parseAbsolute(s string, now time.Time) (time.Time, error) {
+func (c Clock) parse(s string) (time.Time, error) {
+	if t, err := time.Parse(time.RFC3339, strings.ToUpper(s)); err == nil {
+		return t, nil
+	}
+	if age, ok := parseAge(s); ok && c.Now.IsZero() {
+		return time.Time{}, errRelative
+	} else if ok {
+		return c.Now.Add(-age).Truncate(time.Second), nil
+	}
 	if seconds, err := strconv.ParseInt(strings.TrimPrefix(s, "@"), 10, 64); err == nil && s[0] == '@' {
 		return time.Unix(seconds, 0), nil
 	}
 	m := written.FindStringSubmatch(s)
 	if m == nil {
-		return time.Time{}, errSyntax
+		return time.Time{}, ErrNotATime
 	}
 	clock, err := time.Parse(time.TimeOnly, m[2])
 	if err != nil {
 		clock, err = time.Parse("15:04", m[2])
 	}
-	zone, zoneErr := parseZone(m[3], now)
-	day, ok := parseDay(m[1]+m[4], now.In(cmp.Or(zone, time.UTC)))
+	zone, zoneErr := c.parseZone(m[3])
+	day, ok := parseDay(m[1]+m[4], c.Now.In(cmp.Or(zone, time.UTC)))
 	switch {
 	case err != nil || !ok:
-		return time.Time{}, errSyntax
+		return time.Time{}, ErrNotATime
 	case zoneErr != nil:
 		return time.Time{}, zoneErr
 	case zone == nil:
-		return time.Time{}, fmt.Errorf("has no time zone. Write %q, %q, or add an offset such as +01:00", s+" UTC", s+" local")
+		return time.Time{}, fmt.Errorf("has no time zone. Write %q, or add %s", s+" UTC", c.otherZones())
+	case c.Now.IsZero() && day.Year() <= 1:
+		return time.Time{}, errRelative
 	}
 	return inZone(clock.AddDate(day.Year(), int(day.Month())-1, day.Day()-1), zone) // the clock is on January 1 of year 0
 }
@@ -58,14 +98,16 @@ func parseDay(s string, now time.Time) (time.Time, bool) {
 }
 
 // parseZone returns nil for the empty string. It rejects abbreviations: CST and IST each name several zones.
-func parseZone(s string, now time.Time) (*time.Location, error) {
+func (c Clock) parseZone(s string) (*time.Location, error) {
 	switch strings.ToLower(s) {
 	case "":
 		return nil, nil
 	case "z", "utc", "gmt":
 		return time.UTC, nil
 	case "local":
-		return now.Location(), nil
+		if c.Local != nil {
+			return c.Local, nil
+		}
 	}
 	number, _, _ := strings.Cut(s, " ") // Go prints "+0100 CET"
 	for _, layout := range []string{"-07:00", "-0700", "-07"} {
@@ -77,8 +119,15 @@ func parseZone(s string, now time.Time) (*time.Location, error) {
 	if zone, err := time.LoadLocation(s); err == nil && strings.Contains(s, "/") {
 		return zone, nil
 	}
-	return nil, fmt.Errorf("has the unknown or ambiguous time zone %q. Use UTC, local, an offset such as +01:00, "+
-		"or a name such as Europe/Berlin", s)
+	return nil, fmt.Errorf("has the unknown or ambiguous time zone %.40q. Use UTC, %s", s, c.otherZones())
+}
+
+func (c Clock) otherZones() string {
+	const zones = "an offset such as +01:00, or a name such as Europe/Berlin"
+	if c.Local == nil {
+		return zones
+	}
+	return `"local", ` + zones
 }
 
 // inZone returns the only instant at which the zone's clocks show what wall shows in UTC.
@@ -91,7 +140,8 @@ func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
 			continue
 		}
 		if !found.IsZero() && !found.Equal(t) {
-			return time.Time{}, fmt.Errorf("occurred twice, because the clocks were set back. Write %s or %s", Format(found), Format(t))
+			return time.Time{}, fmt.Errorf("occurred twice, because the clocks were set back. Write %s or %s",
+				found.Format(time.RFC3339Nano), t.Format(time.RFC3339Nano))
 		}
 		found = t
 	}
