@@ -79,7 +79,9 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: must be a duration such as 90s, 10m or 1h30m
-                      rule: self.matches('^([0-9]{1,7}(s|m|h)){1,3}$')
+                      rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                        )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                        *(?i:and ))?)+) *$')
                   maxMemory:
                     anyOf:
                     - type: integer

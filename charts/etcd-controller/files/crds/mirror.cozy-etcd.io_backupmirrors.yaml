@@ -84,7 +84,9 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: write a duration such as 12h or 30d
-                  rule: self.matches('^(0|([0-9]+[smhdwy])+)$')
+                  rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                    )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                    *(?i:and ))?)+) *$')
               dailyLimit:
                 description: |-
                   DailyLimit is the maximum number of copies written for one namespace in 24 hours. Further Backups wait. Backups that are older than
@@ -244,7 +246,9 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: write a duration such as 12h or 30d
-                      rule: self.matches('^(0|([0-9]+[smhdwy])+)$')
+                      rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                        )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                        *(?i:and ))?)+) *$')
                 required:
                 - period
                 type: object
@@ -256,7 +260,9 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: write a duration such as 12h or 30d
-                  rule: self.matches('^(0|([0-9]+[smhdwy])+)$')
+                  rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                    )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                    *(?i:and ))?)+) *$')
               readOnly:
                 description: |-
                   ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that rehearses a recovery
@@ -274,7 +280,9 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: write a duration such as 12h or 30d
-                      rule: self.matches('^(0|([0-9]+[smhdwy])+)$')
+                      rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                        )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                        *(?i:and ))?)+) *$')
                 required:
                 - maxAge
                 type: object

@@ -329,8 +329,9 @@ spec:
                 x-kubernetes-validations:
                 - messageExpression: '''"'' + self + ''" is not a valid timeout: use
                     a positive duration such as 90s, 10m or 1h30m'''
-                  rule: self.matches('^([0-9]{1,6}([.][0-9]+)?(ms|s|m|h))+$') && duration(self)
-                    > duration('0s')
+                  rule: self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an?
+                    )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?(
+                    *(?i:and ))?)+) *$') && self.matches('[1-9]|(?i:^ *an? )')
               type:
                 description: |-
                   Type is the operation to perform.

@@ -2,16 +2,18 @@ package objects
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -21,6 +23,10 @@ const atHelp = `
 
 --at takes the place of a source, and reads the state at that time from the change log. Write a time like
 ` + moment.Examples + `, or latest.`
+
+// awaitingFlush applies to the end of every open log.
+const awaitingFlush = "Later changes appear with the next flush of the change log, by default within a minute. " +
+	"If one is missing, run the command again."
 
 // input is a source among the arguments, or a moment in the change log.
 type input struct {
@@ -64,12 +70,17 @@ func (s *selection) inputs(ctx context.Context, args []string, count int) (all [
 	if all, err = s.moments(count); err != nil {
 		return nil, nil, err
 	}
+	s.again = slices.Clone(args)
+	for _, in := range all {
+		s.again = append(s.again, "--at="+in.String())
+	}
 	if s.log, err = s.source.OpenLog(ctx, s.env); err != nil {
 		return nil, nil, err
 	}
 	isFile := len(args) > 0 && isSnapshotFile(args[0])
 	switch named := isFile || len(args) > 0 && s.backupNamed(args[0]) != nil; {
 	case named && len(all) < count:
+		s.again = s.again[1:]
 		return slices.Insert(all, 0, input{arg: args[0]}), args[1:], nil
 	case isFile:
 		return nil, nil, command.Errorf(command.ExitUsage, "%s is a file, and --at needs the change log of a Backup: leave out one", args[0])
@@ -79,7 +90,7 @@ func (s *selection) inputs(ctx context.Context, args []string, count int) (all [
 		}
 		return all, args[1:], nil
 	case len(all) < count:
-		all, s.atFlags = append(all, input{target: changelog.Target{Latest: true}}), append(s.atFlags, "--at "+moment.Latest)
+		all, s.again = append(all, input{target: changelog.Target{Latest: true}}), append(s.again, "--at="+moment.Latest)
 	}
 	return all, args, nil
 }
@@ -94,7 +105,7 @@ func (s *selection) moments(limit int) (all []input, err error) {
 		if err != nil {
 			return nil, command.Errorf(command.ExitUsage, "--at %w", err)
 		}
-		all, s.atFlags = append(all, input{target: target}), append(s.atFlags, "--at "+terminal.ShellQuote(at))
+		all = append(all, input{target: target})
 	}
 	return all, nil
 }
@@ -115,9 +126,23 @@ func (s *selection) close() {
 	}
 }
 
-// commandWith returns the start of the user's command with a base.
+// commandWith returns the user's command with a base.
 func (s *selection) commandWith(backup string) string {
-	return fmt.Sprintf("%s %s %s %s …", command.Name, s.verb, backup, strings.Join(s.atFlags, " "))
+	args := append([]string{s.verb, backup}, s.again...)
+	s.flags.Visit(func(f *pflag.Flag) {
+		switch {
+		case f.Name == "object-namespace":
+			args = append(args, "-N", strings.Join(s.namespaces, ","))
+		case slices.Contains(repeatedFlags, f.Name):
+			args = append(args, "--"+f.Name+"="+f.Value.String())
+		}
+	})
+	return hint.NewScope(s.env.Flags, s.log.Namespace).Plugin(args...)
+}
+
+// repeatedFlags are those that a suggested command takes over unchanged.
+var repeatedFlags = []string{
+	"control-plane", "etcd", "names", "show-secrets", "output", "endpoint", "ca-bundle", "download-dir", "controller-namespace",
 }
 
 // snapshotOf opens a source, or builds the snapshot of a moment.
@@ -142,6 +167,9 @@ func (s *selection) snapshotOf(ctx context.Context, in input) (*source.Snapshot,
 	}
 	s.env.Notef("Reading revision %d of %s, from Backup %s and its change log.\n",
 		point.Revision, moment.Describe(point.Time, s.env.Now()), base.Name)
+	if recorded, _ := logstate.BaseOf(base); in.target.Latest && recorded.Cause == "" {
+		s.env.Notef("%s\n", awaitingFlush)
+	}
 	if point.Uncertain {
 		s.warn("The time", "is uncertain, because the change log was catching up then. It was rounded to the earlier revision")
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -36,21 +37,23 @@ const namespaceHelp = `
 
 // selection has the flags that ls, get, diff and history share.
 type selection struct {
-	env                     *command.Env
-	source                  source.Options
-	controlPlane, namespace string
-	output                  command.Output
-	at                      []string
+	env          *command.Env
+	source       source.Options
+	controlPlane string
+	namespaces   []string
+	output       command.Output
+	at           []string
 
-	verb    string      // the command's name
-	atFlags []string    // for suggested commands
-	log     *source.Log // nil unless the change log is read
+	verb  string   // the command's name
+	again []string // the arguments and flags after the base, for suggested commands
+	flags *pflag.FlagSet
+	log   *source.Log // nil unless the change log is read
 }
 
 // addFlags adds the flags and the completion of a command whose arguments are some sources and a query.
 func (s *selection) addFlags(cmd *cobra.Command, sources int) {
 	cmd.Long += sourceHelp + atHelp + namespaceHelp
-	s.verb = cmd.Name()
+	s.verb, s.flags = cmd.Name(), cmd.Flags()
 	cmd.Flags().StringArrayVar(&s.at, "at", nil, "Read the state at this `time` from the change log, instead of a source")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("at", cobra.FixedCompletions([]string{moment.Latest}, cobra.ShellCompDirectiveNoFileComp)))
 	s.addObjectFlags(cmd, sources)
@@ -60,7 +63,7 @@ func (s *selection) addFlags(cmd *cobra.Command, sources int) {
 func (s *selection) addObjectFlags(cmd *cobra.Command, sources int) {
 	cmd.Flags().StringVar(&s.controlPlane, "control-plane", "",
 		"The TenantControlPlane, as `NAME` or NAMESPACE/NAME, or its key prefix in etcd. Optional if the snapshot has only one")
-	cmd.Flags().StringVarP(&s.namespace, "object-namespace", "N", "", "The `namespace` inside the control plane. Defaults to all")
+	cmd.Flags().StringSliceVarP(&s.namespaces, "object-namespace", "N", nil, "The `namespaces` inside the control plane. Defaults to all")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", s.completeControlPlanes))
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("object-namespace", cobra.NoFileCompletions))
 	s.source.AddFlags(cmd)
@@ -110,11 +113,11 @@ func completeSource(env *command.Env) cobra.CompletionFunc {
 // query parses the arguments after the sources.
 func (s *selection) query(inputs []input, args []string) (catalog.Query, error) {
 	onlyFiles := !slices.ContainsFunc(inputs, func(in input) bool { return !in.target.IsZero() || !source.IsFile(in.arg) })
-	if n := *s.env.Flags.Namespace; onlyFiles && n != "" && s.namespace == "" {
+	if n := *s.env.Flags.Namespace; onlyFiles && n != "" && len(s.namespaces) == 0 {
 		return catalog.Query{}, command.Errorf(command.ExitUsage, "-n is the tenant's namespace on the management cluster, "+
 			"which does not apply to a file. For objects in a namespace of the control plane, use -N %s", terminal.ShellQuote(n))
 	}
-	q, err := catalog.ParseQuery(args, s.namespace)
+	q, err := catalog.ParseQuery(args, s.namespaces)
 	if err != nil {
 		return q, command.Errorf(command.ExitUsage, "%w", err)
 	}
@@ -162,8 +165,8 @@ func notFound(q catalog.Query, t catalog.Term, where string) error {
 	if t.Name != "" {
 		what += fmt.Sprintf(" %q", t.Name)
 	}
-	if q.Namespace != "" {
-		what += fmt.Sprintf(" in namespace %q", q.Namespace)
+	if len(q.Namespaces) > 0 {
+		what += ` in namespace "` + strings.Join(q.Namespaces, `" or "`) + `"`
 	}
 	return command.Errorf(command.ExitNotFound, "%s not found in %s", what, where)
 }

@@ -79,7 +79,7 @@ func (d *diff) run(ctx context.Context, args []string) error {
 		return err
 	}
 	show := d.printChanges
-	if !d.names && len(q.Terms) == 0 && q.Namespace == "" {
+	if !d.names && len(q.Terms) == 0 && len(q.Namespaces) == 0 {
 		show = d.printCounts
 	}
 	switch differ, err := show(ctx, pairs, q); {

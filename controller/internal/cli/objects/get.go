@@ -86,7 +86,11 @@ func (g *get) run(ctx context.Context, args []string) error {
 	return g.print(ctx, p, entries, q.Named() && len(q.Terms) == 1)
 }
 
-// find returns the objects in the order of the terms. Each name must identify exactly one, so that a typo applies nothing.
+// creationOrder has the types that must be applied before others. A token Secret is deleted if its ServiceAccount does not exist yet.
+var creationOrder = map[string]int{"namespaces": -2, "serviceaccounts": -1}
+
+// find returns the objects in creationOrder, and otherwise in that of the terms. Each name must identify exactly one, so that a typo
+// applies nothing.
 func find(ctx context.Context, p catalog.ControlPlane, q catalog.Query, where string) (entries []keyspace.Entry, err error) {
 	seen := map[int]bool{}
 	for _, t := range q.Terms {
@@ -113,6 +117,8 @@ func find(ctx context.Context, p catalog.ControlPlane, q catalog.Query, where st
 	if len(entries) == 0 {
 		return nil, notFound(q, q.Terms[0], where)
 	}
+	rank := func(e keyspace.Entry) int { return creationOrder[keyspace.PlaceOf(e.Key).Resource] }
+	slices.SortStableFunc(entries, func(a, b keyspace.Entry) int { return rank(a) - rank(b) })
 	return entries, nil
 }
 

@@ -76,7 +76,7 @@ type suggestion struct {
 }
 
 func (h *history) run(ctx context.Context, args []string) error {
-	q, err := catalog.ParseQuery(args, h.namespace)
+	q, err := catalog.ParseQuery(args, h.namespaces)
 	switch {
 	case err != nil:
 		return command.Errorf(command.ExitUsage, "%w", err)
@@ -94,6 +94,9 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 	o, err := h.find(ctx, q)
 	if err != nil {
+		return err
+	}
+	if err := h.findRestores(ctx, o); err != nil {
 		return err
 	}
 	result := h.describe(o)
@@ -120,9 +123,17 @@ func (h *history) describe(o catalog.Object) objectHistory {
 			result.Items = append(result.Items, e)
 		}
 	}
+	end := "The change log ends at " + moment.Describe(result.Through.Truncate(time.Second), h.env.Now()) + ". "
+	if cause := windows[len(windows)-1].Cause; cause != "" {
+		result.Warnings = append(result.Warnings, end+"Later changes cannot be shown ("+cause+").")
+	} else {
+		result.Warnings = append(result.Warnings, end+awaitingFlush)
+	}
 	deletes := func(e timeline.Entry) bool { return e.Type == timeline.Removed || e.Type == timeline.Terminating }
-	switch {
-	case !slices.ContainsFunc(result.Items, deletes):
+	switch job := h.unrecordedRestore(result.Through); {
+	case job != "":
+		result.Warnings = append(result.Warnings, "RestoreJob "+job+" may have restored the object after that time.")
+	case !slices.ContainsFunc(result.Items, deletes), found.Deletion.Undone:
 	case found.Deletion.Before == nil:
 		result.Warnings = append(result.Warnings, "The part of the change log that was read does not show when the deletion began. "+
 			"Try an earlier --since, or look for the last complete state with ls --at.")
@@ -203,7 +214,7 @@ func (h *history) print(r objectHistory) {
 	case len(r.Items) > 0:
 		table.Print()
 	case r.Exists:
-		h.env.Printf("It exists, and has not changed.\n")
+		h.env.Printf("It existed, and did not change in that time.\n")
 	default:
 		h.env.Printf("It did not exist in that time.\n")
 	}
@@ -214,14 +225,15 @@ func (h *history) print(r objectHistory) {
 }
 
 var eventColors = map[timeline.Type]func(string) terminal.Colored{
-	timeline.Created: terminal.Green, timeline.Terminating: terminal.Red, timeline.Removed: terminal.Red, timeline.Gap: terminal.Yellow,
+	timeline.Created: terminal.Green, timeline.Restored: terminal.Green,
+	timeline.Terminating: terminal.Red, timeline.Removed: terminal.Red, timeline.Gap: terminal.Yellow,
 }
 
 func details(e timeline.Entry) string {
 	var parts []string
 	switch {
 	case e.Type == timeline.Gap:
-		return fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(e.NotBefore), cmp.Or(e.Cause, "cause unknown"))
+		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(e.NotBefore), cmp.Or(e.Cause, "cause unknown")))
 	case e.Type == timeline.Terminating:
 		parts = append(parts, "got its deletionTimestamp")
 	case len(e.Fields) > 0:
@@ -232,6 +244,9 @@ func details(e timeline.Entry) string {
 		parts = append(parts, "at some earlier time")
 	case e.Uncertain:
 		parts = append(parts, "at some time after "+moment.Format(e.NotBefore))
+	}
+	if e.RestoreJob != "" {
+		parts = append(parts, "during RestoreJob "+e.RestoreJob)
 	}
 	return strings.Join(parts, "; ")
 }

@@ -52,6 +52,7 @@ type fakeEtcd struct {
 	writes    []write
 	versions  map[string]changelog.Event
 	isTenant  bool
+	jobs      []client.Object
 }
 
 func newFakeEtcd(t *testing.T, writes ...write) *fakeEtcd {
@@ -158,6 +159,7 @@ func (f *fakeEtcd) run(code int, args string) result {
 	tenant := &fleettest.Tenant{Others: []client.Object{
 		fleettest.PublicKeys("cozy-etcd-system"), fleettest.Head("cozy-etcd-system", "tenant-a", f.head),
 	}}
+	tenant.Others = append(tenant.Others, f.jobs...)
 	for _, b := range f.backups {
 		tenant.Others = append(tenant.Others, b.DeepCopy())
 	}
@@ -206,7 +208,7 @@ func TestHistoryFindsTheMomentBeforeANamespaceWasDeleted(t *testing.T) {
 	r := f.run(0, "history ns/shop")
 	assert.Contains(t, r.stdout, "14:05:00Z - Exists\n14:08:00Z 8 Terminating got its deletionTimestamp\n14:10:00Z 10 Removed\n")
 	assert.Contains(t, r.stdout, restore)
-	assert.Empty(t, r.stderr)
+	assert.Regexp(t, `ends at 2020-12-24T14:11:00Z .* next flush`, r.stderr)
 
 	r = f.run(0, "history cm settings --control-plane prod")
 	assert.Contains(t, r.stdout, "14:06:00Z 6 Changed\n14:07:00Z 7 Changed data.k\n14:09:00Z 9 Removed\n")
@@ -226,6 +228,24 @@ func TestHistoryFindsTheMomentBeforeANamespaceWasDeleted(t *testing.T) {
 	assert.Contains(t, f.run(0, "get --at 2020-12-24T14:07:59Z cm/settings --control-plane prod").stdout, "k: three")
 	assert.Contains(t, f.run(0, "get at-5 --at 2020-12-24T14:06:00Z cm/settings --control-plane prod").stdout, "k: two")
 	f.run(command.ExitNotFound, "get --at 2020-12-24T14:09:00Z cm/settings --control-plane prod")
+}
+
+func TestHistoryShowsRestoresAndDoesNotSuggestThemAgain(t *testing.T) {
+	f := deletedNamespace(t)
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-a", Name: "undo"}}
+	job.Spec.BackupRef.Name, job.Status.Phase = "at-6", backupsv1alpha1.RestoreJobSucceeded
+	job.Status.StartedAt, job.Status.CompletedAt = &metav1.Time{Time: f.now().Add(time.Second)}, &metav1.Time{Time: f.now().Add(time.Minute)}
+	f.jobs = []client.Object{job}
+	r := f.run(0, "history ns/shop")
+	assert.NotContains(t, r.stdout, "restore --to")
+	assert.Contains(t, r.stderr, "RestoreJob undo may have restored")
+
+	f.write(write{shopKey, `{apiVersion: v1, kind: Namespace, metadata: {name: shop, creationTimestamp: "2020-12-24T14:04:00Z"}}`})
+	assert.Contains(t, f.run(0, "history ns/shop").stdout, "12 Restored during RestoreJob undo\n")
+	f.jobs = nil
+	r = f.run(0, "history ns/shop")
+	assert.Contains(t, r.stdout, "12 Restored")
+	assert.NotContains(t, r.stdout, "restore --to")
 }
 
 func TestMomentsAreListedAndCompared(t *testing.T) {

@@ -81,7 +81,7 @@ func (l *ls) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if !l.names && len(q.Terms) == 0 && q.Namespace == "" {
+	if !l.names && len(q.Terms) == 0 && len(q.Namespaces) == 0 {
 		return l.printCounts(ctx, controlPlanes)
 	}
 	if q, err = q.Resolve(controlPlanes...); err != nil {

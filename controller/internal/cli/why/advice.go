@@ -19,6 +19,8 @@ type advice struct {
 	command string
 	// flag makes the command of the operation succeed when it is repeated.
 	flag string
+	// without is the flag that was refused. The repeated command leaves it out.
+	without string
 	// noRetry means that repeating the same operation does not help, or does harm.
 	noRetry bool
 }
@@ -161,7 +163,9 @@ var restoreAdvice = map[string]advice{
 	backupsv1alpha1.ReasonNotRunning: {
 		text: "Bring the members back first. Only if their data is lost, restore the whole cluster with --method=Replace and no control plane",
 	},
-	backupsv1alpha1.ReasonPauseNeeded:          {text: "Leave out --pause-control-plane=false, or stop the API server first"},
+	backupsv1alpha1.ReasonPauseNeeded: {
+		text: "Let the restore stop the control plane, or stop an API server that Kamaji does not manage", without: "--pause-control-plane=false",
+	},
 	backupsv1alpha1.ReasonVolumeTooSmall:       {text: "Raise the chart value size, or restore with --storage-size"},
 	backupsv1alpha1.ReasonQuotaTooSmall:        {text: "Raise the chart value quotaBackendBytes"},
 	backupsv1alpha1.ReasonMembersNotAdmitted:   notAdmitted,

@@ -36,13 +36,14 @@ func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.
 	s := kinds.StateOf(op.Object)
 	f.State, f.Reason, f.Message, f.Problem = cmp.Or(s.Phase, stateNew), s.Reason, s.Message, s.Ended && !s.Succeeded
 	a, known := op.advice(s.Reason)
+	op.again = slices.DeleteFunc(op.again, func(arg string) bool { return arg == a.without && arg != "" })
 	if known && !s.Succeeded {
 		w.apply(f, a, op.etcd, op.again)
 	}
 	switch {
 	case s.Succeeded:
 	case s.Ended && op.again != nil && !a.noRetry:
-		f.retry = []hint.Step{{Text: "A finished operation never runs again. To start another:", Command: w.Hints.Plugin(op.again...)}}
+		f.retry = []hint.Step{{Text: "A finished operation never runs again. Once the cause is gone, start another:", Command: w.Hints.Plugin(op.again...)}}
 	case !s.Ended:
 		f.because(w.controller(ctx, f, op.Object, s.Reason == ""))
 		if s.Reason == backupsv1alpha1.ReasonWaitingForLock {
@@ -130,7 +131,7 @@ func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha
 		}
 		op.etcd = backup.Spec.ApplicationRef.Name
 		// A migration's Backup lacks all later writes, so its RestoreJob is repeated through the request.
-		if flags, ok := restoreflags.ToFlags(job.Spec.Options); ok && !slices.Contains(flags, "--unwritten") {
+		if flags, ok := restoreflags.Of(job).Flags(); ok && !slices.Contains(flags, "--unwritten") {
 			op.again = append([]string{"restore", backup.Name}, flags...)
 		}
 	}

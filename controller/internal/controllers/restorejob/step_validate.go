@@ -161,7 +161,8 @@ func refuseUnsafeRelease(s state.Observed) decision {
 }
 
 const notRunningMessage = "a live restore writes into the running etcd, which accepts no writes. Bring its members back first. " +
-	"Only if their data are lost, set spec.options.method to Replace, without controlPlane and prefix: " +
+	"Only if their data are lost, set spec.options.method to Replace, " +
+	"without spec.options.controlPlane and spec.options.prefix: " +
 	"that recreates the cluster from the Backup, for all control planes on it"
 
 func refuseNotRunning(state.Observed) decision {

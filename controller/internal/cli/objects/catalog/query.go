@@ -2,13 +2,13 @@ package catalog
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // Ref identifies an object within a control plane.
@@ -39,23 +39,26 @@ type Term struct {
 // Query selects objects. Without terms, it selects all types.
 type Query struct {
 	Terms []Term
-	// Namespace is inside the control plane. As in kubectl, it does not apply to a cluster-scoped type that a term asks for.
-	Namespace string
+	// Namespaces are inside the control plane. As in kubectl, they do not apply to a cluster-scoped type that a term asks for.
+	Namespaces []string
 }
 
 // ParseQuery parses kubectl's forms TYPE[,TYPE...] [NAME...] and TYPE/NAME....
-func ParseQuery(args []string, namespace string) (Query, error) {
-	q := Query{Namespace: namespace}
+func ParseQuery(args []string, namespaces []string) (Query, error) {
+	q := Query{Namespaces: namespaces}
 	if len(args) == 0 {
 		return q, nil
 	}
 	pairs := strings.Contains(args[0], "/")
+	if pairs && strings.Count(args[0], "/") > 1 { // TYPE/NAME,TYPE/NAME
+		args = append(spelling.List(args[0]), args[1:]...)
+	}
 	for _, arg := range args {
 		word, name, isPair := strings.Cut(arg, "/")
 		switch {
 		case isPair != pairs:
 			return q, errors.New("write either TYPE NAME... or TYPE/NAME..., and give the namespace with --object-namespace")
-		case word == "" || isPair && (name == "" || strings.Contains(name, "/")):
+		case len(spelling.List(word)) == 0 || isPair && (name == "" || strings.Contains(name, "/")):
 			return q, fmt.Errorf("%q is not TYPE, NAME or TYPE/NAME. Give the namespace with --object-namespace", arg)
 		case isPair:
 			q.add(word, name)
@@ -64,7 +67,7 @@ func ParseQuery(args []string, namespace string) (Query, error) {
 	if pairs {
 		return q, nil
 	}
-	for word := range strings.SplitSeq(args[0], ",") {
+	for _, word := range spelling.List(args[0]) {
 		if len(args) == 1 {
 			q.add(word, "")
 		}
@@ -83,13 +86,13 @@ func (q *Query) add(word, name string) {
 func (q Query) Named() bool { return len(q.Terms) > 0 && q.Terms[0].Name != "" }
 
 // Only returns the query with one term.
-func (q Query) Only(t Term) Query { return Query{Terms: []Term{t}, Namespace: q.Namespace} }
+func (q Query) Only(t Term) Query { return Query{Terms: []Term{t}, Namespaces: q.Namespaces} }
 
 // matches reports whether a key, without its prefix, is selected. A term that is not resolved yet matches every type that is not built in.
 // It is called for each revision in a snapshot, so it rejects other names before it allocates anything.
 func (q Query) matches(key []byte) bool {
 	if len(q.Terms) == 0 {
-		return q.Namespace == "" || keyspace.PlaceOf(key).Namespace == q.Namespace
+		return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, keyspace.PlaceOf(key).Namespace)
 	}
 	name := lastSegment(key)
 	return slices.ContainsFunc(q.Terms, func(t Term) bool {
@@ -97,7 +100,7 @@ func (q Query) matches(key []byte) bool {
 			return false
 		}
 		p := keyspace.PlaceOf(key)
-		inNamespace := q.Namespace == "" || cmp.Or(p.Namespace, q.Namespace) == q.Namespace
+		inNamespace := len(q.Namespaces) == 0 || p.Namespace == "" || slices.Contains(q.Namespaces, p.Namespace)
 		return inNamespace && (t.Resource == p.Resource || t.Resource == "" && !isBuiltIn(p.Resource))
 	})
 }

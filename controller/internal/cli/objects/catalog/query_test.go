@@ -42,13 +42,13 @@ func TestRefOf(t *testing.T) {
 
 func TestParseQuery(t *testing.T) {
 	want := []Term{{"cm", "configmaps", "a"}, {"widget", "", "a"}}
-	for _, args := range []string{"cm/a widget/a", "cm,widget a"} {
-		q, err := ParseQuery(strings.Fields(args), "")
+	for _, args := range []string{"cm/a widget/a", "cm/a,widget/a", "cm,,widget, a", "cm,widget a"} {
+		q, err := ParseQuery(strings.Fields(args), nil)
 		require.NoError(t, err)
 		assert.Equal(t, want, q.Terms)
 	}
 	for _, args := range [][]string{{"cm", "shop/a"}, {"cm/a", "b"}, {"cm/shop/a"}, {"cm/"}, {"/a"}, {"cm", ""}, {""}} {
-		_, err := ParseQuery(args, "")
+		_, err := ParseQuery(args, nil)
 		require.ErrorContains(t, err, "--object-namespace", args)
 	}
 }
@@ -61,7 +61,7 @@ func checkKey(t *testing.T, key []byte) {
 	}
 	require.Equal(t, string(key), string(prefix)+string(rest))
 	ref := RefOf(rest)
-	require.True(t, Query{Namespace: ref.Namespace, Terms: []Term{{Resource: ref.Resource, Name: ref.Name}}}.matches(rest), "%q", key)
+	require.True(t, Query{Namespaces: []string{ref.Namespace}, Terms: []Term{{Resource: ref.Resource, Name: ref.Name}}}.matches(rest), "%q", key)
 	require.False(t, Query{Terms: []Term{{Resource: ref.Resource, Name: ref.Name + "x"}}}.matches(rest), "%q", key)
 }
 

@@ -62,7 +62,7 @@ func (o *Object) checkSize() []string {
 }
 
 var byKind = map[string]func(*Object) []string{
-	"Job.batch": prepareJob, "Service": prepareService, "Pod": preparePod,
+	"Job.batch": prepareJob, "Service": prepareService, "Pod": preparePod, "Secret": prepareSecret,
 	"PersistentVolume": prepareVolume, "PersistentVolumeClaim": prepareClaim,
 }
 
@@ -96,6 +96,20 @@ func preparePod(o *Object) (warnings []string) {
 	}
 	o.remove("spec", "nodeName", "ephemeralContainers")
 	return warnings
+}
+
+// prepareSecret lets Kubernetes issue the token of a ServiceAccount again. It deletes a token Secret that names another UID, and rejects
+// the old token of a recreated ServiceAccount.
+func prepareSecret(o *Object) []string {
+	if o.field("type") != string(corev1.SecretTypeServiceAccountToken) {
+		return nil
+	}
+	o.remove("metadata.annotations", corev1.ServiceAccountUIDKey)
+	o.remove("metadata.labels", "kubernetes.io/legacy-token-last-used")
+	o.remove("data", corev1.ServiceAccountTokenKey)
+	delete(o.Object, "immutable") // the token could not be filled in
+	return []string{fmt.Sprintf("gets a new token, so update the clients that have the old one. "+
+		"Kubernetes deletes the Secret unless ServiceAccount %q exists first", o.GetAnnotations()[corev1.ServiceAccountNameKey])}
 }
 
 // prepareVolume reserves the volume for its claim by name only. With the UID of a deleted claim, it would be released and reclaimed.

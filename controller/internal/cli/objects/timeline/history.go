@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,7 +19,8 @@ const (
 	Changed     Type = "Changed"
 	Terminating Type = "Terminating" // it got its deletionTimestamp
 	Removed     Type = "Removed"
-	Gap         Type = "Gap" // nothing was recorded from NotBefore until Time
+	Restored    Type = "Restored" // a restore brought it back
+	Gap         Type = "Gap"      // nothing was recorded from NotBefore until Time
 )
 
 // Entry is one line of a history.
@@ -33,9 +35,12 @@ type Entry struct {
 	// Fields are the paths that have changed, if the previous value is known.
 	Fields []string `json:"fields,omitempty"`
 	Cause  string   `json:"cause,omitempty"`
+	// RestoreJob was running at the time. Other clients may have written then too.
+	RestoreJob string `json:"restoreJob,omitempty"`
 
-	alive  bool   // the object exists afterwards, and has no deletionTimestamp
-	before *Point // nil if no window has the state before
+	born   time.Time // the creationTimestamp afterwards, if it is known
+	alive  bool      // the object exists afterwards, and has no deletionTimestamp
+	before *Point    // nil if no window has the state before
 }
 
 // Deletion describes the last deletion of an object.
@@ -46,6 +51,8 @@ type Deletion struct {
 	Before *Point
 	// WithNamespace means that the object's Namespace was being deleted.
 	WithNamespace bool
+	// Undone means that a restore has brought the object back since.
+	Undone bool
 }
 
 // History is what happened to one object.
@@ -68,7 +75,8 @@ func (r *Recorder) History(o catalog.Object) History {
 		return h
 	}
 	h.Deletion = &Deletion{Began: began, Before: began.before}
-	if o.Namespace == "" {
+	h.Deletion.Undone = slices.ContainsFunc(b.entries, func(e Entry) bool { return e.Type == Restored && e.Time.After(began.Time) })
+	if o.Namespace == "" || h.Deletion.Undone {
 		return h
 	}
 	namespace := catalog.Object{Prefix: o.Prefix, Ref: catalog.Ref{Place: keyspace.Place{Resource: namespaces}, Name: o.Namespace}}
@@ -125,7 +133,33 @@ func (r *Recorder) build(o catalog.Object) *builder {
 		}
 		b.known, b.knownAt = &Point{Window: i, Revision: w.EndRevision}, w.End
 	}
+	r.markRestores(b.entries)
 	return b
+}
+
+// clockSkew is how far the clock of an API server may be behind that of the writer.
+const clockSkew = time.Minute
+
+// markRestores recognizes a restore by what no API server does: an object appears with an old creationTimestamp, or goes back to one.
+// That needs no RestoreJob, which may have been deleted.
+func (r *Recorder) markRestores(entries []Entry) {
+	var born time.Time // of the previous entry
+	for i := range entries {
+		e := &entries[i]
+		earliest := cmp.Or(e.NotBefore, e.Time)
+		old := !e.born.IsZero() && e.born.Before(earliest.Add(-clockSkew))
+		for _, restore := range r.Restores {
+			if e.Type != Exists && !restore.From.After(e.Time) && !restore.Until.Before(earliest) {
+				e.RestoreJob, old = restore.Job, old || e.born.Before(restore.From)
+			}
+		}
+		if e.Type == Created && old || e.Type == Changed && !e.born.IsZero() && e.born.Before(born) {
+			e.Type = Restored
+		}
+		if e.Type != Gap {
+			born = e.born
+		}
+	}
 }
 
 // before infers the state at the start of a window from its first write, which saves the download of the base.
@@ -136,7 +170,7 @@ func (b *builder) before(first write, start time.Time) state {
 	case first.version == 1:
 		return state{}
 	}
-	s := state{exists: true, created: first.created, version: first.version - 1}
+	s := state{exists: true, born: first.born, created: first.created, version: first.version - 1}
 	if first.deletion.Before(start.Truncate(time.Second)) { // a deletionTimestamp has whole seconds
 		s.deletion = first.deletion
 	}
@@ -147,7 +181,7 @@ func (b *builder) before(first write, start time.Time) state {
 func (b *builder) cross(next state, at time.Time) {
 	add := func(t Type) {
 		b.entries = append(b.entries,
-			Entry{Type: t, Time: at, Uncertain: true, NotBefore: b.knownAt, before: b.known, alive: t != Removed && next.alive()})
+			Entry{Type: t, Time: at, Uncertain: true, NotBefore: b.knownAt, before: b.known, born: next.born, alive: t != Removed && next.alive()})
 	}
 	differ := func(x, y int64) bool { return x != 0 && y != 0 && x != y }
 	if b.now.exists && (!next.exists || differ(b.now.created, next.created)) {
@@ -174,7 +208,7 @@ func (b *builder) cross(next state, at time.Time) {
 
 func (b *builder) apply(w write) {
 	e := Entry{Time: w.received, Uncertain: !w.notBefore.IsZero(), NotBefore: w.notBefore, Revision: w.modified, before: &w.before}
-	switch e.alive = w.alive(); {
+	switch e.alive, e.born = w.alive(), w.born; {
 	case !w.exists:
 		e.Type = Removed
 		switch { // a Namespace is empty by now, unless it is known not to be Terminating
@@ -187,6 +221,8 @@ func (b *builder) apply(w write) {
 		e.Type = Created
 	case !w.deletion.IsZero() && b.now.deletion.IsZero():
 		e.Type = Terminating
+	case e.alive && !b.opaque && !b.now.deletion.IsZero(): // no API server removes a deletionTimestamp
+		e.Type = Restored
 	default:
 		e.Type, e.Fields = Changed, w.fields
 	}

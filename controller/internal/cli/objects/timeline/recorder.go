@@ -30,6 +30,8 @@ type state struct {
 	modified, created, version int64
 	// deletion is when the object got its deletionTimestamp, by the API server's clock.
 	deletion time.Time
+	// born is its creationTimestamp.
+	born time.Time
 }
 
 func (s state) alive() bool { return s.exists && s.deletion.IsZero() }
@@ -60,10 +62,18 @@ type Window struct {
 	Cause string
 }
 
+// Restore is the period in which a RestoreJob ran.
+type Restore struct {
+	Job         string
+	From, Until time.Time
+}
+
 // Recorder collects the changes of the objects that a query selects, and of all Namespaces.
 type Recorder struct {
 	// Windows are those that were read, oldest first.
 	Windows []Window
+	// Restores are the RestoreJobs that may have written the object. History reads them.
+	Restores []Restore
 
 	query    catalog.Query
 	tracks   map[catalog.Object]*track
@@ -177,7 +187,7 @@ func (t *track) decode(value []byte) state {
 		t.opaque = true
 		return s
 	}
-	t.kind = o.GetKind()
+	t.kind, s.born = o.GetKind(), o.GetCreationTimestamp().Time
 	if deadline := o.GetDeletionTimestamp(); deadline != nil {
 		s.deletion = deadline.Time
 		if grace := o.GetDeletionGracePeriodSeconds(); grace != nil {

@@ -1,0 +1,33 @@
+package actions
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func TestAPartialRestoreUsesTheOnlyControlPlane(t *testing.T) {
+	b := &backupsv1alpha1.Backup{ObjectMeta: named("b"), Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcd("etcd")}}
+	var listed []backupstrategy.ManifestControlPlane
+	for _, c := range [][2]string{{"prod", "namespace shop of control plane ns/prod"}, {"test", "one of: ns/prod, ns/test"}} {
+		listed = append(listed, backupstrategy.ManifestControlPlane{Namespace: "ns", Name: c[0]})
+		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(listed)}
+		output, _ := execute(t, fakeCluster(b.DeepCopy()), strings.NewReader(""), "restore b --only-namespace shop --skip-dry-run")
+		require.Contains(t, output, c[1])
+	}
+}
+
+func TestTheSuggestedRestoreLeavesOutTheRefusedFlag(t *testing.T) {
+	b := &backupsv1alpha1.Backup{ObjectMeta: named("b"), Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcd("etcd")}}
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}
+	job.Spec.BackupRef.Name, job.Spec.Options = "b", &runtime.RawExtension{Raw: []byte(`{"controlPlane":"a","pauseControlPlane":"no"}`)}
+	job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+	job.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: backupsv1alpha1.ReasonPauseNeeded}}
+	output, _ := execute(t, fakeCluster(b, job), nil, "follow restorejob/r")
+	require.Contains(t, output, "restore b --control-plane=a -n ns\n")
+}

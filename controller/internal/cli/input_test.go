@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+func TestOrdinaryInputWorksOrNamesTheRightSpelling(t *testing.T) {
+	const accepted = "error: offline"
+	for args, want := range map[string]string{
+		"restore b --add-only false --safety-snapshot no": accepted, "restore b --to 2 hours ago --timeout 1 day": accepted,
+		"ops restart --member-timeout=1d --wait=no": accepted, "restore b --only-namespace a, b": accepted,
+		"restore --at 10m": "mean --to?", "restore b -N shop": "mean --only-namespace?", "restore b --onlyResources cm": "mean --only-resource?",
+		"restore --recoveryTime 1h": "mean --to?", "ls --to 1h": "mean --at?", "ls b --only-namespace a": "mean --object-namespace?",
+		"restore b --control-plane a --control-plane b": "takes one value", "backups -n a,b": "takes one namespace",
+		"recover -A --exclude a,B": "write b", "backup --timeout=-1s": "write a duration",
+	} {
+		var out strings.Builder
+		Run(t.Context(), offline(&out), append(strings.Fields(args), "--kubeconfig", os.DevNull))
+		assert.Contains(t, out.String(), want, args)
+	}
+}
+
+var (
+	// written matches a command in a help text, a message or the manual, and built one that the code puts together.
+	written = regexp.MustCompile(`(?m)(?:^\s*(?:\$ )?|['"\x60(])kubectl cozy-etcd ([a-z][^\n'"\x60|#&;>)\\]*)|command: +"cozy-etcd ([^"]+)"`)
+	built   = regexp.MustCompile(`\.Plugin\(("[^()\n]*)|\[\]string\{("(?:restore|backup|ops)", [^}\n]*)`)
+	literal = regexp.MustCompile(`"([^"]*)"`)
+)
+
+func TestSuggestedCommandsAndTheirFlagsExist(t *testing.T) {
+	root, count := Root(offline(&strings.Builder{})), 0
+	check := func(path string, args []string) {
+		count++
+		cmd, _, err := root.Find(command.JoinValues(root, args, time.Now()))
+		if !assert.NoError(t, err, "%s: %s", path, args) {
+			return
+		}
+		cmd.InitDefaultHelpFlag()
+		for _, arg := range args {
+			if name, _, _ := strings.Cut(arg, "="); strings.HasPrefix(name, "--") {
+				assert.NotNil(t, cmd.Flag(name[2:]), "%s: %s has no %s", path, cmd.Name(), name)
+			}
+		}
+	}
+	for _, dir := range []string{"..", "../../../docs", "../../../README.md"} {
+		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+			if ext := filepath.Ext(path); err != nil || ext != ".go" && ext != ".md" || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			text, err := os.ReadFile(path)
+			for _, m := range written.FindAllStringSubmatch(string(text), -1) {
+				check(path, strings.Fields(m[1]+m[2]))
+			}
+			for _, m := range built.FindAllStringSubmatch(string(text), -1) {
+				var args []string
+				for _, word := range literal.FindAllStringSubmatch(m[1]+m[2], -1) {
+					args = append(args, word[1])
+				}
+				check(path, args)
+			}
+			return err
+		}))
+	}
+	require.Greater(t, count, 100)
+}
