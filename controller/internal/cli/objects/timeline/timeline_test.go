@@ -60,7 +60,7 @@ func TestTheMomentBeforeADeletion(t *testing.T) {
 			"Exists Removed: 14:00:03",
 		},
 	} {
-		q, _ := catalog.ParseQuery([]string{"pod/web"}, "")
+		q, _ := catalog.ParseQuery([]string{"pod/web"}, nil)
 		r := NewRecorder(q)
 		r.Begin(start)
 		for i, s := range c.steps {
