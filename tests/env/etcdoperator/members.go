@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -86,8 +87,10 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 		return r.requeue(), err
 	}
 	again := r.report(ctx, m, pod)
-	if err := r.client.Status().Patch(ctx, m, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
-		return ctrl.Result{}, err
+	if !equality.Semantic.DeepEqual(m.Status, before.Status) {
+		if err := r.client.Status().Patch(ctx, m, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
+			return ctrl.Result{}, err
+		}
 	}
 	if again {
 		return r.requeue(), nil
@@ -204,21 +207,21 @@ func (o *Operator) tooEarly(namespace, pod string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	o.mu.Lock()
-	down := o.cancel == nil
+	down, cache := o.cancel == nil, o.cache
 	o.mu.Unlock()
 	if down {
 		return false
 	}
-	early, err := o.early(ctx, namespace, pod)
-	return early || client.IgnoreNotFound(err) != nil
+	wait, err := early(ctx, cache, namespace, pod)
+	return wait || client.IgnoreNotFound(err) != nil
 }
 
-func (o *Operator) early(ctx context.Context, namespace, pod string) (bool, error) {
+func early(ctx context.Context, reader client.Reader, namespace, pod string) (bool, error) {
 	m, c := &etcdv1alpha2.EtcdMember{}, &etcdv1alpha2.EtcdCluster{}
-	if err := o.client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: pod}, m); err != nil {
+	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: pod}, m); err != nil {
 		return false, err
 	}
-	if err := o.client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: m.Spec.ClusterName}, c); err != nil {
+	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: m.Spec.ClusterName}, c); err != nil {
 		return false, err
 	}
 	if m.Spec.Bootstrap {
@@ -229,11 +232,11 @@ func (o *Operator) early(ctx context.Context, namespace, pod string) (bool, erro
 	}
 	if m.Status.IsVoter {
 		p := &corev1.Pod{}
-		err := o.client.Get(ctx, client.ObjectKeyFromObject(m), p)
+		err := reader.Get(ctx, client.ObjectKeyFromObject(m), p)
 		return err == nil && p.Labels[etcdv1alpha2.LabelRole] == "", err
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
-	err := o.client.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: c.Name})
+	err := reader.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: c.Name})
 	return err == nil && len(list.Items) == int(c.Status.Observed.Replicas), err
 }
 
@@ -250,7 +253,7 @@ func givenUp(c *etcdv1alpha2.EtcdCluster) bool {
 // queryMember reads the ID and version from the member itself, and reports whether it responded.
 func (r members) queryMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
+	if r.cache.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
 		return false
 	}
 	return r.withEtcd(ctx, cluster, []etcdv1alpha2.EtcdMember{*m}, func(ctx context.Context, etcd *clientv3.Client) error {

@@ -81,9 +81,11 @@ func readFile(file string) ([]*apiextensionsv1.CustomResourceDefinition, error) 
 		} else if err != nil {
 			return nil, err
 		}
-		if crd.Kind == "CustomResourceDefinition" {
+		// No test uses ACME, whose schemas are larger than all the others together.
+		if crd.Kind == "CustomResourceDefinition" && crd.Spec.Group != "acme.cert-manager.io" {
 			for _, version := range crd.Spec.Versions {
 				if version.Schema != nil {
+					delete(version.Schema.OpenAPIV3Schema.Properties["spec"].Properties, "acme")
 					dropDescriptions(version.Schema.OpenAPIV3Schema)
 				}
 			}
