@@ -94,8 +94,8 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 	for _, m := range podless {
 		if rc.State.Now.Sub(m.CreationTimestamp.Time) > pods.SlowStart {
 			why, err := rc.preflight().For(rc.Cluster.GetAnnotations()).ExplainMissingPod(ctx, m)
-			if err != nil {
-				return err
+			if err != nil { // a failed diagnosis must not delay the deadline or the rollback
+				why = status.Brief(err.Error())
 			}
 			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, cmp.Or(why, "see the etcd-operator's log")))
 		}

@@ -39,8 +39,10 @@ func (c *Checks) For(annotations map[string]string) *Checks {
 	if !strings.EqualFold(strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun]), "true") {
 		return c
 	}
-	return &Checks{Reader: c.Reader, Images: c.Images}
+	return c.withoutDryRuns()
 }
+
+func (c *Checks) withoutDryRuns() *Checks { return &Checks{Reader: c.Reader, Images: c.Images} }
 
 // IsRefusal reports whether an error says that successors would not be admitted, rather than that the check failed.
 func IsRefusal(err error) bool {
@@ -53,6 +55,10 @@ func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.Etcd
 	s, err := c.recreation(ctx, cluster, live)
 	if err != nil {
 		return err
+	}
+	if !live {
+		// Nothing is taken down, and without a running Pod the images may be a guess that a policy refuses.
+		c = c.withoutDryRuns()
 	}
 	verdicts, err := c.For(cluster.Annotations).admit(ctx, change{cluster.Namespace, "new members", []step{s}})
 	if err != nil || len(verdicts) == 0 {

@@ -67,6 +67,7 @@ func (c *Checks) dryRun(ctx context.Context, limits Limits, pod *corev1.Pod) (ve
 	}
 	sent := pod.DeepCopy()
 	sent.Name, sent.GenerateName = "", dryRunName
+	sent.Spec.PriorityClassName = "" // the operator sets none, and the default may have changed since the old Pod started
 	err := c.Writer.Create(ctx, sent, client.DryRunAll)
 	if err == nil {
 		return verdict{outcome: admitted, pod: limits.Defaulted(*sent)}, nil

@@ -78,7 +78,8 @@ func objectsOf(members ...specdiff.Member) (o Objects) {
 }
 
 // Members returns a cluster's members. For a Pod that lacks the resources of its member's spec, a dry run shows whether admission is the
-// cause, so that a restart would change nothing. A Pod whose successor is not admitted now cannot be restarted, and counts as current.
+// cause, so that a restart would change nothing. If the dry run returns no Pod, as under a full quota, only a Pod that has at least those
+// resources counts as current.
 func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]specdiff.Member, error) {
 	members, err := specdiff.Members(ctx, c.Reader, cluster)
 	for i := range members {
@@ -97,10 +98,25 @@ func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster)
 		if v.outcome == admitted {
 			m.Adjusted = specdiff.Member{Pod: &v.pod}.RunsLike(*m)
 		} else {
-			m.Adjusted = v.outcome != untried
+			m.Adjusted = v.outcome != untried && hasAtLeast(m.Pod, m.Spec.Resources)
 		}
 	}
 	return members, err
+}
+
+// hasAtLeast reports whether no request or limit of a Pod's etcd container is below the wanted one.
+func hasAtLeast(pod *corev1.Pod, want corev1.ResourceRequirements) bool {
+	covers := func(has, want corev1.ResourceList) bool {
+		for name, amount := range want {
+			if amount.Cmp(has[name]) > 0 {
+				return false
+			}
+		}
+		return true
+	}
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name == etcdoperator.EtcdContainer && covers(c.Resources.Requests, want.Requests) && covers(c.Resources.Limits, want.Limits)
+	})
 }
 
 // objectCounts returns the numbers of a cluster's objects other than Pods and claims.

@@ -192,3 +192,12 @@ func RefuseUnlessAdmitted(err error) (*Refusal, error) {
 	}
 	return nil, err
 }
+
+// DenyUnlessAdmitted is RefuseUnlessAdmitted for a request that has not started. A denial is final, so a cause that passes, such as a
+// webhook that restarts, stays an error and is retried.
+func DenyUnlessAdmitted(err error) (*Refusal, error) {
+	if err != nil && fault.ClassOf(err) != fault.Terminal {
+		return nil, err
+	}
+	return RefuseUnlessAdmitted(err)
+}

@@ -139,5 +139,5 @@ func admitScaling(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 	if refusal := h.CheckVersion(); refusal != nil { // new members are created with spec.version
 		return refusal, nil
 	}
-	return handler.RefuseUnlessAdmitted(h.Preflight.CheckNewMembers(ctx, h.Cluster, h.SpecMembers(), max(0, to-len(h.Members))))
+	return handler.DenyUnlessAdmitted(h.Preflight.CheckNewMembers(ctx, h.Cluster, h.SpecMembers(), max(0, to-len(h.Members))))
 }

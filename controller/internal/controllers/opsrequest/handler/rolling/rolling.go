@@ -29,7 +29,7 @@ var VerticalScaling = handler.NewRolling(handler.Rolling{
 	Goal:     handler.RunWith(func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" }),
 	WhenFull: handler.RunsWhenFull, // a larger quota may need more memory first
 	Admit: func(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-		return handler.RefuseUnlessAdmitted(h.Preflight.CheckResources(ctx, h.Cluster, h.SpecMembers(), h.Cluster.Spec.Resources))
+		return handler.DenyUnlessAdmitted(h.Preflight.CheckResources(ctx, h.Cluster, h.SpecMembers(), h.Cluster.Spec.Resources))
 	},
 	Current:    func(h *handler.Context, m *handler.Member) bool { return m.HasResources(h.Cluster.Spec.Resources) },
 	CopyValues: func(to, from *handler.Values) { to.Resources = from.Resources },
