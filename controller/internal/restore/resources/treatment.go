@@ -7,7 +7,8 @@ type Treatment int
 
 // Custom resources are Restored.
 const (
-	// Restored objects are written, except that a controller that is not restored keeps its current dependents.
+	// Restored objects are written, except that a controller that is not restored keeps its current dependents. Missing
+	// Secrets and ConfigMaps are always written.
 	Restored Treatment = iota
 	// Data is restored whatever its owner does, because no controller can recreate it.
 	Data

@@ -133,17 +133,28 @@ func (in *inspection) leaves(c *change) bool {
 		return is != nil && slices.ContainsFunc(is.podCIDRs, func(cidr string) bool { return in.ranges[cidr] })
 	case resources.Running:
 		if c.Resource == jobs {
-			return movedOn || (c.sameObject() && !was.unreadable() && !was.terminating()) || (is != nil && !is.finished && is.scheduled())
+			return movedOn || (c.sameObject() && !was.unreadable() && !was.terminating()) || (is != nil && !is.finished && is.controlledBy("CronJob"))
 		}
-		// The Pod of a restored StatefulSet has to match the restored revision and claims.
-		return movedOn && (was == nil || is == nil || c.sameObject() || owner.diverged || !owner.restored)
+		return movedOn && !c.followsClaims(owner.restored && !owner.diverged)
 	default:
-		return movedOn && !owner.restored && (was == nil || is == nil)
+		// No controller can be relied on to regenerate a deleted Secret or ConfigMap.
+		missingData := was == nil && (c.Resource == "secrets" || c.Resource == "configmaps")
+		return movedOn && !missingData && !owner.restored && (was == nil || is == nil)
 	}
 }
 
-func (o *object) scheduled() bool {
-	return slices.ContainsFunc(o.owners, func(owner owner) bool { return owner.Controller && owner.Kind == "CronJob" })
+// followsClaims reports whether a Pod is written although its controller has moved on. The Pod of a restored StatefulSet or operator has to
+// match the restored revision and claims: a newer one would keep writing to a disk whose claim the restore deletes.
+func (c *change) followsClaims(ownerRestored bool) bool {
+	was, is := c.on[before], c.on[after]
+	if !ownerRestored || was == nil || c.sameObject() {
+		return false
+	}
+	return is != nil || !was.controlledBy("ReplicaSet", "ReplicationController", "DaemonSet", "Job")
+}
+
+func (o *object) controlledBy(kinds ...string) bool {
+	return slices.ContainsFunc(o.owners, func(owner owner) bool { return owner.Controller && slices.Contains(kinds, owner.Kind) })
 }
 
 // allocated reports whether the Service of an IPAddress has that IP after the restore.

@@ -27,6 +27,8 @@ func TestRecordsOfWhatHasHappenedAreLeftUnwritten(t *testing.T) {
 	node := func(name, cidr string) stored {
 		return at("minions", name, stored{object: &corev1.Node{Spec: corev1.NodeSpec{PodCIDRs: []string{cidr}}}})
 	}
+	db := statefulSet("shop/db", 2, "Retain")
+	password := at("secrets", "shop/password", stored{object: &corev1.Secret{}}).controlledBy(db)
 	job := at(jobs, "shop/migrate", stored{object: &batchv1.Job{}})
 	done := job.with(func(o metav1.Object) {
 		o.(*batchv1.Job).Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobComplete, Status: corev1.ConditionTrue}}
@@ -42,6 +44,9 @@ func TestRecordsOfWhatHasHappenedAreLeftUnwritten(t *testing.T) {
 		{"replaced Pods", "shop", objects{set, pod("dead")}, objects{set, pod("live")}, "pods/shop/dead pods/shop/live", ""},
 		{"Pods of a deleted owner", "- - add", objects{set, pod("dead")}, nil, "", ""},
 		{"Pods of an owner that an interrupted write recreated", "- - add", objects{set, pod("dead")}, objects{set}, "", ""},
+		{"a newer Pod of a restored StatefulSet", "shop", objects{db},
+			objects{db, at(pods, "shop/db-2", stored{object: &corev1.Pod{}}).controlledBy(db)}, "", ""},
+		{"a deleted Secret whose owner has changed", "- - add", objects{db, password}, objects{statefulSet("shop/db", 3, "Retain")}, "", ""},
 		{"a Job that has finished", "shop", objects{job}, objects{done}, "jobs/shop/migrate", ""},
 		{"an unfinished Job that is gone", "shop", objects{job}, nil, "", "will run again: jobs shop/migrate"},
 		{"a Node whose range is taken", "- - add", objects{node("a", "10.1.0.0/24"), node("b", "10.2.0.0/24")},
