@@ -45,6 +45,8 @@ type fixture struct {
 	// keys is the number of keys of each namespace's etcd, and failing the namespace in which restores fail.
 	keys    map[string]int64
 	failing string
+	// notReady makes restores fail after they have restored the data.
+	notReady bool
 	// signingKeys are those of the mirror.
 	signingKeys changelog.Keys
 }
@@ -68,6 +70,11 @@ func (f *fixture) endJobs(ctx context.Context, c client.WithWatch, o client.Obje
 		key := client.ObjectKey{Namespace: "system", Name: "offsite-identity"}
 		if job.Namespace == f.failing || c.Get(ctx, key, &corev1.Secret{}) != nil {
 			job.Status.Phase, job.Status.Message = backupsv1alpha1.RestoreJobFailed, "it broke"
+		} else if f.notReady {
+			job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+			job.Status.Conditions = []metav1.Condition{{
+				Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: backupsv1alpha1.ReasonControlPlaneNotReady,
+			}}
 		}
 	}
 	return c.Create(ctx, o, options...)

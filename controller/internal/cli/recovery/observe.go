@@ -77,7 +77,7 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 		switch {
 		case ours && !state.Ended:
 			t.job, t.restored = j, false
-		case ours && t.job == nil && state.Succeeded && created(j, t.cluster):
+		case ours && t.job == nil && dataRestored(state) && created(j, t.cluster):
 			t.job, t.restored = j, true
 		case !state.Ended:
 			backup := &backupsv1alpha1.Backup{}
@@ -90,6 +90,12 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 		}
 	}
 	return nil
+}
+
+// dataRestored reports whether a RestoreJob has restored the data. A surviving API server that does not return fails the job, but must not
+// hold up the other control planes, or cause a second Replace.
+func dataRestored(s kinds.State) bool {
+	return s.Succeeded || s.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
 }
 
 // created reports whether a cluster came into being while a job ran.

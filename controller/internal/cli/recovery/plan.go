@@ -129,7 +129,7 @@ func (s *session) chooseSnapshot(ctx context.Context, t *tenant) (err error) {
 	}
 	// Snapshots without a manifest are slow to inspect, and have neither control planes nor a change log.
 	if s.backup == "" && (t.job != nil || slices.ContainsFunc(t.items, func(i *importer.Item) bool { return i.Manifest })) {
-		if t.items, err = s.allSnapshots(ctx, t); err != nil {
+		if err := s.addOlderSnapshots(ctx, t); err != nil {
 			return err
 		}
 	}
@@ -147,6 +147,22 @@ func (s *session) chooseSnapshot(ctx context.Context, t *tenant) (err error) {
 	}
 	if refused := refusedAfter(t.items, t.item.TakenAt); refused != "" {
 		t.warnf("this is not the newest snapshot: %s", refused)
+	}
+	return nil
+}
+
+// addOlderSnapshots lists all snapshots of an etcd, to find deleted control planes. A user who asks for the newest state accepts deletions,
+// so an old manifest that cannot be read does not block that.
+func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
+	switch all, err := s.allSnapshots(ctx, t); {
+	case err == nil:
+		t.items = all
+	case t.job != nil || ctx.Err() != nil:
+		return err
+	case s.to == toSnapshot || s.to == toLatest:
+		t.warnf("older snapshots were not checked for deleted control planes: %v", err)
+	default:
+		return fmt.Errorf("%w. To skip the older snapshots, use --to latest or --to snapshot", err)
 	}
 	return nil
 }

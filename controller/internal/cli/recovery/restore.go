@@ -92,7 +92,7 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 		return fmt.Errorf("follow %s: %w", kinds.RefOf(job), err)
 	}
 	state := kinds.StateOf(last)
-	if !state.Succeeded {
+	if !dataRestored(state) {
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s", kinds.RefOf(job), state.Reason,
 			strings.TrimSuffix(state.Message, "."), s.hints(t).Plugin("why", kinds.RefOf(job).Arg()))
 	}

@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"errors"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -221,4 +224,40 @@ func TestANamespaceThatWaitsForKamajiNamesTheFinalizers(t *testing.T) {
 		metadata: {namespace: a, name: kube-datastore-config, finalizers: [finalizer.kamaji.clastix.io/datastore-secret]}}`)
 	require.Regexp(t, "clastix.io, .*/datastore-secret.*patch tenantcontrolplane kube .* && .*patch secret kube-datastore-config",
 		f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String())
+}
+
+func TestAnAPIServerThatDoesNotReturnHoldsUpNoOtherControlPlane(t *testing.T) {
+	l := newLogged(t)
+	l.notReady = true
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.recoversWith("kube", "first", options{})
+}
+
+func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	f.store("a", "old", "l1", 1, none)
+	memory := f.bucket.Store.(*storetest.Memory)
+	old := memory.Keys()
+	f.store("a", "new", "l1", 2, none)
+	memory.Fail = func(_, key string) error {
+		if slices.Contains(old, key) {
+			return errors.New("the store has lost a volume")
+		}
+		return nil
+	}
+	plan := func(to string) (string, error) {
+		out := &outcome{}
+		s := f.session(options{dryRun: true, to: to}, "", out)
+		s.source.Newest = 1
+		err := s.run(t.Context())
+		return out.stderr.String(), err
+	}
+	out, err := plan("")
+	require.Error(t, err)
+	require.Contains(t, out, "use --to latest or --to snapshot")
+	out, err = plan("snapshot")
+	require.NoError(t, err, out)
+	require.Regexp(t, "Warning: +older snapshots were not checked", out)
 }
