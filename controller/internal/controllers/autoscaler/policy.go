@@ -213,12 +213,12 @@ func (s Observed) wantsDefrag() bool {
 }
 
 // next returns the values to record. Storage waits for its previous step, because a new value would restart the first members again
-// while the last one still has the old quota. While a member is down, only its own OOM kill raises anything: a new value would keep a
-// request from timing out and rolling that member back.
+// while the last one still has the old quota. While a member is down, only its own OOM kill raises a value that needs restarts: a new
+// one would keep a request from timing out and rolling that member back.
 func (s Observed) next() values {
 	v := s.recorded()
-	if st := s.Storage; st != nil && !s.Unavailable && s.Down == "" && !st.pending() && !s.wantsDefrag() {
-		if st.quotaPressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
+	if st := s.Storage; st != nil && !s.Unavailable && !st.pending() && !s.storageWaits() {
+		if s.Down == "" && st.quotaPressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
 			v.quota = st.nextQuota()
 		}
 		if v.quota > st.Quota || st.cramped() && st.largestVolume() > st.Volume {
@@ -237,6 +237,15 @@ func (s Observed) next() values {
 	}
 	v.memory = min(v.memory, m.Max)
 	return v
+}
+
+// storageWaits reports whether a defragmentation or a rolling restart comes first. A member that is down for another reason does not
+// hold up an expansion: its volume may be full, and those of the others would be next.
+func (s Observed) storageWaits() bool {
+	if s.Down != "" {
+		return s.Restarting
+	}
+	return s.wantsDefrag()
 }
 
 // storageLimit explains why the database cannot get more space, or returns nil.
@@ -272,7 +281,7 @@ func (s Observed) memberDown() *observed.Problem {
 	if s.Down == "" || s.Restarting {
 		return nil
 	}
-	return problem(autoscalingv1alpha1.ReasonMembersUnavailable, "%s, and nothing is raised until it is back. Repair or replace it", s.Down)
+	return problem(autoscalingv1alpha1.ReasonMembersUnavailable, "%s, and neither quota nor memory is raised until it is back. Repair or replace it", s.Down)
 }
 
 // memoryLimit explains why the members cannot get more memory, or returns nil.

@@ -103,6 +103,8 @@ var examples = []struct {
 	{name: "a step awaits approval", state: idle(full, quotaRaised, func(s *Observed) { s.Blocked = "Manual" }), rule: "Limited",
 		limit: "RolloutBlocked"},
 	{name: "a member is down", state: idle(full, killed, func(s *Observed) { s.Down = "down" }), rule: "Limited", limit: "MembersUnavailable"},
+	{name: "a volume fills while a member is down", state: idle(layout(1024, 2048), db(520, 10), func(s *Observed) { s.Down = "down" }),
+		rule: "Grow", want: values{5120, 2048, 512}},
 	{name: "a single member", state: idle(fragmented, killed, func(s *Observed) { s.CannotRestart = "one" }), rule: "Limited",
 		limit: "CannotRestart"},
 
