@@ -96,7 +96,7 @@ func TestAChangeOfUsersNeedsABaseThatBeganAfterIt(t *testing.T) {
 	require.Equal(t, 2, jobs())
 }
 
-func TestKeysThatNeverStopChangingAreStoredWithinMinutes(t *testing.T) {
+func TestKeysThatNeverStopChangingAreStoredAtALimitedRate(t *testing.T) {
 	var made []logstate.Request
 	last := noon
 	for now := noon; now.Before(noon.Add(24 * time.Hour)); now = now.Add(10 * time.Second) {
@@ -105,7 +105,7 @@ func TestKeysThatNeverStopChangingAreStoredWithinMinutes(t *testing.T) {
 		}
 		require.LessOrEqual(t, now.Sub(last), refreshPause+time.Minute)
 	}
-	assert.Less(t, len(made), 160)
+	assert.Less(t, len(made), 70, "a mirror copies 100 Backups a day by default")
 }
 
 func TestEachRestoreGetsItsBaseAtOnce(t *testing.T) {

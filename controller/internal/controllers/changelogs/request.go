@@ -31,7 +31,8 @@ const (
 	// settleTime collects the changes that come together, as when Kamaji creates a control plane.
 	settleTime    = 30 * time.Second
 	freeRefreshes = 12
-	refreshPause  = 10 * time.Minute
+	// refreshPause keeps these bases well below a mirror's default dailyLimit, which scheduled Backups share.
+	refreshPause = 30 * time.Minute
 )
 
 // maxQueued is the number of namespaces whose bases of one BackupClass may wait for a snapshot slot. An outage ends all logs at once, and
