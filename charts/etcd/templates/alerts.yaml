@@ -2,8 +2,8 @@
 {{- $replicas := int .Values.replicas }}
 {{- if and $replicas (include "etcd.platform.scrapes" .) (include "etcd.platform.has" (dict "context" . "switch" "alerts" "kind" "monitoring.coreos.com/v1/PrometheusRule")) }}
 {{- $job := printf "job=\"%s/etcd-pod-scrape\"" .Release.Namespace }}
-{{- /* Each VMAlert of Cozystack loads the rules of all tenants. Only a store that has seen these members in the last day counts 0. */}}
-{{- $up := printf "(count(up{%s} == 1) or 0 * count(max_over_time(up{%s}[1d])))" $job $job }}
+{{- /* Each VMAlert of Cozystack loads the rules of all tenants. Only a store that has seen these members in the last week counts 0. */}}
+{{- $up := printf "(count(up{%s} == 1) or 0 * count(max_over_time(up{%s}[7d])))" $job $job }}
 {{- $pod := "{{ $labels.pod }}" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

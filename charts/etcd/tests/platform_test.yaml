@@ -48,8 +48,8 @@ tests:
     template: alerts.yaml
     set: {replicas: 5}
     asserts:
-      - equal: {path: "spec.groups[0].rules[0].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 3'}
-      - equal: {path: "spec.groups[0].rules[1].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or vector(0)) < 5'}
+      - equal: {path: "spec.groups[0].rules[0].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or 0 * count(max_over_time(up{job="tenant-a-b/etcd-pod-scrape"}[7d]))) < 3'}
+      - equal: {path: "spec.groups[0].rules[1].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or 0 * count(max_over_time(up{job="tenant-a-b/etcd-pod-scrape"}[7d]))) < 5'}
       - equal: {path: "spec.groups[0].rules[2].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} has no leader"}
   - it: omits alert rules for a cluster that is scaled to zero
     template: alerts.yaml
