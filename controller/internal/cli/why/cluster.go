@@ -17,6 +17,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -203,6 +204,7 @@ func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Findin
 		f.because(w.pod(ctx, pod))
 	case apierrors.IsNotFound(err) && f.Problem:
 		f.detail(noPod)
+		f.detail(m.Annotations[opsv1alpha1.AnnotationPodMissing])
 		f.advise("A quota, limit or admission policy may reject the Pod. The operator's log has the error. To see the first two:",
 			w.Hints.Kubectl("describe", "resourcequota,limitrange"))
 		f.advise(checkOperator, w.Hints.Plugin("check"))
