@@ -32,3 +32,13 @@ func TestCommandsReadAMirrorWithTheKeyThatItsGuideCreates(t *testing.T) {
 	}
 	require.Positive(t, commands)
 }
+
+// Only a packaged chart names an image that exists.
+func TestTheCozystackExampleInstallsOnePackagedVersion(t *testing.T) {
+	release := readPage(t, "../examples/cozystack/controller.yaml")
+	require.Contains(t, release, "operatorDeployment: cozy-etcd-operator/")
+	for _, text := range []string{release, readPage(t, "../examples/cozystack/README.md")} {
+		require.NotContains(t, text, "GitRepository")
+		require.Contains(t, text, "version: VERSION")
+	}
+}

@@ -1,4 +1,4 @@
-# The controller on Cozystack, once per cluster. Its chart comes from the GitRepository of the README.
+# The controller on Cozystack, once per cluster. Its chart comes from the HelmRepository of the README.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,10 +16,10 @@ spec:
   interval: 10m
   chart:
     spec:
-      chart: charts/etcd-controller
-      reconcileStrategy: Revision
+      chart: etcd-controller
+      version: VERSION # as make push printed it
       sourceRef:
-        kind: GitRepository
+        kind: HelmRepository
         name: cozy-etcd
         namespace: cozy-system
   # The Pods become ready only after the etcd-operator is installed, which may be later.
@@ -28,11 +28,10 @@ spec:
   upgrade:
     disableWait: true
   values:
-    image:
-      repository: registry.example/etcd-controller # where you pushed it
     podLabels:
       policy.cozystack.io/allow-to-apiserver: "true"
     crds:
       install: false # Cozystack installs them
     controller:
       plans: false # Cozystack's backup-controller creates the BackupJobs of Plans
+      operatorDeployment: cozy-etcd-operator/etcd-operator-controller-manager # no restore deletes an etcd while it is down

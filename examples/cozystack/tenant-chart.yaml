@@ -23,6 +23,13 @@ spec:
       jsonPatch:
         expression: |
           [JSONPatch{op: "replace", path: "/spec/chartRef", value: {"kind": "HelmChart", "name": "cozy-etcd-tenant", "namespace": "cozy-system"}}]
+    # Keeps Cozystack's VerticalPodAutoscaler, unless the release has its own platform values: the last patch changes nothing.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: |
+          !has(object.spec.values) ? [JSONPatch{op: "add", path: "/spec/values", value: {"platform": {"verticalPodAutoscaler": true}}}] :
+          !has(object.spec.values.platform) ? [JSONPatch{op: "add", path: "/spec/values/platform", value: {"verticalPodAutoscaler": true}}] :
+          [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding

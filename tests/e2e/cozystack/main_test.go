@@ -53,6 +53,7 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 			require.NoError(t, e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("kubectl")))
 		}
 	}
+	createOperator(t, e)
 	apply("controller.yaml")
 	eventually(t, func() bool {
 		return e.Client.Get(ctx, types.NamespacedName{Namespace: harness.SystemNamespace, Name: "etcd-controller"}, &appsv1.Deployment{}) == nil
@@ -88,7 +89,21 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 			meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
 	})
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(defragmentation), defragmentation))
+	autoscaler := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling.k8s.io/v1", Kind: "VerticalPodAutoscaler"}}
+	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(hr), autoscaler), "new members keep their memory")
 	return tenant
+}
+
+// createOperator creates the Deployment that controller.yaml names, as Cozystack has it.
+func createOperator(t *testing.T, e *cozystack.Platform) {
+	t.Helper()
+	labels := map[string]string{"app.kubernetes.io/name": "etcd-operator"}
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-operator", Name: "etcd-operator-controller-manager"}}
+	d.Spec.Selector, d.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: labels}, labels
+	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager", Image: "ghcr.io/cozystack/etcd-operator:v0.5.4"}}
+	require.NoError(t, e.Namespace(t.Context(), d.Namespace))
+	require.NoError(t, e.Client.Create(t.Context(), d))
+	require.NoError(t, e.Client.Status().Patch(t.Context(), d, merge(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`)))
 }
 
 func requireBacksUp(t *testing.T, tenant *harness.Tenant) {

@@ -118,7 +118,7 @@ func (p *Platform) install(ctx context.Context, root string) error {
 	}
 	p.Flux.SetChart(cozystackChart, chart)
 	p.Flux.SetChart(ourChart, filepath.Join(root, "charts", "etcd"))
-	p.Flux.SetChart("charts/etcd-controller", filepath.Join(root, "charts", "etcd-controller"))
+	p.Flux.SetChart("etcd-controller", filepath.Join(root, "charts", "etcd-controller"))
 	for _, namespace := range []string{stockdriver.SourceNamespace, Tenant} {
 		if err := p.Namespace(ctx, namespace); err != nil {
 			return err
