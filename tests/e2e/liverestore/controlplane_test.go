@@ -61,7 +61,7 @@ func (p *controlPlane) name() string   { return p.namespace + "/" + controlPlane
 func (p *controlPlane) schema() string { return p.namespace + "_" + controlPlaneName }
 
 // startControlPlane creates a control plane on a DataStore and runs its API server. Its owner keeps resetting the replicas unless paused.
-func startControlPlane(t *testing.T, namespace, dataStore string) *controlPlane {
+func startControlPlane(t *testing.T, namespace, dataStore string, controllers ...string) *controlPlane {
 	t.Helper()
 	ctx := t.Context()
 	require.NoError(t, platform.Env.Namespace(ctx, namespace))
@@ -78,8 +78,8 @@ func startControlPlane(t *testing.T, namespace, dataStore string) *controlPlane 
 	require.NoError(t, platform.Client.Create(ctx, tcp))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), tcp)) })
 	var err error
-	p.server, err = platform.TenantAPIServer(ctx, p.schema(), dataStore, dataStore, "deployment-controller", "replicaset-controller",
-		"persistentvolume-binder-controller")
+	controllers = append(controllers, "deployment-controller", "replicaset-controller", "persistentvolume-binder-controller")
+	p.server, err = platform.TenantAPIServer(ctx, p.schema(), dataStore, dataStore, controllers...)
 	require.NoError(t, err)
 	require.NoError(t, p.server.StartControllers(ctx))
 	p.client, err = kubernetes.NewForConfig(p.server.Config)
