@@ -249,9 +249,7 @@ func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
 	}
 	plan := func(to string) (string, error) {
 		out := &outcome{}
-		s := f.session(options{dryRun: true, to: to}, "", out)
-		s.source.Newest = 1
-		err := s.run(t.Context())
+		err := f.session(options{dryRun: true, to: to}, "", out).run(t.Context())
 		return out.stderr.String(), err
 	}
 	out, err := plan("")

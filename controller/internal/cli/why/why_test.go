@@ -220,10 +220,12 @@ func TestCausesAndRemedies(t *testing.T) {
 		"a Pod that the operator cannot create": {
 			scene: scene{objects: []string{
 				cluster(3, "True", "QuorumHealthy"), `Pod n {}`,
-				`EtcdMember m {spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
+				`EtcdMember m {metadata: {annotations: {cozy-etcd.io/pod-missing: quota q is used up}},` +
+					`spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
 				`EtcdMember n {spec: {clusterName: etcd}, status: {conditions: [{type: Ready, status: "True"}]}}`,
 			}},
-			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m", has: []string{"It has no Pod", "describe resourcequota,limitrange"},
+			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m",
+			has:   []string{"It has no Pod", "quota q is used up", "describe resourcequota,limitrange"},
 			lacks: []string{"replace-member"},
 		},
 		"no replacement without quorum": {
