@@ -114,11 +114,7 @@ func (o *object) parents() (uids []string) {
 // leaves reports whether a difference stays unwritten.
 func (in *inspection) leaves(c *change) bool {
 	was, is := c.on[before], c.on[after]
-	parents := is.parents()
-	if len(parents) > 0 && !slices.ContainsFunc(parents, func(uid string) bool { return !in.withheld[uid] }) {
-		return true
-	}
-	if !c.sameObject() && slices.ContainsFunc(was.parents(), func(uid string) bool { return in.spared[uid] }) {
+	if in.followsParents(c) {
 		return true
 	}
 	controller := cmp.Or(is, was).controller
@@ -141,6 +137,15 @@ func (in *inspection) leaves(c *change) bool {
 		missingData := was == nil && (c.Resource == "secrets" || c.Resource == "configmaps")
 		return movedOn && !missingData && !owner.restored && (was == nil || is == nil)
 	}
+}
+
+// followsParents reports whether all parents of the snapshot's object stay absent, or a parent of the live one stays.
+func (in *inspection) followsParents(c *change) bool {
+	parents := c.on[after].parents()
+	if len(parents) > 0 && !slices.ContainsFunc(parents, func(uid string) bool { return !in.withheld[uid] }) {
+		return true
+	}
+	return !c.sameObject() && slices.ContainsFunc(c.on[before].parents(), func(uid string) bool { return in.spared[uid] })
 }
 
 // followsClaims reports whether a Pod is written although its controller has moved on. The Pod of a restored StatefulSet or operator has to
