@@ -241,8 +241,8 @@ func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
 	memory := f.bucket.Store.(*storetest.Memory)
 	old := memory.Keys()
 	f.store("a", "new", "l1", 2, none)
-	memory.Fail = func(_, key string) error {
-		if slices.Contains(old, key) {
+	memory.Fail = func(verb, key string) error {
+		if verb == "GET" && slices.Contains(old, key) {
 			return errors.New("the store has lost a volume")
 		}
 		return nil

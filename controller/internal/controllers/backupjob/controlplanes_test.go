@@ -81,8 +81,9 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	require.Len(t, manifest.ControlPlanes, 6)
 	require.Equal(t, backupstrategy.ManifestControlPlane{
 		Namespace: s.namespace, Name: "annotated", UID: string(annotated.UID), DataStore: s.namespace, DataStoreSchema: "annotated",
-		KubernetesVersion: "v1.34.0", HalfRestored: true,
+		KubernetesVersion: "v1.34.0", HalfRestored: true, Deleting: true,
 	}, manifest.ControlPlanes[0])
+	require.False(t, manifest.ControlPlanes[1].Deleting)
 	require.Equal(t, []string{s.namespace + "/annotated", s.namespace + "/left", s.namespace + "/left-by-deleted-job"},
 		backupstrategy.HalfRestored(manifest.ControlPlanes))
 }

@@ -259,11 +259,12 @@ func count(all []string, one string) int {
 // setupSingleMember creates a tenant with one member, which is faster and goes through the same steps.
 func (f *fixture) setupSingleMember(job string) {
 	f.t.Helper()
-	f.create(newRelease(), newBackup(), newJob(job), storeSecret("p"))
+	f.create(newRelease(), storeSecret("p"))
 	u := chartCluster(f.ns, true)
 	require.NoError(f.t, unstructured.SetNestedField(u.Object, int64(1), "spec", "replicas"))
 	f.apply(u)
 	f.ops.up()
+	f.create(newBackup(), newJob(job)) // last, as in setupTenant
 }
 
 // startsFromSafety reports whether the cluster bootstraps from the safety snapshot.

@@ -97,7 +97,8 @@ func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.U
 			if err != nil { // a failed diagnosis must not delay the deadline or the rollback
 				why = status.Brief(err.Error())
 			}
-			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, cmp.Or(why, "see the etcd-operator's log")))
+			why = cmp.Or(why, "the etcd-operator's log shows whether a ResourceQuota, a LimitRange or an admission policy rejects it")
+			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, why))
 		}
 	}
 	// The operator reports this during every start, until the first member answers.

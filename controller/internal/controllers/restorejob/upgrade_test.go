@@ -242,7 +242,7 @@ func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 			f.runUntilReason("again", backupsv1alpha1.ReasonWaking)
 			f.clockOffset = 10 * time.Minute // no API server starts here
 			job := f.finish("again")
-			require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+			require.Equal(t, "False/"+backupsv1alpha1.ReasonControlPlaneNotReady, condition(job, "Ready"), job.Status.Message)
 			require.Equal(t, 300, keys.count(t, "good"))
 			require.Equal(t, int32(2), *k.controlPlane(f.ns).Spec.ControlPlane.Deployment.Replicas)
 			f.deleteNamespace()
