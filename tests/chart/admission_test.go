@@ -7,7 +7,7 @@ import (
 )
 
 func TestThePlatformCanAssignTheControllersUser(t *testing.T) {
-	require.EqualValues(t, 65532, *deployment(t, "{}").Spec.Template.Spec.SecurityContext.RunAsUser)
+	require.EqualValues(t, 65532, *deployment(t, "").Spec.Template.Spec.SecurityContext.RunAsUser)
 	context := deployment(t, "podSecurityContext: {runAsNonRoot: true}").Spec.Template.Spec.SecurityContext
 	require.Nil(t, context.RunAsUser)
 	require.Nil(t, context.FSGroup)
