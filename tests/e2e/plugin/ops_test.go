@@ -84,7 +84,14 @@ func TestOpsOnBrokenMembers(t *testing.T) {
 		return names
 	}
 	crash := func(names ...string) {
-		stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return slices.Contains(names, pod) }})
+		stage.Inject(t, tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool {
+			if !slices.Contains(names, pod) {
+				return false
+			}
+			// The operator replaces a member after five crashes, which a real kubelet spreads over minutes.
+			time.Sleep(4 * time.Second)
+			return true
+		}})
 		for _, name := range names {
 			require.NoError(t, platform.Operator.KillMember(namespace, name))
 		}
