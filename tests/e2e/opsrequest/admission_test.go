@@ -27,7 +27,7 @@ spec:
   reinvocationPolicy: Never
   matchConstraints:
     resourceRules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE]}]
-  matchConditions: [{name: test, expression: "request.namespace == 'ops-admission' || request.name == 'raised'"}]
+  matchConditions: [{name: test, expression: "request.namespace in ['ops-admission', 'default']"}]
   mutations:
     - patchType: JSONPatch
       jsonPatch: {expression: "[JSONPatch{op: 'add', path: '/spec/containers/0/resources/requests/cpu', value: '250m'}]"}
