@@ -17,9 +17,10 @@ STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.s
 # The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
 FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
-# Each list starts with its slowest packages, so that none of them runs alone at the end.
+# Each list starts with its slow packages, so that none of them runs alone at the end.
 UNIT := ./controller/internal/controllers/{restorejob,opsrequest,backupjob} ./controller/... ./backupstrategy/... ./docs
-E2E := ./tests/chaos/replay ./tests/e2e/{opsrequest,backuprestore} ./tests/contract ./tests/chaos/... ./tests/e2e/... ./tests/env/...
+E2E := ./tests/chaos/{replay,faults,disturb} ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops
+E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
 # Whatever is not in E2E, so that a new package cannot be forgotten.
 LIST_OTHERS = $(GO) list ./... | grep -vxFf <($(GO) list $(E2E))
 
