@@ -10,6 +10,9 @@ export UPSTREAM_CRDS TRANSCRIPTS
 # Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
+# Nothing built here is debugged, and the generated clients of Kubernetes are slow to optimize. Releases set their own flags.
+GENERATED := api client-go/applyconfigurations client-go/informers client-go/kubernetes client-go/listers
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(GENERATED:%='-gcflags=k8s.io/%/...=-N -l -dwarf=false')
 # Shell code that sets $version, and the linker flag that puts it into a program.
 SET_VERSION := version=$$(hack/version.sh)
 STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
@@ -144,7 +147,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 ##@ Build
 .PHONY: build
 build: ## Build the controller, the kubectl plugin and etcd-artifact into bin/
-	$(SET_VERSION); $(GO) build -ldflags "$(STAMP)" -o $(BIN)/ ./controller/cmd/...
+	$(SET_VERSION); $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/...
 
 .PHONY: generate
 generate: ## Generate deepcopy, CRDs, RBAC, chart schema and tables
