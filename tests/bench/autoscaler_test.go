@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -68,29 +67,14 @@ func BenchmarkAutoscalers(b *testing.B) {
 // commit makes an application's fake cluster a running one, with an Etcd.
 func (g *largePlatform) commit(ctx context.Context, i int) error {
 	key := client.ObjectKey{Namespace: tenantOf(i), Name: nameOf(i)}
-	cluster, member := &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdMember{}
-	labels := map[string]string{etcdv1alpha2.LabelCluster: key.Name, etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator}
-	resources := corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}}
+	cluster := &etcdv1alpha2.EtcdCluster{}
 	for _, step := range []func() error{
 		func() error { return g.Client.Get(ctx, key, cluster) },
 		func() error {
-			cluster.Spec.Replicas, cluster.Spec.Resources, cluster.Spec.Storage.Size = new(int32(1)), resources, resource.MustParse("4Gi")
+			cluster.Spec.Replicas, cluster.Spec.Resources, cluster.Spec.Storage.Size = new(int32(1)), memberResources, resource.MustParse("4Gi")
 			return g.Client.Update(ctx, cluster)
 		},
 		func() error { cluster.Status.ClusterID = "1"; return g.Client.Status().Update(ctx, cluster) },
-		func() error {
-			return g.Client.Get(ctx, client.ObjectKey{Namespace: key.Namespace, Name: key.Name + "-0"}, member)
-		},
-		func() error {
-			member.Labels, member.Spec.Resources = labels, resources
-			return g.Client.Update(ctx, member)
-		},
-		func() error {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: member.Name, Labels: labels}}
-			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
-			pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd:v3.6.11", Resources: resources}}
-			return g.Client.Create(ctx, pod)
-		},
 		func() error {
 			return g.Client.Create(ctx, &gitopsv1alpha1.Etcd{Spec: cluster.Spec, ObjectMeta: metav1.ObjectMeta{
 				Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{opsv1alpha1.AnnotationAllowDowntime: "true"},

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/uuid"
@@ -89,7 +90,9 @@ func (g *largePlatform) each(b *testing.B, n int, do func(ctx context.Context, i
 	require.NoError(b, group.Wait())
 }
 
-// install creates one application's single-member cluster.
+var memberResources = corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}}
+
+// install creates one application's single-member cluster, with its Pod.
 func (g *largePlatform) install(ctx context.Context, i int) error {
 	cluster := &etcdv1alpha2.EtcdCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
@@ -99,14 +102,23 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	if err := g.Client.Create(ctx, cluster); err != nil {
 		return err
 	}
+	labels := map[string]string{etcdv1alpha2.LabelCluster: cluster.Name, etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator}
 	member := &etcdv1alpha2.EtcdMember{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: cluster.Name + "-0",
+			Namespace: cluster.Namespace, Name: cluster.Name + "-0", Labels: labels,
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{ClusterName: cluster.Name, ClusterToken: "t", InitialCluster: "x", Version: "3.6.11"},
+		Spec: etcdv1alpha2.EtcdMemberSpec{
+			ClusterName: cluster.Name, ClusterToken: "t", InitialCluster: "x", Version: "3.6.11", Resources: memberResources,
+		},
 	}
 	if err := g.Client.Create(ctx, member); err != nil {
+		return err
+	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: member.Namespace, Name: member.Name, Labels: labels}}
+	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
+	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd:v3.6.11", Resources: memberResources}}
+	if err := g.Client.Create(ctx, pod); err != nil {
 		return err
 	}
 	member.Status.IsVoter = true
