@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -213,6 +215,26 @@ func (p *controlPlane) obstacle() string {
 		return "it has " + p.nodeAccess() + ", and nothing limits the Pods of its namespace: give that the label " + labelPodSecurity
 	}
 	return ""
+}
+
+// revalidateDataStores makes Kamaji check unready DataStores again. One that has outlived its namespace stays unready although its Secrets
+// are back, because Kamaji before 26.6.1-edge does not watch those, and Helm does not change an object that it adopts.
+func (s *session) revalidateDataStores(ctx context.Context, t *tenant) error {
+	stores, err := (&kamaji.Finder{Reader: s.client}).DataStores(ctx, t.name.Namespace, t.name.Name)
+	if err != nil {
+		return err
+	}
+	patch := client.RawPatch(types.MergePatchType,
+		fmt.Appendf(nil, `{"metadata":{"annotations":{"cozy-etcd.io/revalidate":"%d"}}}`, time.Now().Unix()))
+	for i := range stores {
+		if stores[i].Status.Ready {
+			continue
+		}
+		if err := s.client.Patch(ctx, &stores[i], patch); err != nil {
+			return fmt.Errorf("make Kamaji validate DataStore %s again: %w", stores[i].Name, err)
+		}
+	}
+	return nil
 }
 
 // createControlPlanes implements --apply. A spec may name any DataStore, and would get that etcd's data under a schema of its choice.

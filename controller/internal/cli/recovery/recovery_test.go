@@ -138,6 +138,19 @@ func TestApplyStaysWithinTheTenant(t *testing.T) {
 	require.Contains(t, secrets, "system/offsite-identity", "the administrator's own Secret stays")
 }
 
+func TestAnUnreadyDataStoreIsValidatedAgain(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	f.installed("b")
+	f.store("a", "last", "l1", 1, none)
+	f.run(0, options{yes: true}, "")
+	for name, annotated := range map[string]bool{"a": true, "b": false} {
+		store := &kamajiv1alpha1.DataStore{}
+		require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: name}, store))
+		require.Equal(t, annotated, store.Annotations["cozy-etcd.io/revalidate"] != "", name)
+	}
+}
+
 func TestNodeAccessNeedsAPodSecurityLevel(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")

@@ -210,7 +210,7 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 // recover runs the steps of one etcd. The keys come first, so that a control plane that is created meanwhile does not make new ones.
 func (s *session) recover(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
-		s.createNamespace, s.importBackup, s.trustKeys, s.restoreKeys, s.install, s.restoreData, s.createControlPlanes,
+		s.createNamespace, s.importBackup, s.trustKeys, s.restoreKeys, s.install, s.restoreData, s.revalidateDataStores, s.createControlPlanes,
 	} {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -99,11 +99,14 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	var refusal error
 	for _, l := range t.losses(until) {
 		flag := t.flagBefore(l)
+		if !accepted { // the last snapshot may be from the minute of the control plane's creation
+			flag = cmp.Or(s.searchLog(ctx, t, l, until), flag)
+		}
 		if accepted || l.recreated || refusal != nil {
 			t.warnf("%s", l.describe(flag))
 			continue
 		}
-		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(cmp.Or(s.searchLog(ctx, t, l, until), flag)), accept)
+		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(flag), accept)
 	}
 	return refusal
 }

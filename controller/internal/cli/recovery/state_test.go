@@ -179,6 +179,19 @@ func TestARecreatedControlPlaneDoesNotGetItsPredecessorsKeys(t *testing.T) {
 	l.recoversWith("kube", "second", options{})
 }
 
+func TestThePredecessorIsOfferedAsItWasBeforeItsDeletion(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.write()
+	l.write(deletes("kube"))
+	l.write(creates("kube"))
+	l.hosts("second", plane("kube", "2"))
+	l.snapshot("next", true)
+	l.write()
+	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T13:59:59Z", l.plan(0, options{}))
+}
+
 func TestASurvivingControlPlaneKeepsItsNewerKeys(t *testing.T) {
 	l := newLogged(t)
 	l.hosts("first", plane("kube", "1"))
