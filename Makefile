@@ -136,13 +136,16 @@ CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover
+CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
+CLUSTER_TEST_good-state := TestGoodState
+CLUSTER_TEST_admission := TestAdmission
 CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))') \
-	$(GO) test $(LINK) -count=1 -timeout 180m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),TestMainJob|TestGettingStarted|TestAutoscaler|TestOneRestartPerMember|TestPointInTime|TestPowerCut|TestRecover|TestMirrorIncident|TestMatrix)'
+	$(GO) test $(LINK) -count=1 -timeout 240m -v ./tests/cluster \
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip TestPrivateCA)
 
 ##@ Build
 .PHONY: build

@@ -16,7 +16,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -60,6 +63,49 @@ func TestAutoscaler(t *testing.T) {
 		inner.awaitAutoscaler()
 		require.Equal(t, grown, inner.versions())
 	})
+}
+
+// The volume is larger than its claim, and cannot be expanded. The quota grows into it, and later commits are accepted.
+func TestAutoscalerOnALargerVolume(t *testing.T) {
+	tn := connect(t).newTenant(t)
+	tn.installEtcd(map[string]any{
+		"replicas": 1, "allowDowntime": true, "storageClass": tn.offerStaticVolume("5Gi"), "size": "512Mi", "quotaBackendBytes": "448Mi",
+		"resources": map[string]any{"memory": "2Gi"},
+		"gitops":    map[string]any{"enabled": true, "deletionPolicy": "Delete"}, "autoscaling": map[string]any{"enabled": true},
+	})
+	tn.awaitAutoscaler()
+	filler := &harness.Filler{BytesPerSecond: 8 << 20}
+	eventually(t, "etcd to hold more than the first quota", func(context.Context) error {
+		filler.NoSpace = 0 // it may be full until the member has restarted
+		tn.fillSteadily(filler, 460<<20)
+		return unless(filler.Bytes() >= 460<<20, "it holds %d MiB", filler.Bytes()>>20)
+	})
+	require.Greater(t, tn.awaitAutoscaler().Status.Quota.Value(), int64(460<<20))
+	tn.commitAndAwait(map[string]any{"autoCompactionRetention": "7m"})
+	tn.etcd("all acknowledged keys", filler.Verify)
+}
+
+// offerStaticVolume provisions a volume of the default class, and moves it to a class without a provisioner, which it returns.
+func (tn *tenant) offerStaticVolume(size string) string {
+	t := tn.t
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}, Provisioner: "kubernetes.io/no-provisioner"}
+	require.NoError(t, tn.Create(t.Context(), class))
+	t.Cleanup(func() { require.NoError(t, tn.Delete(context.Background(), class)) })
+	claim := claimOf(tn.meta("static"), size)
+	require.NoError(t, tn.Create(t.Context(), claim))
+	eventually(t, "the default class to bind a claim that has no Pod", func(ctx context.Context) error {
+		return errors.Join(tn.Get(ctx, tn.key(claim.Name), claim), unless(claim.Status.Phase == corev1.ClaimBound, "%s", claim.Status.Phase))
+	})
+	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName}}
+	tn.patch(volume, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
+	tn.removeAll(claim, &corev1.PersistentVolumeClaimList{})
+	tn.patch(volume, fmt.Sprintf(`{"spec":{"claimRef":null,"storageClassName":%q}}`, class.Name))
+	eventually(t, "the volume to be available", func(ctx context.Context) error {
+		err := tn.Get(ctx, client.ObjectKeyFromObject(volume), volume)
+		return errors.Join(err, unless(volume.Status.Phase == corev1.VolumeAvailable, "it is %s", volume.Status.Phase))
+	})
+	tn.patch(volume, `{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}`)
+	return class.Name
 }
 
 // fillSteadily stays with one ready member until a write fails, as a client of the Service does. It stops at the first NOSPACE.

@@ -43,13 +43,15 @@ func (tn *tenant) generated(prefix string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: tn.namespace, GenerateName: prefix + "-"}
 }
 
-func (tn *tenant) backUp() job {
+func (tn *tenant) backUp() job { return tn.backUpFor(nil) }
+
+func (tn *tenant) backUpFor(plan *corev1.LocalObjectReference) job {
 	tn.t.Helper()
 	j := &backupsv1alpha1.BackupJob{ObjectMeta: tn.generated("backup"), Spec: backupsv1alpha1.BackupJobSpec{
 		ApplicationRef: corev1.TypedLocalObjectReference{
 			APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: release,
 		},
-		BackupClassName: setting("BACKUP_CLASS", "etcd-s3"),
+		BackupClassName: setting("BACKUP_CLASS", "etcd-s3"), PlanRef: plan,
 	}}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), j))
 	return job{j.Name, func(ctx context.Context) (progress, error) {
@@ -107,9 +109,14 @@ func (tn *tenant) await(j job, stop func(progress) bool) (last progress) {
 	return last
 }
 
+func (tn *tenant) awaitEnd(j job) progress {
+	tn.t.Helper()
+	return tn.await(j, func(progress) bool { return false })
+}
+
 func (tn *tenant) mustSucceed(j job) {
 	tn.t.Helper()
-	end := tn.await(j, func(progress) bool { return false })
+	end := tn.awaitEnd(j)
 	require.True(tn.t, end.succeeded, "%s failed: %s", j.name, end)
 }
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -89,7 +90,7 @@ func (p controlPlane) apiServer(ctx context.Context) (*corev1.Pod, error) {
 }
 
 // connect returns a client of a ready API server, with the administrator's kubeconfig. The caller must call done.
-func (p controlPlane) connect(ctx context.Context) (core corev1client.CoreV1Interface, done func(), err error) {
+func (p controlPlane) connect(ctx context.Context) (clients kubernetes.Interface, done func(), err error) {
 	pod, err := p.apiServer(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -109,21 +110,27 @@ func (p controlPlane) connect(ctx context.Context) (core corev1client.CoreV1Inte
 	if err != nil {
 		return nil, nil, err
 	}
-	core, err = corev1client.NewForConfigAndClient(config, httpClient)
-	return core, httpClient.CloseIdleConnections, err
+	clients, err = kubernetes.NewForConfigAndClient(config, httpClient)
+	return clients, httpClient.CloseIdleConnections, err
 }
 
-// call calls a ready API server until the call succeeds.
-func (p controlPlane) call(what string, call func(context.Context, corev1client.CoreV1Interface) error) {
+// do calls a ready API server until the call succeeds.
+func (p controlPlane) do(what string, call func(context.Context, kubernetes.Interface) error) {
 	p.t.Helper()
 	eventually(p.t, what, func(ctx context.Context) error {
-		core, done, err := p.connect(ctx)
+		clients, done, err := p.connect(ctx)
 		if err != nil {
 			return err
 		}
 		defer done()
-		return call(ctx, core)
+		return call(ctx, clients)
 	})
+}
+
+// call is do for the core group.
+func (p controlPlane) call(what string, call func(context.Context, corev1client.CoreV1Interface) error) {
+	p.t.Helper()
+	p.do(what, func(ctx context.Context, clients kubernetes.Interface) error { return call(ctx, clients.CoreV1()) })
 }
 
 // configMaps is call for the ConfigMaps of the default namespace.
@@ -156,6 +163,13 @@ func (p controlPlane) get(name string) (value string) {
 }
 
 var removeFinalizers = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))
+
+// kubeconfig returns the administrator's current kubeconfig.
+func (p controlPlane) kubeconfig() []byte {
+	secret := &corev1.Secret{}
+	require.NoError(p.t, p.Get(p.t.Context(), p.key(p.name+"-admin-kubeconfig"), secret))
+	return secret.Data["admin.conf"]
+}
 
 // removeControlPlane deletes all control planes. It removes Kamaji's finalizers after a failed test, because Kamaji cannot delete the keys
 // in a broken etcd.

@@ -53,7 +53,7 @@ func TestPointInTimeLatest(t *testing.T) {
 
 	next := tn.awaitBaseOtherThan(base)
 	tn.put("resumed", "yes")
-	end := tn.await(tn.restore(next, map[string]any{"recoveryTime": "latest", "dryRun": true}), func(progress) bool { return false })
+	end := tn.awaitEnd(tn.restore(next, map[string]any{"recoveryTime": "latest", "dryRun": true}))
 	require.True(t, end.succeeded, "%s", end)
 	tn.etcd("the revision", func(ctx context.Context, c *clientv3.Client) error {
 		got, err := c.Get(ctx, "resumed")

@@ -26,11 +26,7 @@ import (
 // mirror, with a RestoreJob or with recover.
 func TestMirrorIncident(t *testing.T) {
 	cl := connect(t)
-	for _, name := range []string{"CREDENTIALS", "MIRROR_ENDPOINT", "MIRROR_BUCKET", "MIRROR_CA", "MIRROR_CREDENTIALS"} {
-		if setting(name, "") == "" {
-			t.Skip("needs " + name)
-		}
-	}
+	needMirror(t)
 	plugin := filepath.Join(pluginDir(t), "kubectl-cozy_etcd")
 	for _, s := range states() {
 		if !slices.Contains([]string{"nospace", "node-dead", "pods-ended"}, s.name) {
@@ -59,11 +55,7 @@ func TestMirrorIncident(t *testing.T) {
 // mirrorThenEmptyPrimary leaves the mirror with the only copy of the cell's Backup, and returns the file with the private key.
 func (c *cell) mirrorThenEmptyPrimary() (identity string) {
 	identity = c.createOffsiteMirror()
-	backup := &backupsv1alpha1.Backup{}
-	eventually(c.t, "the copy", func(ctx context.Context) error {
-		err := c.Get(ctx, c.key(c.backup), backup)
-		return errors.Join(err, unless(backup.Labels[mirrorv1alpha1.LabelMirror] == mirrorv1alpha1.StateCopied, "%v", backup.Status.Conditions))
-	})
+	backup := c.awaitCopy(c.backup)
 	object, err := backupstrategy.RestoreSource(backup)
 	require.NoError(c.t, err)
 	primary := s3.Config{Endpoint: object.Endpoint, Bucket: object.Bucket, Region: object.Region, ForcePathStyle: object.ForcePathStyle}
@@ -71,9 +63,18 @@ func (c *cell) mirrorThenEmptyPrimary() (identity string) {
 	return identity
 }
 
+func (tn *tenant) awaitCopy(name string) *backupsv1alpha1.Backup {
+	backup := &backupsv1alpha1.Backup{}
+	eventually(tn.t, "the copy of Backup "+name, func(ctx context.Context) error {
+		err := tn.Get(ctx, tn.key(name), backup)
+		return errors.Join(err, unless(backup.Labels[mirrorv1alpha1.LabelMirror] == mirrorv1alpha1.StateCopied, "%v", backup.Status.Conditions))
+	})
+	return backup
+}
+
 // restoreFromMirror is refused without the private key, and succeeds with it.
 func (c *cell) restoreFromMirror(identity string) {
-	end := c.await(c.restore(c.backup, c.options), func(progress) bool { return false })
+	end := c.awaitEnd(c.restore(c.backup, c.options))
 	require.Equal(c.t, backupsv1alpha1.ReasonMirrorKeyRequired, end.reason, "%s", end)
 
 	key, err := os.ReadFile(identity)

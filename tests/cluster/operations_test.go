@@ -60,14 +60,16 @@ func requestOf(kind opsv1alpha1.Type) func(*cell) job {
 	}
 }
 
-// raiseQuota upgrades the release, and follows the requests that the controller creates for it.
-func raiseQuota(c *cell) job {
+func raiseQuota(c *cell) job { return c.reconfigure("quotaBackendBytes", raisedQuota) }
+
+// reconfigure upgrades the release, and follows the requests that the controller creates for it.
+func (tn *tenant) reconfigure(name string, value any) job {
 	earlier := &opsv1alpha1.EtcdOpsRequestList{}
-	require.NoError(c.t, c.List(c.t.Context(), earlier, client.InNamespace(c.namespace)))
-	c.upgrade("quotaBackendBytes", raisedQuota)
-	return job{"quota", func(ctx context.Context) (progress, error) {
+	require.NoError(tn.t, tn.List(tn.t.Context(), earlier, client.InNamespace(tn.namespace)))
+	tn.upgrade(name, value)
+	return job{name, func(ctx context.Context) (progress, error) {
 		requests := &opsv1alpha1.EtcdOpsRequestList{}
-		if err := c.List(ctx, requests, client.InNamespace(c.namespace)); err != nil {
+		if err := tn.List(ctx, requests, client.InNamespace(tn.namespace)); err != nil {
 			return progress{}, err
 		}
 		current := slices.DeleteFunc(requests.Items, func(r opsv1alpha1.EtcdOpsRequest) bool {

@@ -166,7 +166,7 @@ func (p controlPlane) load(namespace string) func() (written []string, failures 
 	)
 	stopped, stop := context.WithCancel(p.t.Context())
 	session := func() error { // one connection, until it fails
-		core, done, err := p.connect(p.t.Context())
+		clients, done, err := p.connect(p.t.Context())
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (p controlPlane) load(namespace string) func() (written []string, failures 
 		for ; stopped.Err() == nil; time.Sleep(500 * time.Millisecond) {
 			name := fmt.Sprintf("load-%d-%d", len(failures), len(written))
 			ctx, cancel := context.WithTimeout(p.t.Context(), 30*time.Second)
-			err := setValue(ctx, core, namespace, name, "load")
+			err := setValue(ctx, clients.CoreV1(), namespace, name, "load")
 			cancel()
 			if err != nil {
 				return err

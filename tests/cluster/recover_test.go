@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -37,6 +36,33 @@ import (
 func TestRecover(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
+	needMirror(t)
+	tn := c.install(t, nil)
+	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	plane := tn.startControlPlane()
+	plane.put("note", "before the disaster")
+	old := plane.kubeconfig()
+	tn.planWithChangeLog()
+	backup := &backupsv1alpha1.Backup{}
+	require.NoError(t, tn.Get(t.Context(), tn.key(tn.awaitBaseOtherThan("")), backup))
+	plane.put("late", "after the last Backup")
+	recovery.awaitLog()
+
+	tn.deleteNamespace(controlPlaneName)
+	object, err := backupstrategy.RestoreSource(backup)
+	require.NoError(t, err)
+	primary := s3.Config{Endpoint: object.Endpoint, Bucket: object.Bucket, Region: object.Region, ForcePathStyle: object.ForcePathStyle}
+	require.GreaterOrEqual(t, tn.emptyOwnPrefix(primary, tn.credentials(), path.Dir(object.Key)+"/"), 2, "the snapshot and its manifest")
+
+	require.Contains(t, recovery.apply(), "created control plane")
+	require.Contains(t, recovery.apply(), "already restored")
+	require.Equal(t, "before the disaster", plane.getWith(old, "note"))
+	require.Equal(t, "after the last Backup", plane.getWith(old, "late"))
+	plane.put("note", "after the disaster")
+}
+
+func needMirror(t *testing.T) {
+	t.Helper()
 	for _, name := range []string{"CREDENTIALS", "MIRROR_ENDPOINT", "MIRROR_BUCKET", "MIRROR_CA", "MIRROR_CREDENTIALS"} {
 		if setting(name, "") == "" {
 			t.Skip("needs " + name)
@@ -45,60 +71,70 @@ func TestRecover(t *testing.T) {
 	if _, err := exec.LookPath("helm"); err != nil {
 		t.Skip("needs helm on the PATH")
 	}
-	plugin := filepath.Join(pluginDir(t), "kubectl-cozy_etcd")
-	tn := c.install(t, nil)
-	identity := tn.createOffsiteMirror()
-	plane := tn.startControlPlane()
-	plane.put("note", "before the disaster")
-	old := &corev1.Secret{}
-	require.NoError(t, tn.Get(t.Context(), tn.key(controlPlaneName+"-admin-kubeconfig"), old))
-	tn.planWithChangeLog()
-	backup := &backupsv1alpha1.Backup{}
-	require.NoError(t, tn.Get(t.Context(), tn.key(tn.awaitBaseOtherThan("")), backup))
-	plane.put("late", "after the last Backup")
-	run := func(ctx context.Context, flags ...string) (string, error) {
-		output, err := exec.CommandContext(ctx, plugin, append([]string{
-			"recover", "--kubeconfig=" + explicitKubeconfig(t), "-n", tn.namespace, "--mirror=" + tn.namespace, "--identity=" + identity,
-			"--class=" + setting("BACKUP_CLASS", "etcd-s3"), "--credentials=" + setting("CREDENTIALS", ""), "--chart=" + chart,
-			"--timeout=" + patience.String(),
-		}, flags...)...).CombinedOutput()
-		return string(output), err
-	}
-	written := time.Now().Add(2 * time.Second).UTC().Format(time.RFC3339)
-	eventually(t, "the mirror's change log to reach "+written, func(ctx context.Context) error {
-		output, err := run(ctx, "--dry-run", "--to="+written)
-		return unless(err == nil, "%v: %s", err, output)
-	})
-
-	tn.deleteNamespace()
-	object, err := backupstrategy.RestoreSource(backup)
-	require.NoError(t, err)
-	primary := s3.Config{Endpoint: object.Endpoint, Bucket: object.Bucket, Region: object.Region, ForcePathStyle: object.ForcePathStyle}
-	require.GreaterOrEqual(t, tn.emptyOwnPrefix(primary, tn.credentials(), path.Dir(object.Key)+"/"), 2, "the snapshot and its manifest")
-
-	for _, want := range []string{"created control plane", "already restored"} {
-		output, err := run(t.Context(), "--apply", "--yes")
-		t.Logf("%s", output)
-		require.NoError(t, err)
-		require.Contains(t, output, want)
-	}
-	tn.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}},
-		fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))
-	require.Equal(t, "before the disaster", plane.getWith(old.Data["admin.conf"], "note"))
-	require.Equal(t, "after the last Backup", plane.getWith(old.Data["admin.conf"], "late"))
-	plane.put("note", "after the disaster")
 }
 
-// createOffsiteMirror mirrors the tenant under a prefix of its own, and returns the file with the private key.
-func (tn *tenant) createOffsiteMirror() string {
-	t, ctx := tn.t, tn.t.Context()
+// recovery runs the command recover on the tenant's mirror.
+type recovery struct {
+	*tenant
+	plugin, identity string
+}
+
+func (tn *tenant) newRecovery(identity string) recovery {
+	return recovery{tn, filepath.Join(pluginDir(tn.t), "kubectl-cozy_etcd"), identity}
+}
+
+// run recovers the tenant, unless the flags have -A.
+func (r recovery) run(flags ...string) (string, error) {
+	if !slices.Contains(flags, "-A") {
+		flags = append(flags, "-n", r.namespace)
+	}
+	output, err := exec.CommandContext(r.t.Context(), r.plugin, append([]string{
+		"recover", "--kubeconfig=" + explicitKubeconfig(r.t), "--mirror=" + r.namespace, "--identity=" + r.identity,
+		"--class=" + setting("BACKUP_CLASS", "etcd-s3"), "--credentials=" + setting("CREDENTIALS", ""), "--chart=" + chart,
+		"--timeout=" + patience.String(),
+	}, flags...)...).CombinedOutput()
+	return string(output), err
+}
+
+// awaitLog waits until the mirror has the change log up to now.
+func (r recovery) awaitLog() {
+	now := time.Now().Add(2 * time.Second).UTC().Format(time.RFC3339)
+	eventually(r.t, "the mirror's change log to reach "+now, func(context.Context) error {
+		output, err := r.run("--dry-run", "--to="+now)
+		if err != nil {
+			time.Sleep(5 * time.Second)
+		}
+		return unless(err == nil, "%v: %s", err, output)
+	})
+}
+
+// apply recovers the tenant with its control planes.
+func (r recovery) apply() string {
+	output, err := r.run("--apply", "--yes")
+	r.t.Logf("%s", output)
+	require.NoError(r.t, err)
+	r.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: r.namespace}}, fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))
+	return output
+}
+
+// mirrorStore returns the store of the settings MIRROR_…, its CA, and the Secret with its credentials.
+func (tn *tenant) mirrorStore() (config s3.Config, ca []byte, credentials *corev1.Secret) {
 	ca, err := os.ReadFile(setting("MIRROR_CA", ""))
-	require.NoError(t, err, "MIRROR_CA must be an absolute path")
-	roots, err := s3.RootsWith(ca)
-	require.NoError(t, err)
+	require.NoError(tn.t, err, "MIRROR_CA must be an absolute path")
+	config = s3.Config{Endpoint: setting("MIRROR_ENDPOINT", ""), Bucket: setting("MIRROR_BUCKET", ""), Region: "us-east-1", ForcePathStyle: true}
+	config.Roots, err = s3.RootsWith(ca)
+	require.NoError(tn.t, err)
 	namespace, name, _ := strings.Cut(setting("MIRROR_CREDENTIALS", ""), "/")
-	given := &corev1.Secret{}
-	require.NoError(t, tn.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, given), "MIRROR_CREDENTIALS must be NAMESPACE/NAME")
+	credentials = &corev1.Secret{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), client.ObjectKey{Namespace: namespace, Name: name}, credentials),
+		"MIRROR_CREDENTIALS must be NAMESPACE/NAME")
+	return config, ca, credentials
+}
+
+// createOffsiteMirror mirrors the tenant and the other namespaces under a prefix of its own, and returns the file with the private key.
+func (tn *tenant) createOffsiteMirror(others ...string) string {
+	t, ctx := tn.t, tn.t.Context()
+	store, ca, given := tn.mirrorStore()
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "key.txt")
@@ -106,11 +142,10 @@ func (tn *tenant) createOffsiteMirror() string {
 
 	recipient := mirrorv1alpha1.Recipient(pair.Recipient().String())
 	to := mirrorv1alpha1.S3{
-		Endpoint: setting("MIRROR_ENDPOINT", ""), Bucket: setting("MIRROR_BUCKET", ""), Key: tn.namespace, Region: "us-east-1",
+		Endpoint: store.Endpoint, Bucket: store.Bucket, Key: tn.namespace, Region: store.Region,
 		ForcePathStyle: true, CABundle: string(ca), CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: tn.namespace},
 	}
 	t.Cleanup(func() {
-		store := s3.Config{Endpoint: to.Endpoint, Bucket: to.Bucket, Region: to.Region, ForcePathStyle: true, Roots: roots}
 		if !t.Failed() {
 			tn.emptyOwnPrefix(store, given, to.Key+"/")
 		}
@@ -118,9 +153,11 @@ func (tn *tenant) createOffsiteMirror() string {
 	for _, o := range []client.Object{
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: tn.namespace}, Data: given.Data},
 		&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}, Spec: mirrorv1alpha1.BackupMirrorSpec{
-			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: tn.namespace}},
-			Destination:       mirrorv1alpha1.Destination{S3: to},
-			Encryption:        mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{recipient}},
+			NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
+				{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: append(others, tn.namespace)},
+			}},
+			Destination: mirrorv1alpha1.Destination{S3: to},
+			Encryption:  mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{recipient}},
 		}},
 	} {
 		require.NoError(t, tn.Create(ctx, o))
@@ -134,27 +171,29 @@ func (tn *tenant) createOffsiteMirror() string {
 }
 
 // deleteNamespace deletes everything at once. Kamaji then cannot reach the etcd to finalize the control plane. The DataStore remains.
-func (tn *tenant) deleteNamespace() {
+func (tn *tenant) deleteNamespace(controlPlanes ...string) {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
 	require.NoError(tn.t, tn.Delete(tn.t.Context(), namespace))
 	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
-		for _, o := range []client.Object{
-			&corev1.Secret{ObjectMeta: tn.meta(controlPlaneName + "-datastore-config")},
-			&kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(controlPlaneName)},
-		} {
-			_ = tn.Patch(ctx, o, removeFinalizers) // it may be gone
+		for _, name := range controlPlanes { // they may be gone
+			_ = tn.Patch(ctx, &corev1.Secret{ObjectMeta: tn.meta(name + "-datastore-config")}, removeFinalizers)
+			_ = tn.Patch(ctx, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta(name)}, removeFinalizers)
 		}
 		err := tn.Get(ctx, client.ObjectKeyFromObject(namespace), namespace)
 		return unless(apierrors.IsNotFound(err), "it still exists (%v): %v", err, namespace.Status.Conditions)
 	})
 }
 
+func openStore(config s3.Config, credentials *corev1.Secret) *s3.Store {
+	config.AccessKeyID = string(credentials.Data["AWS_ACCESS_KEY_ID"])
+	config.SecretAccessKey = string(credentials.Data["AWS_SECRET_ACCESS_KEY"])
+	return s3.New(config)
+}
+
 // emptyOwnPrefix deletes all objects under a prefix that has the test's namespace in it, and returns their number.
 func (tn *tenant) emptyOwnPrefix(config s3.Config, credentials *corev1.Secret, prefix string) (deleted int) {
 	require.Contains(tn.t, strings.Split(prefix, "/"), tn.namespace, "the prefix must be the test's own")
-	config.AccessKeyID = string(credentials.Data["AWS_ACCESS_KEY_ID"])
-	config.SecretAccessKey = string(credentials.Data["AWS_SECRET_ACCESS_KEY"])
-	bucket, ctx := s3.New(config), context.Background()
+	bucket, ctx := openStore(config, credentials), context.Background()
 	for object, err := range bucket.List(ctx, prefix) {
 		require.NoError(tn.t, err)
 		require.NoError(tn.t, bucket.Delete(ctx, object.Key))
@@ -169,13 +208,12 @@ func (p controlPlane) getWith(kubeconfig []byte, name string) (value string) {
 	require.NoError(p.t, err)
 	config.ServerName = "kubernetes.default.svc"
 	eventually(p.t, "a read with the old kubeconfig", func(ctx context.Context) error {
-		pods, err := p.pods(ctx, apiServerLabels)
-		i := slices.IndexFunc(pods, ready)
-		if err != nil || i < 0 {
-			return errors.Join(err, errors.New("no API server is ready"))
+		pod, err := p.apiServer(ctx)
+		if err != nil {
+			return err
 		}
 		config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return portforward.Dial(ctx, p.config, p.key(pods[i].Name), 6443)
+			return portforward.Dial(ctx, p.config, p.key(pod.Name), 6443)
 		}
 		core, err := corev1client.NewForConfig(config)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -40,7 +41,12 @@ type tenant struct {
 // newTenant creates an empty namespace.
 func (c *cluster) newTenant(t *testing.T) *tenant {
 	t.Helper()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}}}
+	return c.newNamedTenant(t, "etcd-test-"+rand.String(5))
+}
+
+func (c *cluster) newNamedTenant(t *testing.T, name string) *tenant {
+	t.Helper()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{suiteLabel: "true"}}}
 	require.NoError(t, c.Create(t.Context(), namespace))
 	t.Logf("namespace %s", namespace.Name)
 	return &tenant{cluster: c, t: t, namespace: namespace.Name, values: map[string]any{}}
@@ -49,7 +55,12 @@ func (c *cluster) newTenant(t *testing.T) *tenant {
 // install creates a tenant, waits for its members, and removes it when the test ends.
 func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
 	t.Helper()
-	tn := c.newTenant(t)
+	return c.newTenant(t).installEtcd(values)
+}
+
+func (tn *tenant) installEtcd(values map[string]any) *tenant {
+	t := tn.t
+	t.Helper()
 	t.Cleanup(tn.remove)
 	if secret := tn.credentials(); secret != nil {
 		require.NoError(t, tn.Create(t.Context(), &corev1.Secret{ObjectMeta: tn.meta(secret.Name), Data: secret.Data}))
@@ -61,7 +72,7 @@ func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
 	if !tn.hasKamaji() {
 		tn.values["dataStore"] = map[string]any{"enabled": false}
 	}
-	_, err := c.helm.Install(t.Context(), tn.namespace, release, chart, tn.values)
+	_, err := tn.helm.Install(t.Context(), tn.namespace, release, chart, tn.values)
 	require.NoError(t, err)
 	tn.awaitHealthy()
 	return tn
