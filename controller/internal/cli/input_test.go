@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -22,12 +23,29 @@ func TestOrdinaryInputWorksOrNamesTheRightSpelling(t *testing.T) {
 		"ops restart --member-timeout=1d --wait=no": accepted, "restore b --only-namespace a, b": accepted,
 		"restore --at 10m": "mean --to?", "restore b -N shop": "mean --only-namespace?", "restore b --onlyResources cm": "mean --only-resource?",
 		"restore --recoveryTime 1h": "mean --to?", "ls --to 1h": "mean --at?", "ls b --only-namespace a": "mean --object-namespace?",
-		"restore b --control-plane a --control-plane b": "takes one value", "backups -n a,b": "takes one namespace",
-		"recover -A --exclude a,B": "write b", "backup --timeout=-1s": "write a duration",
+		"backups -n a,b": "takes one namespace", "recover -A --exclude a,B": "write b", "backup --timeout=-1s": "write a duration",
 	} {
 		var out strings.Builder
 		Run(t.Context(), offline(&out), append(strings.Fields(args), "--kubeconfig", os.DevNull))
 		assert.Contains(t, out.String(), want, args)
+	}
+}
+
+func TestTheLastValueOfARepeatedFlagWins(t *testing.T) {
+	var out strings.Builder
+	env := offline(&out)
+	Run(t.Context(), env, strings.Fields("backups -n a -n b --kubeconfig "+os.DevNull))
+	require.Equal(t, "b", *env.Flags.Namespace)
+	require.Regexp(t, `^warning: --namespace takes one value: using "b" instead of "a"\nerror: offline`, out.String())
+}
+
+func TestTheRequestTimeoutIsReadLikeOtherDurations(t *testing.T) {
+	for text, want := range map[string]time.Duration{"2 minutes": 2 * time.Minute, "1d": 24 * time.Hour, "30": 30 * time.Second, "0": 0} {
+		env := offline(&strings.Builder{})
+		require.NoError(t, Root(env).PersistentFlags().Set("request-timeout", text))
+		got, err := clientcmd.ParseTimeout(*env.Flags.Timeout)
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // OptionAnnotation on a flag holds the name of the RestoreJob option that the flag sets.
 const OptionAnnotation = "option"
 
-// selectors are the flags that select one thing. pflag would silently drop all values but the last.
+// selectors are the flags that select one thing. As in kubectl, the last value wins, so that an alias can set a default.
 var selectors = []string{"namespace", "tenant", "etcd", "control-plane", "prefix", "backup", "mirror", "class", "member", "to", "to-revision"}
 
 // synonyms are names that users try for the same flag, because another command or tool has them.
@@ -36,8 +36,8 @@ func UseCommonGrammar(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(suggestFlag)
 	wrap := func(f *pflag.Flag) {
 		placeholder, _ := pflag.UnquoteUsage(f)
-		f.Value = &spelledValue{Value: f.Value, flag: f, namespaces: f.Name == "namespace" || strings.HasPrefix(placeholder, "namespace") &&
-			!strings.Contains(placeholder, "/")}
+		namespaces := f.Name == "namespace" || strings.HasPrefix(placeholder, "namespace") && !strings.Contains(placeholder, "/")
+		f.Value = &spelledValue{Value: f.Value, flag: f, namespaces: namespaces, notef: cmd.PrintErrf}
 		if f.DefValue == "[]" || f.DefValue == "0s" { // pflag recognizes these as empty only for its own types
 			f.DefValue = ""
 		}
@@ -54,6 +54,7 @@ type spelledValue struct {
 	pflag.Value
 	flag       *pflag.Flag
 	namespaces bool
+	notef      func(format string, args ...any)
 }
 
 // Set implements pflag.Value.
@@ -79,7 +80,10 @@ func (v *spelledValue) Set(text string) (err error) {
 		text, err = strings.Join(names, ","), v.checkNames(names...)
 	case "string":
 		if v.flag.Changed && text != v.String() && slices.Contains(selectors, v.flag.Name) {
-			return fmt.Errorf("it takes one value, and is already %q. Run the command once for each", v.String())
+			v.notef("warning: --%s takes one value: using %q instead of %q\n", v.flag.Name, text, v.String())
+		}
+		if d, ok := spelling.Duration(text); ok && d > 0 && v.flag.Name == "request-timeout" { // kubectl declares it as a string
+			text = d.String()
 		}
 		err = v.checkNames(text)
 	}
