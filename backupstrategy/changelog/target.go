@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // Target selects a state in a log. Exactly one field is set.
@@ -18,7 +20,8 @@ type Target struct {
 	Pinned *Point `json:"pinned,omitempty"`
 }
 
-// ParseTarget parses the options recoveryTime and recoveryRevision. If both are empty, the Target is zero.
+// ParseTarget parses the options recoveryTime and recoveryRevision. If both are empty, the Target is zero. It has no clock, so
+// it refuses ages and times without a date.
 func ParseTarget(recoveryTime, recoveryRevision string) (Target, error) {
 	switch {
 	case recoveryTime != "" && recoveryRevision != "":
@@ -31,17 +34,15 @@ func ParseTarget(recoveryTime, recoveryRevision string) (Target, error) {
 		return Target{Revision: n}, nil
 	case recoveryTime == "":
 		return Target{}, nil
-	}
-	text := strings.ToUpper(strings.TrimSpace(recoveryTime)) // RFC 3339 allows t and z
-	if text == "LATEST" {
+	case strings.EqualFold(strings.TrimSpace(recoveryTime), "latest"):
 		return Target{Latest: true}, nil
 	}
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil || t.Unix() <= 0 || t.UTC().Year() > 9999 {
+	t, err := spelling.Clock{}.Time(recoveryTime)
+	if err != nil || t.Unix() <= 0 || t.Year() > 9999 {
 		return Target{}, fmt.Errorf("recoveryTime is %.60q: write an RFC 3339 time with its zone, such as 2026-12-24T14:02:00Z, or latest",
 			recoveryTime)
 	}
-	return Target{Time: t.UTC()}, nil
+	return Target{Time: t}, nil
 }
 
 // IsZero reports whether no target is set.

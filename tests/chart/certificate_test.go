@@ -136,7 +136,6 @@ func TestCertificateLifetimesAndKeys(t *testing.T) {
 			`ECDSA); write for example algorithm: RSA`,
 		"certificates: {leaf: {duration: 3M}}": `certificates.leaf.duration: "3M" is not a duration in hours, minutes and seconds; ` +
 			`write for example duration: 2160h`,
-		"certificates: {ca: {duration: 10y}}":      "write for example duration: 87600h",
 		"certificates: {ca: {duration: 3 months}}": "write for example duration: 2160h",
 		"certificates: {ca: {duration: 100}}":      "certificates.ca.duration: 100 is not a duration",
 		"certificates: {leaf: {duration: \"\"}}":   "certificates.leaf.duration: ",

@@ -49,7 +49,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		},
 		"dataStore: {name: " + strings.Repeat("a", 64) + "}": {"/dataStore/name", "got 64, want 63"},
 		"dataStore: {enabled: \"maybe\"}":                    {`dataStore.enabled: "maybe" is not a boolean`},
-		"certificates: {ca: {duration: 10y}}":                {"certificates.ca.duration", "10y"},
+		"certificates: {ca: {duration: 9mo}}":                {"certificates.ca.duration", "9mo"},
 		"certificates: {privateKey: {size: 1}}":              {"certificates.privateKey.size: 1 is not valid for RSA"},
 		"size: -1Gi":                                         {`size: "-1Gi" is not a positive Kubernetes quantity; write for example 4Gi`},
 		"size: 10gb":                                         {`size: "10gb" is not a positive Kubernetes quantity; write for example 10G`},

@@ -1,9 +1,15 @@
 package chart
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 func TestOtherSpellingsGiveTheSameRelease(t *testing.T) {
@@ -32,6 +38,27 @@ func TestOtherSpellingsGiveTheSameRelease(t *testing.T) {
 	got, err := Render(Request{Chart: ".", Values: `etcd: {changes: MANUAL, replicas: "1", allowDowntime: "true"}`})
 	require.NoError(t, err)
 	require.Equal(t, want.Manifest, got.Manifest, "the quick-start chart")
+}
+
+func TestBothChartsReadDurationsAsTheControllerDoes(t *testing.T) {
+	for _, text := range []string{"1y", "2 weeks", "1d, 2h", "An hour and 5 minutes", "+.5d", "7200s", "30m1h"} {
+		want, ok := spelling.Duration(text)
+		require.True(t, ok, text)
+		objects, err := Objects(Request{Values: fmt.Sprintf("certificates: {leaf: {duration: %q, renewBefore: 10m}}", text)})
+		require.NoError(t, err, text)
+		lifetime, _, _ := unstructured.NestedString(find(t, objects, "Certificate", "etcd-server").Object, "spec", "duration")
+		args := deployment(t, fmt.Sprintf("controller: {backupDeadline: %q}", text)).Spec.Template.Spec.Containers[0].Args
+		_, deadline, _ := strings.Cut(strings.Join(args, " "), "--backup-deadline=")
+		for _, rendered := range []string{lifetime, strings.Fields(deadline)[0]} {
+			got, err := time.ParseDuration(rendered)
+			require.NoError(t, err, text)
+			require.Equal(t, want, got, text)
+		}
+	}
+	for _, text := range []string{"1,5d", "a month", "90M, 1h"} {
+		_, err := Render(Request{Values: fmt.Sprintf("certificates: {leaf: {duration: %q}}", text)})
+		require.ErrorContains(t, err, "is not a duration", text)
+	}
 }
 
 func TestErrorsSuggestWhatToWrite(t *testing.T) {

@@ -10,8 +10,9 @@
 etcd-controller.duration: converts a duration such as "2 days" or "1.5d" to hours, minutes and seconds; empty for other text.
 */}}
 {{- define "etcd-controller.duration" -}}
-{{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
-{{- $text := . | lower | nospace -}}
+{{- $part := "([0-9]{1,7}([.][0-9]{0,3})?|[.][0-9]{1,3})(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
+{{- $text := lower . -}}
+{{- $text = regexReplaceAll "\\ban? " (regexReplaceAll "^ *[+]|([a-z]),|\\band " $text "${1}") "1" | nospace -}}
 {{- $seconds := 0 -}}
 {{- if regexMatch (printf "^(%s)+$" $part) $text -}}
   {{- range regexFindAll $part $text -1 -}}

@@ -39,7 +39,7 @@ order of templates, so each template that reads one of these values includes it 
 {{- end -}}
 {{- end }}
 
-{{- /* etcd-controller.goDuration rewrites a duration that Go's flag parser would refuse, such as 2d. Any other text is unchanged. */}}
+{{- /* etcd-controller.goDuration rewrites a duration such as 2d or 90s to the form that the chart checks. Any other text is unchanged. */}}
 {{- define "etcd-controller.goDuration" -}}
-{{- if regexMatch "^([0-9]+[hms])+$" . }}{{ . }}{{ else }}{{ include "etcd-controller.duration" . | default . }}{{ end -}}
+{{- if regexMatch "^[1-9][0-9]*(h([0-9]+m)?|m)([0-9]+s)?$" . }}{{ . }}{{ else }}{{ include "etcd-controller.duration" . | default . }}{{ end -}}
 {{- end }}

@@ -18,8 +18,8 @@ itself, so that all templates see only that. Anything else is left for the check
       {{- $value = include "etcd.quantity.meant" $value | default $value -}}
     {{- end -}}
   {{- else if eq .want "duration" -}}
-    {{- /* Months and years have no fixed length, and M may mean months or minutes. */}}
-    {{- if not (or (regexMatch "^([0-9]+h)?([0-9]+m)?([0-9]+s)?$" $value) (regexMatch "[0-9] *((?i:y|mo)|M($|[0-9 ]))" $value)) -}}
+    {{- /* Months have no fixed length, and M may mean months or minutes. */}}
+    {{- if not (or (regexMatch "^([0-9]+h)?([0-9]+m)?([0-9]+s)?$" $value) (regexMatch "(?i:mo)|M($|[^A-Za-z])" $value)) -}}
       {{- $value = include "etcd.duration.meant" $value | default $value -}}
     {{- end -}}
   {{- else if eq .path "clusterDomain" -}}
@@ -36,8 +36,9 @@ etcd.duration.meant: converts a duration such as "90 days", "1.5d" or "2 hours 3
 text.
 */}}
 {{- define "etcd.duration.meant" -}}
-{{- $part := "[0-9]{1,7}([.][0-9]{1,3})?(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
-{{- $text := regexReplaceAll "([0-9])M($|[0-9 ])" . "${1}mo${2}" | lower | nospace -}}{{/* 3M are months, 3m are minutes */}}
+{{- $part := "([0-9]{1,7}([.][0-9]{0,3})?|[.][0-9]{1,3})(years?|yrs?|y|months?|mo|weeks?|wks?|w|days?|d|hours?|hrs?|h|minutes?|mins?|m|seconds?|secs?|s)" -}}
+{{- $text := regexReplaceAll "([0-9])M($|[0-9 ])" . "${1}mo${2}" | lower -}}{{/* 3M are months, 3m are minutes */}}
+{{- $text = regexReplaceAll "\\ban? " (regexReplaceAll "^ *[+]|([a-z]),|\\band " $text "${1}") "1" | nospace -}}
 {{- $seconds := 0 -}}
 {{- if regexMatch (printf "^(%s)+$" $part) $text -}}
   {{- range regexFindAll $part $text -1 -}}
