@@ -42,6 +42,8 @@ type installation struct {
 	policies             map[string]*admissionv1.ValidatingAdmissionPolicy
 	bindings             map[string]*admissionv1.ValidatingAdmissionPolicyBinding
 	missingKind, denied  string
+	// rewritten is the image that admission gives to every Pod.
+	rewritten string
 }
 
 func deployment(name, image string, args ...string) *appsv1.Deployment {
@@ -85,6 +87,12 @@ func (i *installation) log(reason string) *appsv1.Deployment {
 	return writer
 }
 
+// rewriteImages makes admission rewrite images. The policy for volume readers admits one mirror.
+func (i *installation) rewriteImages(to string) {
+	i.rewritten = to
+	i.policies["etcd-volume-reader"].Spec.Variables = []admissionv1.Variable{{Name: "images", Expression: `["origin/c:v1","listed/c:v1"]`}}
+}
+
 func (i *installation) check(t *testing.T) []result {
 	i.Others = append(i.Others, i.controller, i.operator, &i.class, &i.strategy, &i.secret, &i.store)
 	for short := range policies {
@@ -98,6 +106,10 @@ func (i *installation) check(t *testing.T) []result {
 		}
 	}
 	authorize := func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+		if pod, ok := o.(*corev1.Pod); ok {
+			pod.Spec.Containers[0].Image = i.rewritten
+			return nil
+		}
 		review := o.(*authorizationv1.SubjectAccessReview)
 		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != i.denied
 		return nil
@@ -137,6 +149,8 @@ func TestEachFaultIsFound(t *testing.T) {
 			lease.Spec.RenewTime = &metav1.MicroTime{Time: fleettest.Now}
 			i.policies["etcd-takeover"].Name, i.Others = "", []client.Object{lease}
 		}},
+		{"Policies", failed, "image to other/c:v1", func(i in) { i.rewriteImages("other/c:v1") }},
+		{"Policies", passed, "are installed and bound", func(i in) { i.rewriteImages("listed/c:v1") }},
 		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
 		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
 		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},

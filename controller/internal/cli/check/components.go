@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -185,7 +187,11 @@ var policies = map[string]admissionv1.ValidationAction{
 
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	exists, bound := map[string]bool{}, map[string][]admissionv1.ValidationAction{}
-	err := command.Each(ctx, c, &admissionv1.ValidatingAdmissionPolicyList{}, func(p client.Object) { exists[p.GetName()] = true })
+	err := command.Each(ctx, c, &admissionv1.ValidatingAdmissionPolicyList{}, func(p *admissionv1.ValidatingAdmissionPolicy) {
+		if exists[p.Name] = true; p.Name == "etcd-volume-reader"+policySuffix {
+			c.checkReaderImage(ctx, r, p)
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -217,6 +223,30 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	}
 	r.Summary = fmt.Sprintf("%d admission policies are installed and bound", count)
 	return nil
+}
+
+// checkReaderImage fails if admission rewrites the image of volume readers to one that their policy does not list. A refused dry run
+// shows no image, so that namespace is skipped.
+func (c *checker) checkReaderImage(ctx context.Context, r *result, policy *admissionv1.ValidatingAdmissionPolicy) {
+	var images []string
+	i := slices.IndexFunc(policy.Spec.Variables, func(v admissionv1.Variable) bool { return v.Name == "images" })
+	if i < 0 || json.Unmarshal([]byte(policy.Spec.Variables[i].Expression), &images) != nil || len(images) == 0 {
+		return // an earlier chart has no such list
+	}
+	etcds, _ := c.etcds() // the check Health reports the error
+	for _, e := range etcds {
+		pod := volumereader.Probe(e.Namespace, images[0])
+		if c.Create(ctx, pod, client.DryRunAll) != nil {
+			continue
+		}
+		for _, container := range pod.Spec.Containers {
+			if container.Name == volumereader.Container && !slices.Contains(images, container.Image) {
+				r.failf("In namespace %s, admission rewrites the controller's image to %s, so a quorum recovery could not read volumes. "+
+					"Add that repository to image.mirrors of the chart etcd-controller.", e.Namespace, container.Image)
+				return
+			}
+		}
+	}
 }
 
 // needsTakeover reports whether Cozystack's built-in driver is running. The controller then starts no job without the takeover policies.

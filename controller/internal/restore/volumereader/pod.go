@@ -26,6 +26,9 @@ const (
 	operatorUser = 65532
 )
 
+// Container is the name of the container that serves the volume.
+const Container = "reader"
+
 // annotationSubPath names the data directory within the volume of a member that was adopted from the previous generation of the operator.
 const annotationSubPath = "etcd-operator.cozystack.io/data-dir-subpath"
 
@@ -43,7 +46,7 @@ func (r *Readers) pod(request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) *c
 		dir = path.Join(dir, sub)
 	}
 	key := r.container("create-key", "--public-key-file="+corev1.TerminationMessagePathDefault)
-	reader := r.container("reader", "--listen=:"+port, "--data-dir="+dir, r.clientKeyFlag())
+	reader := r.container(Container, "--listen=:"+port, "--data-dir="+dir, r.clientKeyFlag())
 	// Only the mount is read-only. A driver may fail to mount the source read-only while the member has it mounted for writing.
 	reader.VolumeMounts = append(reader.VolumeMounts, corev1.VolumeMount{Name: "data", MountPath: dataMount, ReadOnly: true})
 	pod := &corev1.Pod{
@@ -77,6 +80,16 @@ func (r *Readers) pod(request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) *c
 		pod.Spec.NodeName, pod.Spec.Tolerations = m.Pod.Spec.NodeName, append(pod.Spec.Tolerations, m.Pod.Spec.Tolerations...)
 	}
 	return pod
+}
+
+// Probe returns a Pod with a reader's image and restrictions. A dry run of it shows whether admission rewrites that image.
+func Probe(namespace, image string) *corev1.Pod {
+	c := (&Readers{Options: Options{Image: image}}).container(Container)
+	c.VolumeMounts = nil
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "cozy-etcd-dry-run-"},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{c}, SecurityContext: securityContext(nil)},
+	}
 }
 
 func (r *Readers) clientKeyFlag() string { return "--client-key=" + r.identity.public() }
