@@ -50,6 +50,9 @@ func newPlatform(t *testing.T) *platform {
 	p.Client = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{},
 		&etcdv1alpha2.EtcdCluster{}).WithInterceptorFuncs(interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			if slices.Contains(opts, client.CreateOption(client.DryRunAll)) { // no write
+				return nil
+			}
 			uid++
 			p.writes++
 			o.SetUID(types.UID(fmt.Sprint("uid-", uid)))
@@ -203,6 +206,29 @@ func TestEditsAreApprovedInOrder(t *testing.T) {
 	p.now = p.now.Add(deniedRetry)
 	p.reconcileCluster("etcd")
 	next(opsv1alpha1.VerticalScaling)
+}
+
+func TestARequestBehindAFailedOneSaysWhyItWaits(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, editAll)
+	approval := func() *metav1.Condition {
+		p.reconcileCluster("etcd")
+		p.reconcileCluster("etcd")
+		all := p.requests()
+		last := slices.IndexFunc(all, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Spec.Type == opsv1alpha1.UpdateVersion })
+		return meta.FindStatusCondition(all[last].Status.Conditions, "AutoApproved")
+	}
+	require.Equal(t, metav1.ConditionTrue, approval().Status)
+	failed := p.approved()[0]
+	p.end(failed, opsv1alpha1.Failed)
+	c := approval()
+	require.NotNil(t, c)
+	require.Equal(t, ReasonEarlierRequestFailed, c.Reason)
+	require.Contains(t, c.Message, failed.Name)
+
+	require.NoError(t, p.Delete(t.Context(), &failed))
+	require.Equal(t, metav1.ConditionTrue, approval().Status)
+	require.Len(t, p.approved(), 1)
 }
 
 // At installation, many clusters have old edits. They are approved a few at a time, newest first, in whatever order they are reconciled.

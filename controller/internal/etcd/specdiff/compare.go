@@ -49,9 +49,9 @@ func (m Member) OOMKilledSince(since time.Time) bool {
 // HasResources reports whether the member's spec and its container, if any, have these resources. Additional resources on the container
 // are ignored, because a LimitRange may have added them.
 func (m Member) HasResources(want corev1.ResourceRequirements) bool {
-	c := m.container()
-	return SameResources(m.Spec.Resources, want) &&
-		(c == nil || m.Adjusted || has(c.Resources.Requests, want.Requests) && has(c.Resources.Limits, want.Limits))
+	c, own := m.container(), m.Spec.Resources
+	return (SameResources(own, want) || m.Equivalent != nil && SameResources(*m.Equivalent, want)) &&
+		(c == nil || m.Adjusted || has(c.Resources.Requests, own.Requests) && has(c.Resources.Limits, own.Limits))
 }
 
 // RunsLike reports whether the containers of two members have the same resources.

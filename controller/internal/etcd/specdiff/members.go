@@ -22,6 +22,8 @@ type Member struct {
 	Claim *corev1.PersistentVolumeClaim // nil if there is none
 	// Adjusted means that admission is why the Pod's resources differ from the member's spec. Only preflight.Checks.Members sets it.
 	Adjusted bool
+	// Equivalent are other resources that admission would turn into those of the Pod too, or nil. It has the same source.
+	Equivalent *corev1.ResourceRequirements
 }
 
 // Members returns a cluster's members, sorted by name. Use an uncached reader if the result leads to a change.

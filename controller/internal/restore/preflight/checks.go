@@ -110,7 +110,7 @@ func (c *Checks) CheckResources(
 	for _, m := range members {
 		if !m.HasResources(resources) {
 			m.EtcdMember = m.DeepCopy()
-			m.Spec.Resources = resources
+			m.Spec.Resources, m.Spec.AdditionalMetadata = resources, cluster.Spec.AdditionalMetadata // the restart copies both
 			changed = append(changed, m)
 		}
 	}

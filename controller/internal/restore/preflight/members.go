@@ -77,31 +77,46 @@ func objectsOf(members ...specdiff.Member) (o Objects) {
 	return o
 }
 
-// Members returns a cluster's members. For a Pod that lacks the resources of its member's spec, a dry run shows whether admission is the
-// cause, so that a restart would change nothing. If the dry run returns no Pod, as under a full quota, only a Pod that has at least those
-// resources counts as current.
+// Members returns a cluster's members. For a Pod that lacks the resources of its member's or the cluster's spec, a dry run shows whether
+// admission is the cause, so that a restart would change nothing.
 func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]specdiff.Member, error) {
 	members, err := specdiff.Members(ctx, c.Reader, cluster)
-	for i := range members {
-		m := &members[i]
-		if m.HasResources(m.Spec.Resources) {
-			continue
-		}
-		t, err := c.podTemplateOf(ctx, objectsOf(*m).Pods)
-		if err != nil {
-			return nil, err
-		}
-		v, err := c.For(cluster.Annotations).dryRun(ctx, Limits{}, new(t.pod(m.EtcdMember)))
-		if err != nil {
-			return nil, err
-		}
-		if v.outcome == admitted {
-			m.Adjusted = specdiff.Member{Pod: &v.pod}.RunsLike(*m)
-		} else {
-			m.Adjusted = v.outcome != untried && hasAtLeast(m.Pod, m.Spec.Resources)
-		}
+	for i := 0; i < len(members) && err == nil; i++ {
+		err = c.For(cluster.Annotations).compareWithAdmitted(ctx, &members[i], cluster.Spec.Resources)
 	}
 	return members, err
+}
+
+// compareWithAdmitted sets Adjusted and Equivalent. If the dry run returns no Pod, as under a full quota, only a Pod that has at least the
+// resources of its member counts as adjusted, and no edit counts as cancelled.
+func (c *Checks) compareWithAdmitted(ctx context.Context, m *specdiff.Member, wanted corev1.ResourceRequirements) error {
+	if own := m.Spec.Resources; !m.HasResources(own) {
+		result, same, err := c.dryRunWith(ctx, *m, own)
+		m.Adjusted = same || result != admitted && result != untried && hasAtLeast(m.Pod, own)
+		if err != nil || !m.Adjusted {
+			return err
+		}
+	}
+	if m.Pod == nil || m.HasResources(wanted) {
+		return nil
+	}
+	_, same, err := c.dryRunWith(ctx, *m, wanted)
+	if same {
+		m.Equivalent = &wanted
+	}
+	return err
+}
+
+// dryRunWith reports whether a member's next Pod would have the resources of the running one, if its spec had the given ones.
+func (c *Checks) dryRunWith(ctx context.Context, m specdiff.Member, resources corev1.ResourceRequirements) (outcome, bool, error) {
+	t, err := c.podTemplateOf(ctx, objectsOf(m).Pods)
+	if err != nil {
+		return untried, false, err
+	}
+	next := m.DeepCopy()
+	next.Spec.Resources = resources
+	v, err := c.dryRun(ctx, Limits{}, new(t.pod(next)))
+	return v.outcome, v.outcome == admitted && m.RunsLike(specdiff.Member{Pod: &v.pod}), err
 }
 
 // hasAtLeast reports whether no request or limit of a Pod's etcd container is below the wanted one.

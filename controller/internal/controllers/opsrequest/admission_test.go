@@ -1,0 +1,71 @@
+package opsrequest
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// admit answers the controller's dry runs of Pods. The policy may change a Pod, and reports whether it is admitted.
+func (f *fakeCluster) admit(policy func(*corev1.Pod) bool) {
+	f.controller.Preflight.Writer = interceptor.NewClient(f.store, interceptor.Funcs{
+		Create: func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+			if policy(o.(*corev1.Pod)) {
+				return nil
+			}
+			return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New("the policy says no"))
+		},
+	})
+}
+
+func TestARollingRestartAddsTheLabelsThatAPolicyRequires(t *testing.T) {
+	metadata := &etcdv1alpha2.AdditionalMetadata{Labels: map[string]string{"team": "a"}}
+	for _, opType := range []opsv1alpha1.Type{opsv1alpha1.Restart, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure} {
+		f := newFakeCluster(t, 3)
+		f.admit(func(pod *corev1.Pod) bool { return pod.Labels["team"] != "" })
+		if edit := scenarios[opType].edit; edit != nil {
+			f.edit(edit)
+		}
+		f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.AdditionalMetadata = metadata })
+		f.request("r", opType)
+		f.requirePhases(opsv1alpha1.Successful)
+		for _, m := range f.members() {
+			require.Equal(t, metadata, m.Spec.AdditionalMetadata, opType)
+		}
+	}
+}
+
+func TestAnEditThatAdmissionCancelsRestartsNoMember(t *testing.T) {
+	for given, restarts := range map[string]int{"512Mi": 0, "768Mi": 3} {
+		f := moreMemory(t)
+		f.mutatePod = func(pod *corev1.Pod) { pod.Spec.Containers[0].Resources = limits(given) }
+		f.admit(func(pod *corev1.Pod) bool { f.mutatePod(pod); return true })
+		f.await()
+		require.Equal(t, restarts, f.disrupted, given)
+		for _, m := range f.members() {
+			require.Equal(t, given, memoryOf(f.pod(m.Name)))
+		}
+	}
+}
+
+func TestAnAnnotationTurnsOffTheDryRunOfPods(t *testing.T) {
+	f := moreMemory(t)
+	f.admit(func(*corev1.Pod) bool { return false })
+	require.Regexp(t, "the policy says no.*"+opsv1alpha1.AnnotationSkipPodDryRun, f.requirePhases(opsv1alpha1.Denied))
+	require.Zero(t, f.disrupted)
+
+	c := f.cluster()
+	c.Annotations = map[string]string{opsv1alpha1.AnnotationSkipPodDryRun: "true"}
+	f.must(f.store.Update(t.Context(), c))
+	f.request("second", opsv1alpha1.VerticalScaling)
+	f.requirePhases(opsv1alpha1.Denied, opsv1alpha1.Successful)
+}
