@@ -104,6 +104,9 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.RestoreJob, error) {
 	options := restoreflags.Options{"method": "Replace"}
 	maps.Copy(options, s.restore)
+	if t.data != "" { // the controller recognizes a recovery only by an etcd of another lineage
+		options[restoreflags.AllowVolumeDeletion] = true
+	}
 	to := cmp.Or(s.to, toSnapshot)
 	if t.position != nil {
 		to = cmp.Or(s.to, toLatest)

@@ -272,3 +272,11 @@ func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
 	require.NoError(t, err, out)
 	require.Regexp(t, "Warning: +older snapshots were not checked", out)
 }
+
+func TestADiskAtRiskDoesNotBlockTheRecoveryOfAnEtcdThatHasData(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("base", true)
+	l.keys["a"] = 1
+	l.run(0, options{yes: true, overwrite: true}, "")
+	require.Equal(t, []string{`{"allowVolumeDeletion":true,"method":"Replace"}`}, l.jobOptions())
+}

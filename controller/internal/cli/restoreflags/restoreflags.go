@@ -22,17 +22,18 @@ import (
 
 // Names of the options that the plugin reads.
 const (
-	DryRun            = "dryRun"
-	ControlPlane      = "controlPlane"
-	Prefix            = "prefix"
-	Method            = "method"
-	SafetySnapshot    = "safetySnapshot"
-	PauseControlPlane = "pauseControlPlane"
-	OnlyNamespaces    = "onlyNamespaces"
-	OnlyResources     = "onlyResources"
-	AddOnly           = "addOnly"
-	RecoveryTime      = "recoveryTime"
-	RecoveryRevision  = "recoveryRevision"
+	DryRun              = "dryRun"
+	ControlPlane        = "controlPlane"
+	Prefix              = "prefix"
+	Method              = "method"
+	AllowVolumeDeletion = "allowVolumeDeletion"
+	SafetySnapshot      = "safetySnapshot"
+	PauseControlPlane   = "pauseControlPlane"
+	OnlyNamespaces      = "onlyNamespaces"
+	OnlyResources       = "onlyResources"
+	AddOnly             = "addOnly"
+	RecoveryTime        = "recoveryTime"
+	RecoveryRevision    = "recoveryRevision"
 )
 
 type valueType int
@@ -65,7 +66,7 @@ var options = []option{
 	{"restoreTimeoutSeconds", "deadline", text, "Fail the restore if it takes longer than this `duration` (default 30m)"},
 	{"includeControlPlanes", "include-control-planes", list, "Also restore these recreated or deleted control planes, as `namespace/name`"},
 	{"allowUnknownEncryptionKeys", "allow-unknown-encryption-keys", offByDefault, "Only warn if an API server lacks an encryption key"},
-	{"allowVolumeDeletion", "allow-volume-deletion", offByDefault, "Only warn if Kubernetes would then delete a disk"},
+	{AllowVolumeDeletion, "allow-volume-deletion", offByDefault, "Only warn if Kubernetes would then delete a disk"},
 	{PauseControlPlane, "pause-control-plane", onByDefault, "Live: scale the control plane to zero during the write"},
 	{"allowOtherMinor", "allow-other-minor", offByDefault, "Replace: accept a snapshot of the previous or an unknown etcd minor version"},
 	{"restartConsumers", "restart-api-servers", onByDefault, "Replace: restart the tenant API servers afterwards"},

@@ -297,3 +297,63 @@ func TestTheDryRunNamesNodesAndUpgrades(t *testing.T) {
 	require.Zero(t, structured.ControlPlanes.Deleted.Count, "/app is no control plane")
 	require.Nil(t, structured.RevisionDistance, "a restore has bumped the revision")
 }
+
+func TestBothMethodsRefuseToDeleteARetainedDiskUnlessThatIsAccepted(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	setPolicy := func(policy string) {
+		r.put(`{"metadata":{"uid":"v"},"spec":{"persistentVolumeReclaimPolicy":"`+policy+`",
+			"claimRef":{"namespace":"shop","name":"data","uid":"c"}},"status":{"phase":"Bound"}}`, "/a_kube/persistentvolumes/pv")
+	}
+	r.put(`{"metadata":{"uid":"d"}}`, "/a_kube/namespaces/default", "/a_kube/namespaces/kube-system")
+	r.put(`{"metadata":{"uid":"c","deletionTimestamp":"2026-12-24T14:02:30Z"},"spec":{"volumeName":"pv"}}`,
+		"/a_kube/persistentvolumeclaims/shop/data")
+	setPolicy("Delete")
+	r.backUp(nil, ns)
+	setPolicy("Retain")
+	expect := func(when, ready string, options ...string) {
+		t.Helper()
+		for _, o := range options {
+			job, reportText := r.restore(o)
+			require.Equal(t, ready, condition(job, "Ready"), "%s, %s: %s", when, o, job.Status.Message)
+			require.Contains(t, reportText, "the disk of PersistentVolume pv could be lost", "%s, %s", when, o)
+		}
+	}
+	const refused, warned, allow = "False/VolumeAtRisk", "True/DryRun", `,"allowVolumeDeletion":true`
+	expect("by default", refused, dryReplace, dryLive)
+	expect("overridden", warned, dryReplace+allow, dryLive+allow)
+
+	job, _ := r.restore(dryReplace + `,"unwritten":true`)
+	require.Equal(t, warned, condition(job, "Ready"), "a migration: %s", job.Status.Message)
+
+	r.setMetadata(backupsv1alpha1.MetadataSafetyFor, "earlier-job")
+	expect("a rollback", warned, dryReplace, dryLive)
+
+	r.setMetadata(backupsv1alpha1.MetadataSafetyFor, "")
+	r.setMetadata(backupsv1alpha1.MetadataLineage, "lost")
+	expect("a disaster recovery", warned, dryReplace)
+}
+
+func TestAddingWritesNoAddressThatIsTakenOrUnused(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	const dead, address, web = "/a_kube/minions/dead", "/a_kube/ipaddresses/10.0.0.1", "/a_kube/services/specs/shop/web"
+	r.put(`{"metadata":{"uid":"1"}}`, "/a_kube/namespaces/shop")
+	r.put(`{"metadata":{"uid":"2"},"spec":{"podCIDRs":["10.1.0.0/24"]}}`, dead)
+	r.put(`{"metadata":{"uid":"3"},"spec":{"clusterIP":"10.0.0.1"}}`, web)
+	r.put(`{"metadata":{"uid":"4"},"spec":{"parentRef":{"resource":"services","namespace":"shop","name":"web"}}}`, address)
+	r.backUp(nil, ns)
+	for _, key := range []string{dead, address} {
+		_, err := r.keys.Delete(t.Context(), key)
+		require.NoError(t, err)
+	}
+	r.put(`{"metadata":{"uid":"5"},"spec":{"podCIDRs":["10.1.0.0/24"]}}`, "/a_kube/minions/live")
+	r.put(`{"metadata":{"uid":"6"},"spec":{"clusterIP":"10.0.0.2"}}`, web)
+	before := r.values()
+
+	job, _ := r.restore(`"controlPlane":"kube","addOnly":true`)
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Equal(t, before, r.values())
+}
