@@ -44,6 +44,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"certificates":          issuesUsableCertificates,
 		"immutable fields":      refusesImmutableChanges,
+		"failed rollback":       followsTheREADMEAfterAFailedRollback,
 		"running versions":      checksRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
 		"foreign DataStore":     refusesAnotherTenantsDataStore,

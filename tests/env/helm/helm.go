@@ -76,6 +76,17 @@ func (c *Client) Upgrade(ctx context.Context, namespace, name, chart string, val
 	return upgrade.RunWithContext(ctx, name, ch, values)
 }
 
+// Rollback is helm rollback to a revision.
+func (c *Client) Rollback(namespace, name string, revision int) error {
+	cfg, err := c.configuration(namespace)
+	if err != nil {
+		return err
+	}
+	rollback := action.NewRollback(cfg)
+	rollback.Version = revision
+	return rollback.Run(name)
+}
+
 // Uninstall is helm uninstall --no-hooks: nothing runs a hook's Job here, and Helm would wait for it.
 func (c *Client) Uninstall(namespace, name string) error {
 	cfg, err := c.configuration(namespace)
