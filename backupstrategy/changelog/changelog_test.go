@@ -45,7 +45,7 @@ func TestParseTarget(t *testing.T) {
 	for in, want := range map[[2]string]string{
 		{"", ""}: "no target", {"latest", ""}: "latest", {"", "42"}: "revision 42",
 		{"2026-12-24t15:02:00+01:00", ""}: "2026-12-24T14:02:00Z",
-		{"2026-12-24 14:02:00Z", ""}:      "2026-12-24T14:02:00Z",
+		{"2026-12-25 09:30:00Z", ""}:      "2026-12-25T09:30:00Z",
 		{"10m ago", ""}:                   "RFC 3339",
 		{"latest", "42"}:                  "keep one",
 		{"2026-12-24T14:02:00", ""}:       "with its zone",
