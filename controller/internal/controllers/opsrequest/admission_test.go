@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -68,4 +70,31 @@ func TestAnAnnotationTurnsOffTheDryRunOfPods(t *testing.T) {
 	f.must(f.store.Update(t.Context(), c))
 	f.request("second", opsv1alpha1.VerticalScaling)
 	f.requirePhases(opsv1alpha1.Denied, opsv1alpha1.Successful)
+}
+
+// limitMemory creates a quota, of which the three members use 1536Mi.
+func (f *fakeCluster) limitMemory(hard string) {
+	amount := func(s string) corev1.ResourceList {
+		return corev1.ResourceList{corev1.ResourceLimitsMemory: resource.MustParse(s)}
+	}
+	f.must(f.store.Create(f.Context(), &corev1.ResourceQuota{
+		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "pool"},
+		Status:     corev1.ResourceQuotaStatus{Hard: amount(hard), Used: amount("1536Mi")},
+	}))
+}
+
+func TestNoMemberIsEvictedWhileTheNamespaceIsAboveItsQuota(t *testing.T) {
+	f := newFakeCluster(t, 3)
+	f.limitMemory("1Gi")
+	f.edit(scenarios[opsv1alpha1.Reconfigure].edit)
+	f.request("r", opsv1alpha1.Reconfigure)
+	message := f.await()[0].Status.Message
+	require.Zero(t, f.disrupted, message)
+	require.Contains(t, message, `ResourceQuota "pool" allows 1Gi of limits.memory`)
+}
+
+func TestMoreMemoryWithinAQuotaNeedsNoLimitRange(t *testing.T) {
+	f := moreMemory(t)
+	f.limitMemory("8Gi")
+	f.requirePhases(opsv1alpha1.Successful)
 }
