@@ -149,7 +149,8 @@ func (c *cell) attempt(op operation) string {
 	require.NotNil(c.t, remedy, "the refusal names no remedy: %s", end)
 	c.t.Logf("following the remedy: %s", remedy.name)
 	remedy.follow(c)
-	if end.ended {
+	end = c.await(j, func(progress) bool { return true }) // a waiting job may have given up during the remedy
+	if end.ended && !end.succeeded {
 		if op.name == "defragment" {
 			c.fragment() // the remedy may have used up the free pages
 		}
