@@ -1,5 +1,5 @@
 # A nightly Plan whose etcd is also recorded in a change log, so that it can be restored to any moment. The first Backup is taken as
-# soon as the log has started. See docs/guides/point-in-time.md.
+# soon as the log has started. See docs/guides/change-log.md.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: Plan
 metadata:

@@ -143,7 +143,7 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 // NoLog returns the error for an etcd without bases.
 func (s *Set) NoLog() error {
 	return command.Errorf(command.ExitFailed, "no Backup of %s/%s is the base of a change log, so only the Backups themselves can be "+
-		"read or restored. List them with: %s\nTo record changes from now on, see docs/guides/point-in-time.md",
+		"read or restored. List them with: %s\nTo record changes from now on, see docs/guides/change-log.md",
 		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd))
 }
 
