@@ -64,3 +64,17 @@ func TestClusterIsKeptIfAPolicyWouldRejectTheRestoredMember(t *testing.T) {
 	job := f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 }
+
+func TestClusterIsKeptIfSuchAPolicyIsAddedDuringTheRestore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupWithResources()
+	before := f.cluster()
+	f.create(newJob("late"))
+	f.run("late", func(*backupsv1alpha1.RestoreJob) bool { return f.suspended() != nil })
+	f.requireInitLimits("every container needs a memory limit")
+	ended := f.finish("late")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonMembersNotAdmitted, condition(ended, "Stalled"), ended.Status.Message)
+	require.Equal(t, before.GetUID(), f.cluster().GetUID())
+	require.Nil(t, f.suspended(), "the release is resumed")
+}
