@@ -33,7 +33,8 @@ func (t *Tenant) Await(ctx context.Context, name string, o client.Object, timeou
 		if err != nil {
 			return err
 		}
-		if reached, err := follow(w, o, done); reached || err != nil {
+		// A busy API server times out if its cache is behind, and asks for a retry.
+		if reached, err := follow(w, o, done); reached || err != nil && !apierrors.IsTimeout(err) {
 			return err
 		}
 	}
