@@ -24,12 +24,13 @@ import (
 type API struct {
 	URL string
 
-	journal *Journal
-	server  *http.Server
-	mu      sync.Mutex
-	lag     time.Duration
-	refused map[string]bool // by path, whether the last status write was rejected; nil disables conflicts
-	count   int
+	journal   *Journal
+	server    *http.Server
+	transport *http.Transport
+	mu        sync.Mutex
+	lag       time.Duration
+	refused   map[string]bool // by path, whether the last status write was rejected; nil disables conflicts
+	count     int
 
 	before, after func(write string)
 	reads         func(read string)
@@ -53,14 +54,13 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 		return nil, errors.New("the API server's CA is not a PEM certificate")
 	}
 	a := &API{journal: j, before: func(string) {}, after: func(string) {}, reads: func(string) {}}
+	a.transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, MaxIdleConnsPerHost: 25}
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Header.Set("Authorization", "Bearer "+token)
 		},
-		Transport: &http.Transport{
-			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true,
-		},
+		Transport:      a.transport,
 		FlushInterval:  -1,
 		ModifyResponse: a.onResponse,
 		ErrorHandler:   fail,
@@ -101,7 +101,10 @@ func fail(w http.ResponseWriter, _ *http.Request, _ error) {
 }
 
 // Close stops the proxy.
-func (a *API) Close() { _ = a.server.Close() }
+func (a *API) Close() {
+	_ = a.server.Close()
+	a.transport.CloseIdleConnections()
+}
 
 // Around sets hooks for each write, such as "DELETE pods/NAME". The second runs after the write, before the controller gets the response.
 func (a *API) Around(before, after func(write string)) {

@@ -33,6 +33,10 @@ var kinds = []schema.GroupVersionKind{
 	{Version: "v1", Kind: "Pod"},
 	{Version: "v1", Kind: "PersistentVolumeClaim"},
 	{Version: "v1", Kind: "Service"},
+}
+
+// stateKinds are those that the controller also keeps in its own namespace.
+var stateKinds = []schema.GroupVersionKind{
 	{Version: "v1", Kind: "ConfigMap"},
 	{Version: "v1", Kind: "Secret"},
 	{Group: "coordination.k8s.io", Version: "v1", Kind: "Lease"},
@@ -47,7 +51,8 @@ var clusterKinds = []schema.GroupVersionKind{
 // Dump returns the canonical form of the tenant's objects and of the controller's checkpoints, one line per object.
 func Dump(ctx context.Context, t *harness.Tenant) ([]string, error) {
 	var lines []string
-	for _, namespace := range []string{t.Namespace, harness.SystemNamespace} {
+	listed := map[string][]schema.GroupVersionKind{t.Namespace: slices.Concat(kinds, stateKinds), harness.SystemNamespace: stateKinds}
+	for namespace, kinds := range listed {
 		for _, gvk := range kinds {
 			more, err := dump(ctx, t, gvk, client.InNamespace(namespace))
 			if err != nil {

@@ -169,7 +169,7 @@ func (c clusters) ensureServices(ctx context.Context, cluster *etcdv1alpha2.Etcd
 func (o *Operator) createOwned(ctx context.Context, owner, child client.Object) error {
 	if child.GetName() != "" {
 		existing, ok := child.DeepCopyObject().(client.Object)
-		if ok && o.cache.Get(ctx, client.ObjectKeyFromObject(child), existing) == nil {
+		if ok && o.client.Get(ctx, client.ObjectKeyFromObject(child), existing) == nil {
 			return nil
 		}
 	}

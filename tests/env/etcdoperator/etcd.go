@@ -64,7 +64,7 @@ func (o *Operator) operatorTLS(ctx context.Context, c *etcdv1alpha2.EtcdCluster)
 		return nil, nil
 	}
 	secret := &corev1.Secret{}
-	if err := o.cache.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.TLS.Client.ServerSecretRef.Name}, secret); err != nil {
+	if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.TLS.Client.ServerSecretRef.Name}, secret); err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
@@ -74,7 +74,7 @@ func (o *Operator) operatorTLS(ctx context.Context, c *etcdv1alpha2.EtcdCluster)
 	//nolint:gosec // only the mutant
 	config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.opts.Mutant == TLSNamesUnverified}
 	if ref := c.Spec.TLS.Client.OperatorClientSecretRef; ref != nil {
-		if err := o.cache.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: ref.Name}, secret); err != nil {
+		if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: ref.Name}, secret); err != nil {
 			return nil, err
 		}
 		pair, err := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])

@@ -63,7 +63,7 @@ func (o *Operator) ProtectMembers(ctx context.Context, namespace string) error {
 	binding.Spec.PolicyName = policy.Name
 	binding.Spec.ValidationActions = []admissionregistrationv1.ValidationAction{admissionregistrationv1.Deny}
 	for _, object := range []client.Object{policy, binding} {
-		if err := o.client.Create(ctx, object); err != nil {
+		if err := o.direct.Create(ctx, object); err != nil {
 			return fmt.Errorf("protect the members of %s: %w", namespace, err)
 		}
 	}
@@ -72,7 +72,7 @@ func (o *Operator) ProtectMembers(ctx context.Context, namespace string) error {
 
 func (o *Operator) awaitProtection(ctx context.Context, namespace string) error {
 	members := &etcdv1alpha2.EtcdMemberList{}
-	if err := o.client.List(ctx, members, client.InNamespace(namespace)); err != nil {
+	if err := o.direct.List(ctx, members, client.InNamespace(namespace)); err != nil {
 		return err
 	}
 	if len(members.Items) == 0 {

@@ -135,7 +135,7 @@ func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 func (r members) secretsExist(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	tls := tlsOf(m)
 	for _, ref := range []*corev1.LocalObjectReference{tls.ClientServerSecretRef, tls.PeerSecretRef} {
-		if ref != nil && r.cache.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
+		if ref != nil && r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
 			return false
 		}
 	}
@@ -207,7 +207,7 @@ func (o *Operator) tooEarly(namespace, pod string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	o.mu.Lock()
-	down, cache := o.cancel == nil, o.cache
+	down, cache := o.cancel == nil, o.client
 	o.mu.Unlock()
 	if down {
 		return false
@@ -253,7 +253,7 @@ func givenUp(c *etcdv1alpha2.EtcdCluster) bool {
 // queryMember reads the ID and version from the member itself, and reports whether it responded.
 func (r members) queryMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if r.cache.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
+	if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
 		return false
 	}
 	return r.withEtcd(ctx, cluster, []etcdv1alpha2.EtcdMember{*m}, func(ctx context.Context, etcd *clientv3.Client) error {

@@ -23,7 +23,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
-	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -38,13 +37,13 @@ type Operator struct {
 
 	opts   Options
 	scheme *runtime.Scheme
-	client client.Client // uncached, to avoid stale reads
-	// cache serves the objects whose staleness is harmless, which keeps polling cheap. Each start of the controllers replaces it.
-	cache client.Reader
-	node  *node.Node
-	log   logr.Logger
-	file  *os.File
-	mode  atomic.Value // Mode
+	// client reads from a cache, as the real operator does, but sees its own writes. Each start of the controllers replaces it.
+	client client.Client
+	direct client.Client // uncached, and also works after Crash
+	node   *node.Node
+	log    logr.Logger
+	file   *os.File
+	mode   atomic.Value // Mode
 
 	stop   sync.Once
 	mu     sync.Mutex
@@ -68,7 +67,7 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	}
 	op := &Operator{opts: o, scheme: api.NewScheme(), log: zap.New(zap.WriteTo(file)), file: file}
 	op.SetMode(o.Mode)
-	if op.client, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
+	if op.direct, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
 		return nil, fmt.Errorf("client of the fake operator: %w", err)
 	}
 	fakeAgent := agent.Agent{
@@ -119,7 +118,7 @@ func (o *Operator) hooks() node.Hooks {
 				return false
 			}
 			member := &etcdv1alpha2.EtcdMember{}
-			err := o.client.Get(context.Background(), client.ObjectKey{Namespace: ns, Name: pod}, member)
+			err := o.direct.Get(context.Background(), client.ObjectKey{Namespace: ns, Name: pod}, member)
 			return err == nil && member.Spec.Bootstrap && plan.FailSeed(ns, member.Spec.ClusterName)
 		},
 	}
@@ -132,11 +131,11 @@ func (o *Operator) Recover(ctx context.Context) error {
 	if o.cancel != nil {
 		return errors.New("the fake operator is already running")
 	}
-	m, err := ctrl.NewManager(o.opts.Config, ctrl.Options{Scheme: o.scheme, Logger: o.log, Metrics: metricsserver.Options{BindAddress: "0"}})
+	m, err := node.NewManager(o.opts.Config, o.scheme, o.log)
 	if err != nil {
 		return fmt.Errorf("manager of the fake operator: %w", err)
 	}
-	o.cache = m.GetCache()
+	o.client = m.GetClient()
 	if err := o.setup(m); err != nil {
 		return fmt.Errorf("controllers of the fake operator: %w", err)
 	}

@@ -44,7 +44,7 @@ func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result
 		}
 	}
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	err := r.client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.ClusterRef.Name}, cluster)
+	err := r.direct.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.ClusterRef.Name}, cluster)
 	if apierrors.IsNotFound(err) {
 		return ctrl.Result{}, r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonClusterNotFound,
 			fmt.Sprintf("EtcdCluster %q not found", s.Spec.ClusterRef.Name))

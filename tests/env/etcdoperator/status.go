@@ -75,7 +75,7 @@ func (c clusters) reconcileBudget(ctx context.Context, p *clusterState) error {
 		}
 	}
 	want, existing := budget(p.cluster, voters), &policyv1.PodDisruptionBudget{}
-	err := c.cache.Get(ctx, client.ObjectKeyFromObject(want), existing)
+	err := c.client.Get(ctx, client.ObjectKeyFromObject(want), existing)
 	switch {
 	case client.IgnoreNotFound(err) != nil:
 		return err

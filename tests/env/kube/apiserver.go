@@ -78,6 +78,8 @@ func (c *Cluster) apiServerArgs() []string {
 		"--endpoint-reconciler-type=none",
 		// Priority and fairness costs CPU time for each request, and no test depends on it.
 		"--profiling=false", "--enable-priority-and-fairness=false",
+		// On loopback, HTTP/1.1 takes less CPU time on both sides.
+		"--disable-http2-serving",
 	}
 }
 

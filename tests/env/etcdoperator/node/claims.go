@@ -23,7 +23,10 @@ const provisionedBy = "cozy-etcd.test/loopback"
 const blockedRecheck = 200 * time.Millisecond
 
 // claims binds each EtcdMember's claim to a new PersistentVolume backed by a directory, and reclaims the volume when the claim is deleted.
-type claims struct{ *Node }
+type claims struct {
+	*Node
+	client client.Client // cached
+}
 
 func (n *Node) setupClaims(m ctrl.Manager) error {
 	byVolume := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
@@ -34,7 +37,7 @@ func (n *Node) setupClaims(m ctrl.Manager) error {
 		return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name}}}
 	})
 	return ctrl.NewControllerManagedBy(m).Named("loopback-claims-"+filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&corev1.PersistentVolumeClaim{}).Watches(&corev1.PersistentVolume{}, byVolume).Complete(claims{n})
+		For(&corev1.PersistentVolumeClaim{}).Watches(&corev1.PersistentVolume{}, byVolume).Complete(claims{n, m.GetClient()})
 }
 
 func (c claims) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {

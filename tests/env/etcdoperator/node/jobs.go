@@ -16,11 +16,14 @@ import (
 
 // jobs is a fake Job controller for snapshot Jobs. It runs one Pod at a time and retries with back-off, up to the
 // back-off limit or the deadline.
-type jobs struct{ *Node }
+type jobs struct {
+	*Node
+	client client.Client // cached
+}
 
 func (n *Node) setupJobs(m ctrl.Manager) error {
 	return ctrl.NewControllerManagedBy(m).Named("loopback-jobs-" + filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&batchv1.Job{}).Owns(&corev1.Pod{}).Complete(jobs{n})
+		For(&batchv1.Job{}).Owns(&corev1.Pod{}).Complete(jobs{n, m.GetClient()})
 }
 
 func (j jobs) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {

@@ -85,6 +85,14 @@ type Node struct {
 	wg     sync.WaitGroup
 }
 
+// NewManager returns a manager whose client reads from the cache, once that has the client's own writes.
+func NewManager(config *rest.Config, scheme *runtime.Scheme, log logr.Logger) (ctrl.Manager, error) {
+	return ctrl.NewManager(config, ctrl.Options{
+		Scheme: scheme, Logger: log, Metrics: metricsserver.Options{BindAddress: "0"},
+		Client: client.Options{Cache: &client.CacheOptions{EnableReadYourWritesConsistency: new(true)}},
+	})
+}
+
 // Start runs the node until Stop.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	if err := os.MkdirAll(filepath.Join(o.Dir, "volumes"), 0o700); err != nil {
@@ -102,7 +110,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if err := n.register(ctx); err != nil {
 		return nil, err
 	}
-	n.manager, err = ctrl.NewManager(o.Config, ctrl.Options{Scheme: o.Scheme, Logger: o.Log, Metrics: metricsserver.Options{BindAddress: "0"}})
+	n.manager, err = NewManager(o.Config, o.Scheme, o.Log)
 	if err != nil {
 		return nil, fmt.Errorf("manager of the node: %w", err)
 	}

@@ -43,7 +43,7 @@ func (n *Node) podsThatMount(namespace, secret string) []reconcile.Request {
 
 func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	pod := &corev1.Pod{}
-	err := p.client.Get(ctx, req.NamespacedName, pod)
+	err := p.manager.GetCache().Get(ctx, req.NamespacedName, pod)
 	gone := apierrors.IsNotFound(err)
 	if err != nil && !gone {
 		return ctrl.Result{}, err
@@ -66,9 +66,19 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 		}
 		return ctrl.Result{}, r.refreshSecrets(ctx)
 	default:
-		p.begin(pod)
+		return ctrl.Result{}, p.beginIfCurrent(ctx, pod)
 	}
 	return ctrl.Result{}, nil
+}
+
+// beginIfCurrent runs a Pod, unless the cache is behind: it may not show yet that the Pod has ended. The next event follows in that case.
+func (p pods) beginIfCurrent(ctx context.Context, cached *corev1.Pod) error {
+	pod := &corev1.Pod{}
+	err := p.client.Get(ctx, client.ObjectKeyFromObject(cached), pod)
+	if err == nil && pod.ResourceVersion == cached.ResourceVersion {
+		p.begin(pod)
+	}
+	return client.IgnoreNotFound(err)
 }
 
 // ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs and EtcdOpsRequests.
