@@ -106,6 +106,17 @@ crash-replay: tools programs ## Inject a crash, a lost response and an error at 
 disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under load and on simulated ones at each write
 	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
+SOAK = SOAK_DIR=$(BIN)/soak SOAK_SEED=$(SEED) SOAK_DURATION=$(DURATION) SOAK_PATIENCE=$(PATIENCE) SOAK_STEPS=$(abspath $(STEPS)) \
+  $(GOTEST_E2E) -v ./tests/soak
+soak soak-shorten: GOTEST_TIMEOUT = 0
+.PHONY: soak
+soak: tools programs ## Random steps on three tenants, checked against a model (SEED=… DURATION=10m, or STEPS=file to replay)
+	@$(SOAK) -run '^TestSoak$$'
+
+.PHONY: soak-shorten
+soak-shorten: tools programs ## Remove steps from a failure of make soak for as long as the same rule breaks (STEPS=file)
+	@$(SOAK) -run '^TestShorten$$'
+
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 90m ./tests/bench/... ./backupstrategy/...

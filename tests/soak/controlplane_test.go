@@ -1,0 +1,233 @@
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+)
+
+const (
+	writeInterval = 300 * time.Millisecond
+	callTimeout   = 3 * time.Second
+)
+
+var (
+	namespaces = []string{"shop", "blog"}
+	// Each write sets sequenceKey to a new value, on the condition that it has the previous one. So a write can be repeated until it is
+	// acknowledged, and the client notices at once if etcd has lost an earlier one.
+	sequenceKey = configMapKey("kube-system", "sequence")
+	rootCAKey   = configMapKey("kube-system", "kube-root-ca.crt")
+)
+
+// controlPlane is a TenantControlPlane, and a client that writes to its prefix as an API server would.
+type controlPlane struct {
+	tenant *tenant
+	name   string // also its schema, so that a successor has the same prefix
+
+	mu     sync.Mutex // held during a write
+	paused bool
+	data   history
+	cas    history // its CA certificate, under rootCAKey. The state is empty while the control plane does not exist
+
+	lost atomic.Pointer[error] // set if etcd lacks an acknowledged write
+}
+
+func (c *controlPlane) String() string { return c.tenant.Namespace + "/" + c.name }
+func (c *controlPlane) prefix() string { return "/" + c.name + "/" }
+func (c *controlPlane) ca() string     { return c.cas.last()[rootCAKey] }
+func (c *controlPlane) exists() bool   { return c.ca() != "" }
+
+func (c *controlPlane) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+func (c *controlPlane) pause()  { c.locked(func() { c.paused = true }) }
+func (c *controlPlane) resume() { c.locked(func() { c.paused = !c.exists() }) }
+
+// history returns a copy of the data's history, which later writes do not change.
+func (c *controlPlane) history() (h history) {
+	c.locked(func() { h = append(h, c.data...) })
+	return h
+}
+
+func (c *controlPlane) keepWriting(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(writeInterval) {
+		c.locked(func() {
+			if c.paused || c.lost.Load() != nil {
+				return
+			}
+			if !c.data.pending() {
+				c.data.begin(time.Now(), c.next())
+			}
+			c.write(ctx)
+		})
+	}
+}
+
+// next puts or deletes a ConfigMap. Like a real control plane, it also creates missing namespaces and publishes the CA.
+func (c *controlPlane) next() state {
+	s, sequence := maps.Clone(c.data.last()), fmt.Sprint(len(c.data)+1)
+	s[sequenceKey], s[rootCAKey], s[namespaceKey("kube-system")] = sequence, c.ca(), ""
+	for _, name := range namespaces {
+		s[namespaceKey(name)] = ""
+	}
+	key := configMapKey(namespaces[rand.IntN(len(namespaces))], fmt.Sprint("item-", rand.IntN(8)))
+	if s[key] = sequence; rand.IntN(3) == 0 {
+		delete(s, key)
+	}
+	return s
+}
+
+// write sends the pending change as one transaction. After an error it stays pending.
+func (c *controlPlane) write(ctx context.Context) {
+	from, to, guard := c.data.before(len(c.data)-1), c.data.last(), c.prefix()+sequenceKey
+	var ops []clientv3.Op
+	for key, value := range to {
+		if previous, found := from[key]; !found || previous != value {
+			ops = append(ops, clientv3.OpPut(c.prefix()+key, encode(key, value)))
+		}
+	}
+	for key := range from {
+		if _, found := to[key]; !found {
+			ops = append(ops, clientv3.OpDelete(c.prefix()+key))
+		}
+	}
+	unchanged := clientv3.Compare(clientv3.CreateRevision(guard), "=", 0)
+	if previous, found := from[sequenceKey]; found {
+		unchanged = clientv3.Compare(clientv3.Value(guard), "=", encode(sequenceKey, previous))
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := c.tenant.etcd.Load().Txn(ctx).If(unchanged).Then(ops...).Else(clientv3.OpGet(guard)).Commit()
+	if err != nil {
+		return
+	}
+	if !response.Succeeded {
+		found := response.Responses[0].GetResponseRange().Kvs
+		if len(found) == 0 || string(found[0].Value) != encode(sequenceKey, to[sequenceKey]) {
+			c.lost.Store(new(fmt.Errorf("write %s of %s was acknowledged, but etcd has %v", from[sequenceKey], c, found)))
+			return
+		}
+	}
+	c.data.acknowledge(time.Now())
+}
+
+// encode returns the Namespace or ConfigMap of a key, in JSON.
+func encode(key, value string) string {
+	if name, found := strings.CutPrefix(key, namespaceKey("")); found {
+		return fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, name)
+	}
+	parts := strings.Split(key, "/")
+	return fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":%q,"name":%q},"data":{"value":%q}}`,
+		parts[1], parts[2], value)
+}
+
+// decode is the inverse of encode.
+func decode(objects []json.RawMessage) (state, error) {
+	s := state{}
+	for _, raw := range objects {
+		var o corev1.ConfigMap
+		if err := json.Unmarshal(raw, &o); err != nil {
+			return nil, fmt.Errorf("%q: %w", raw, err)
+		}
+		if o.Kind == "Namespace" {
+			s[namespaceKey(o.Name)] = ""
+		} else {
+			s[configMapKey(o.Namespace, o.Name)] = o.Data["value"]
+		}
+	}
+	return s, nil
+}
+
+// read returns the control plane's data in etcd.
+func (r *run) read(c *controlPlane) state {
+	var objects []json.RawMessage
+	r.await(settles, func() error {
+		ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
+		defer cancel()
+		response, err := c.tenant.etcd.Load().Get(ctx, c.prefix(), clientv3.WithPrefix())
+		if err != nil {
+			return fmt.Errorf("read %s: %w", c, err)
+		}
+		for _, kv := range response.Kvs {
+			objects = append(objects, kv.Value)
+		}
+		return nil
+	})
+	s, err := decode(objects)
+	if err != nil {
+		r.broke(nothingIsLost, "%s has a value that no client wrote: %v", c, err)
+	}
+	return s
+}
+
+func (c *controlPlane) object() *kamajiv1alpha1.TenantControlPlane {
+	return &kamajiv1alpha1.TenantControlPlane{ObjectMeta: c.tenant.named(c.name)}
+}
+
+// createControlPlane creates it unless it exists, and starts its client. Existing Secrets keep their keys.
+func (r *run) createControlPlane(c *controlPlane) {
+	tcp, began := c.object(), time.Now()
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = c.tenant.Namespace, c.name
+	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
+	r.must(client.IgnoreAlreadyExists(c.tenant.Client.Create(r.ctx, tcp)))
+	r.await(settles, func() error {
+		r.must(c.tenant.Client.Get(r.ctx, client.ObjectKeyFromObject(tcp), tcp))
+		if tcp.Status.Storage.Setup.Schema == "" {
+			return fmt.Errorf("Kamaji has not set up the storage of %s", c)
+		}
+		return nil
+	})
+	r.issueKeys(c, began)
+	c.resume()
+}
+
+func (r *run) issueKeys(c *controlPlane, began time.Time) {
+	r.must(r.env.IssueKeys(r.ctx, c.object()))
+	c.setCA(began, r.storedCA(c))
+}
+
+func (c *controlPlane) setCA(began time.Time, ca string) {
+	result := state{}
+	if ca != "" {
+		result[rootCAKey] = ca
+	}
+	c.locked(func() { c.cas.overwrite(change{period: period{began, time.Now()}, result: result}) })
+}
+
+func (c *controlPlane) caSecret() *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: c.tenant.named(c.name + "-ca")}
+}
+
+// storedCA returns the certificate in the control plane's Secret, or "" if there is none.
+func (r *run) storedCA(c *controlPlane) string {
+	secret := c.caSecret()
+	r.must(client.IgnoreNotFound(c.tenant.Client.Get(r.ctx, client.ObjectKeyFromObject(secret), secret)))
+	return string(secret.Data["ca.crt"])
+}
+
+// deleteControlPlane waits until Kamaji has deleted its data, and the garbage collector its keys.
+func (r *run) deleteControlPlane(c *controlPlane) {
+	c.pause()
+	began := time.Now()
+	r.deleteAndWait(c.tenant, c.object())
+	c.setCA(began, "")
+	c.locked(func() { c.data.overwrite(change{period: period{began, time.Now()}, result: state{}}) })
+	r.deleteAndWait(c.tenant, c.caSecret())
+	r.deleteAndWait(c.tenant, &corev1.Secret{ObjectMeta: c.tenant.named(c.name + "-sa-certificate")})
+}

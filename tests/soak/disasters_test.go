@@ -1,0 +1,222 @@
+package soak
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+const (
+	// mirrorLag is how far the manual allows a mirror's change log to be behind the primary one.
+	mirrorLag = 5*flushInterval + clockSlack
+	// keysLag is how long new keys may be in no Backup: a minute until one is requested, and another to store it.
+	keysLag = 2 * time.Minute
+)
+
+// awaitProtected ends the faults, and waits until the status promises a recovery. It returns the time up to which no write may be lost.
+func (r *run) awaitProtected(t *tenant) (through time.Time) {
+	r.awaitFaults()
+	return r.awaitSettled(t, time.Now()).ChangeLog.Through
+}
+
+// loseMembers stops members for good, and erases their volumes.
+func (r *run) loseMembers(t *tenant, members []string) {
+	for _, name := range members {
+		r.env.StopMember(t.Namespace, name)
+	}
+	for _, name := range members {
+		r.must(r.env.EraseVolume(r.ctx, t.Namespace, name))
+	}
+}
+
+// checkRecovered requires the data of some moment of the period.
+func (r *run) checkRecovered(t *tenant, began time.Time, promised period) {
+	r.login(t)
+	for _, c := range t.controlPlanes {
+		r.checkRestored(c, began, c.data.during(promised))
+		c.resume()
+	}
+}
+
+func loseVolumes(r *run, t *tenant) {
+	through := r.awaitProtected(t)
+	r.loseMembers(t, r.members(t))
+	r.restoreLatest(t, through)
+}
+
+func (r *run) restoreLatest(t *tenant, through time.Time) {
+	began := t.pause()
+	if _, err := r.plugin(t, "restore", "--to=latest", "--yes", "--skip-dry-run", "--name", r.jobName(), t.includeAll()); err != nil {
+		r.broke(promisesAreKept, "%v", err)
+	}
+	r.checkRecovered(t, began, period{through.Add(-clockSlack), began})
+}
+
+// loseQuorum loses all members but one, which is sometimes far behind. Either way, what the change log has must not be lost.
+func loseQuorum(r *run, t *tenant) {
+	through := r.awaitProtected(t)
+	members := r.members(t)
+	if len(members) < 3 {
+		return
+	}
+	survivor, start := pick(r.rand, members), func() error { return nil }
+	if r.rand.IntN(3) == 0 {
+		r.logf("%s falls behind", survivor)
+		start = r.env.StopMember(t.Namespace, survivor)
+		time.Sleep(3*flushInterval + clockSlack)
+		through = r.status(t).ChangeLog.Through
+	}
+	r.loseMembers(t, slices.DeleteFunc(members, func(name string) bool { return name == survivor }))
+	began := t.pause()
+	r.must(start())
+	r.await(statusIsTrue, func() error {
+		if health := r.status(t).Health; health != "NoQuorum" {
+			return fmt.Errorf("%s has lost its quorum, but is %s", t.Namespace, health)
+		}
+		return nil
+	})
+
+	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: t.named(r.jobName())}
+	request.Spec.Type, request.Spec.BackupClassName = opsv1alpha1.RecoverFromQuorumLoss, className
+	request.Spec.ClusterRef.Name = harness.ReleaseName
+	r.must(t.Client.Create(r.ctx, request))
+	r.await(settles, func() error {
+		r.must(t.Client.Get(r.ctx, client.ObjectKeyFromObject(request), request))
+		if phase := request.Status.Phase; phase != opsv1alpha1.Proposed && !phase.Terminal() {
+			return fmt.Errorf("the quorum recovery of %s is %s: %s", t.Namespace, phase, request.Status.Message)
+		}
+		return nil
+	})
+	ready := meta.FindStatusCondition(request.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready != nil && ready.Reason == opsv1alpha1.ReasonMemberStale {
+		r.logf("denied: %s", ready.Message)
+		r.restoreLatest(t, through)
+		r.must(t.Client.Delete(r.ctx, request))
+		return
+	}
+	if _, err := r.plugin(t, "ops", "approve", request.Name, "--yes", "--member", survivor); err != nil {
+		r.broke(promisesAreKept, "%v\nThe request was %s: %s", err, request.Status.Phase, request.Status.Message)
+	}
+	r.checkRecovered(t, began, period{through.Add(-clockSlack), began})
+}
+
+// loseNamespace deletes the namespace, and recovers it from the bucket. If that is lost too, it uses the mirror. In half of the cases,
+// Kamaji deletes the control planes' data first, so that the change log ends with an emptied etcd.
+func (r *run) loseNamespace(t *tenant, withBucket bool) {
+	promised := period{from: r.awaitProtected(t).Add(-clockSlack)}
+	if withBucket {
+		promised = t.disruptions.extend(period{from: promised.from.Add(-mirrorLag)})
+	}
+	backups, emptied := r.backups(t), r.rand.IntN(2) == 0
+	cluster, err := t.Cluster(r.ctx)
+	r.must(err)
+	r.logf("emptied first: %t", emptied)
+	if !emptied {
+		r.loseMembers(t, r.members(t))
+	}
+	promised.to = t.pause()
+	r.deleteNamespace(t, emptied)
+	r.env.ResetCredentials(t.Namespace)
+	t.backups, t.retaining = nil, false
+	t.orphans, err = r.env.Stored(r.ctx, t.Namespace)
+	r.must(err)
+	if withBucket {
+		for _, key := range t.orphans {
+			r.must(r.env.DeleteStored(r.ctx, key))
+		}
+	} else { // without a mirror, the user installs the etcd, with the quota that it had grown to
+		t.values["quotaBackendBytes"] = fmt.Sprint(*cluster.Spec.Options.QuotaBackendBytes)
+		_, err = r.env.Install(r.ctx, t.Namespace, t.values)
+		r.must(err)
+		r.await(settles, func() error { return r.rolledOut(t) })
+	}
+
+	lost := promised.to
+	promised = r.recoverTenant(t, withBucket, emptied, promised, backups)
+	r.login(t)
+	for _, c := range t.controlPlanes {
+		recovered := r.checkRestored(c, lost, c.data.during(promised))
+		r.checkKeys(c, recovered, promised, lost)
+		c.setCA(lost, "")
+		if r.storedCA(c) != "" || c == t.controlPlanes[0] {
+			r.createControlPlane(c)
+		}
+	}
+	r.must(t.SetValues(r.ctx, t.values))
+	r.createPlan(t)
+}
+
+func (r *run) deleteNamespace(t *tenant, emptied bool) {
+	for _, c := range t.controlPlanes {
+		if !emptied { // Kamaji cannot remove its finalizer without etcd
+			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, c.object())))
+			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, c.object(), mergePatch(`{"metadata":{"finalizers":null}}`))))
+		}
+		r.deleteAndWait(t, c.object())
+	}
+	r.deleteAndWait(t, &fluxv2.HelmRelease{ObjectMeta: t.named(harness.ReleaseName)})
+	r.deleteAndWait(t, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Namespace}})
+}
+
+var advice = regexp.MustCompile(`To get that back, use (--to|--backup) (\S+)\. To accept the deletion, use (--to|--backup) ([\w-]+)`)
+
+// recoverTenant runs "recover", and returns the period whose data it must have restored. The command may refuse once, if a control plane
+// was deleted. The user then follows its advice: to undo the deletion if that was the disaster, and otherwise to accept it.
+func (r *run) recoverTenant(t *tenant, fromMirror, emptied bool, promised period, backups []backupsv1alpha1.Backup) period {
+	args := append([]string{"recover", "--yes", t.includeAll()}, r.env.RecoverFlags(fromMirror)...)
+	_, err := r.plugin(t, args...)
+	if err == nil {
+		return promised
+	}
+	flags := advice.FindStringSubmatch(err.Error())
+	if flags == nil || !emptied && t.deletions() == 0 {
+		r.broke(promisesAreKept, "%v", err)
+	}
+	r.logf("refused: %s", flags[0])
+	switch flag, value := flags[1], flags[2]; {
+	case !emptied:
+		args = append(args, flags[3], flags[4])
+	case flag == "--to":
+		moment, err := time.Parse(time.RFC3339, value)
+		r.must(err)
+		args, promised = append(args, flag, value), t.moment(moment).period
+	default:
+		args, promised.from = append(args, flag, value), promised.to
+		if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == value }); i >= 0 {
+			promised.from = backups[i].Spec.TakenAt.Time
+		}
+		promised.from = promised.from.Add(-time.Minute) // takenAt is not the exact time of the snapshot
+	}
+	if _, err := r.plugin(t, args...); err != nil {
+		r.broke(promisesAreKept, "following the advice %q: %v", flags[0], err)
+	}
+	return promised
+}
+
+// checkKeys requires the CA that the control plane had with the recovered data. One that was new at the disaster may be missing.
+func (r *run) checkKeys(c *controlPlane, recovered version, promised period, lost time.Time) {
+	then := period{slices.MaxFunc([]time.Time{recovered.from, promised.from}, time.Time.Compare), promised.to}
+	if !recovered.to.IsZero() && recovered.to.Before(then.to) {
+		then.to = recovered.to
+	}
+	got := r.storedCA(c)
+	for _, v := range c.cas.during(then) {
+		if got == v.state[rootCAKey] || got == "" && lost.Sub(v.from) < keysLag {
+			return
+		}
+	}
+	_, known := find(c.cas.during(period{}), state{rootCAKey: got})
+	r.broke(promisesAreKept, "%s was recovered with the data of %s, but without its CA of that time. It has a CA: %t; one of its own: %t",
+		c, then, got != "", known)
+}

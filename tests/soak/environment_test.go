@@ -1,0 +1,55 @@
+package soak
+
+import (
+	"context"
+	"os/exec"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// environment is a platform with the BackupClass className, and a mirror of all its Backups. It has all that the steps cannot do through
+// the Kubernetes API, etcd and the plugin.
+type environment interface {
+	// Install creates a namespace with S3 credentials and a HelmRelease. The steps use only the Kubernetes client of the result.
+	Install(ctx context.Context, namespace string, values map[string]any) (*harness.Tenant, error)
+	Login(ctx context.Context, namespace string) (*clientv3.Client, error)
+	// Plugin returns a command that runs as an administrator.
+	Plugin(ctx context.Context, args ...string) *exec.Cmd
+	// RecoverFlags name the source, the private key and the S3 credentials.
+	RecoverFlags(fromMirror bool) []string
+	// IssueKeys returns once a control plane has its Secrets NAME-ca and NAME-sa-certificate.
+	IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error
+
+	// Kill returns when the program runs again.
+	Kill(ctx context.Context, p program, downtime time.Duration) error
+	Usage(ctx context.Context, p program) (usage, error)
+	StopMember(namespace, member string) (start func() error)
+	EraseVolume(ctx context.Context, namespace, member string) error
+
+	SlowStore() (end func() error)
+	StopStore() (end func() error)
+	// Stored lists the keys of a tenant's objects in the primary bucket.
+	Stored(ctx context.Context, namespace string) ([]string, error)
+	DeleteStored(ctx context.Context, key string) error
+	// RotateCredentials puts other credentials into the tenant's Secret. The previous ones work until revoke is called.
+	RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error)
+	// ResetCredentials makes those of Install and RecoverFlags valid for the namespace again.
+	ResetCredentials(namespace string)
+
+	// StartRetention makes the announced retention rules of a Plan take effect now.
+	StartRetention(ctx context.Context, plan client.ObjectKey) error
+}
+
+type program string
+
+const (
+	controller program = "controller"
+	writer     program = "writer"
+)
+
+type usage struct{ goroutines, liveHeapBytes float64 }

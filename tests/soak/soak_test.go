@@ -1,0 +1,267 @@
+package soak
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The first tenant has three members, and the others start with one. The last is the bystander, which gets only harmless steps.
+var tenantNames = []string{"tenant-a", "tenant-b", "tenant-c"}
+
+const failedFile = "failed.steps"
+
+// run is one run of the test. Its methods end the test if they fail, so only the test's goroutine calls them.
+type run struct {
+	*testing.T
+	env      environment
+	ctx      context.Context
+	dir      string        // for the steps and logs of a failure
+	patience time.Duration // the deadline of each wait
+	began    time.Time
+	tenants  []*tenant
+	done     script
+	rand     *rand.Rand // of the current step
+
+	faults    sync.WaitGroup
+	mu        sync.Mutex
+	faultErr  error
+	baselines map[program]usage
+}
+
+func TestSoak(t *testing.T) {
+	dir := os.Getenv("SOAK_DIR")
+	if dir == "" {
+		t.Skip("run it with make soak")
+	}
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	r := &run{T: t, ctx: t.Context(), dir: dir, patience: duration(t, "SOAK_PATIENCE", "5m"), baselines: map[program]usage{}}
+	var lines iter.Seq[line]
+	source, limit := os.Getenv("SOAK_STEPS"), time.Duration(0)
+	if source != "" {
+		lines = slices.Values(readScript(t, source).lines)
+	} else {
+		seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SOAK_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
+		require.NoError(t, err, "SEED")
+		source, lines, limit = fmt.Sprint("seed ", seed), generate(seed), duration(t, "SOAK_DURATION", "10m")
+	}
+	t.Log("running", source)
+	defer r.report(source)
+	r.began, r.rand = time.Now(), rand.New(rand.NewPCG(0, 0))
+	r.env = startLocal(t, dir)
+	t.Cleanup(r.faults.Wait)
+	r.installTenants()
+	end := time.Now().Add(limit)
+	for l := range lines {
+		if limit > 0 && time.Now().After(end) {
+			break
+		}
+		r.do(l)
+	}
+	r.logf("the steps have ended")
+	r.settle()
+	r.checkQuiet()
+}
+
+// generate returns endless rounds: up to two faults, one or two other steps that the faults then disturb, and the step "settle".
+func generate(seed uint64) iter.Seq[line] {
+	var faults, others []step
+	for _, s := range steps {
+		if s.effect >= fault {
+			faults = append(faults, slices.Repeat([]step{s}, s.weight)...)
+		} else {
+			others = append(others, slices.Repeat([]step{s}, s.weight)...)
+		}
+	}
+	return func(yield func(line) bool) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		for {
+			var round []step
+			for range random.IntN(3) {
+				round = append(round, pick(random, faults))
+			}
+			for range 1 + random.IntN(2) {
+				round = append(round, pick(random, others))
+			}
+			target := pick(random, tenantNames[:2])
+			for _, s := range append(round, stepNamed("settle")) {
+				l := line{s.name, target, random.Uint64N(1e6)}
+				if s.effect == harmless && random.IntN(3) == 0 {
+					l.tenant = tenantNames[2]
+				}
+				if !yield(l) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
+
+// do runs a step, and then the rules that hold at any time.
+func (r *run) do(l line) {
+	r.done.lines = append(r.done.lines, l)
+	r.logf("step %d: %s", len(r.done.lines), l)
+	s, t := stepNamed(l.step), r.tenants[slices.Index(tenantNames, l.tenant)]
+	r.rand = rand.New(rand.NewPCG(l.seed, 0))
+	for _, other := range r.tenants {
+		if s.effect == sharedFault || s.effect != harmless && other == t {
+			other.disrupt(s.effect)
+		}
+	}
+	s.do(r, t)
+	r.checkClients()
+	r.checkHealth(t)
+}
+
+func (r *run) logf(format string, args ...any) {
+	r.Helper()
+	r.Logf("%s +%s %s", time.Now().UTC().Format(time.TimeOnly), time.Since(r.began).Round(time.Second), fmt.Sprintf(format, args...))
+}
+
+// broke ends the run because the product broke a rule.
+func (r *run) broke(broken rule, format string, args ...any) {
+	r.Helper()
+	r.done.broken = string(broken)
+	r.Fatalf("BROKEN RULE: %s: %s", broken, fmt.Sprintf(format, args...))
+}
+
+// must ends the run if the test could not do its own part.
+func (r *run) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatalf("TEST ERROR: %v", err)
+	}
+}
+
+// await repeats a check until it passes. A slow machine can cause a timeout too, so that is reported differently from a wrong result.
+func (r *run) await(expected rule, check func() error) {
+	r.Helper()
+	for deadline := time.Now().Add(r.patience); ; time.Sleep(time.Second) {
+		err := check()
+		if err == nil {
+			return
+		}
+		r.checkClients()
+		if time.Now().After(deadline) {
+			r.timedOut(expected, err)
+		}
+	}
+}
+
+func (r *run) timedOut(expected rule, err error) {
+	r.Helper()
+	r.done.broken = string(expected) + " (timeout)"
+	r.Fatalf("TIMEOUT after %s: %s: %v", r.patience, expected, err)
+}
+
+// endLater ends a fault after 5 to 25 seconds. The following steps run meanwhile.
+func (r *run) endLater(end func() error) { r.after(5*time.Second+r.upTo(20*time.Second), end) }
+
+func (r *run) upTo(d time.Duration) time.Duration { return time.Duration(r.rand.Int64N(int64(d))) }
+
+// after calls f in the background. The next settle waits for it.
+func (r *run) after(delay time.Duration, f func() error) {
+	r.faults.Go(func() {
+		select {
+		case <-r.ctx.Done():
+		case <-time.After(delay):
+			err := f()
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.faultErr = cmp.Or(r.faultErr, err)
+		}
+	})
+}
+
+func (r *run) awaitFaults() {
+	r.faults.Wait()
+	r.must(r.faultErr)
+}
+
+func (r *run) report(source string) {
+	if !r.Failed() {
+		return
+	}
+	file := filepath.Join(r.dir, failedFile)
+	require.NoError(r, os.WriteFile(file, fmt.Appendf(nil, "# from %s\n%s", source, r.done), 0o600))
+	r.Logf("%s failed after these steps:\n%s\nThe logs are in %s. Replay with: make soak STEPS=%s", source, r.done, r.dir, file)
+}
+
+func duration(t *testing.T, variable, fallback string) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv(variable), fallback))
+	require.NoError(t, err, variable)
+	require.Positive(t, d, variable)
+	return d
+}
+
+func readScript(t *testing.T, file string) script {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	s, err := parseScript(string(text))
+	require.NoError(t, err, file)
+	for _, l := range s.lines {
+		require.NotNil(t, stepNamed(l.step).do, "%s: unknown step %q", file, l.step)
+		require.Contains(t, tenantNames, l.tenant, file)
+	}
+	return s
+}
+
+// TestShorten replays parts of a file of steps, each in a process of its own, and keeps the shortest that breaks the same rule.
+func TestShorten(t *testing.T) {
+	dir, file := os.Getenv("SOAK_DIR"), os.Getenv("SOAK_STEPS")
+	if dir == "" {
+		t.Skip("run it with make soak-shorten")
+	}
+	require.NotEmpty(t, file, "name the file with STEPS=…")
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	original, shortest := readScript(t, file), filepath.Join(dir, "shortest.steps")
+	require.NotEmpty(t, original.broken, "%s names no broken rule", file)
+	fails := func(lines []line) bool {
+		scratch, text := t.TempDir(), []byte(script{original.broken, lines}.String())
+		candidate := filepath.Join(scratch, "candidate.steps")
+		require.NoError(t, os.WriteFile(candidate, text, 0o600))
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSoak$")
+		cmd.Env = append(os.Environ(), "SOAK_DIR="+scratch, "SOAK_STEPS="+candidate)
+		same := cmd.Run() != nil && readScript(t, filepath.Join(scratch, failedFile)).broken == original.broken
+		t.Logf("%d steps break the rule: %t", len(lines), same)
+		if same {
+			require.NoError(t, os.WriteFile(shortest, text, 0o600))
+		}
+		return same
+	}
+	require.True(t, fails(original.lines), "the steps did not break the rule again")
+	t.Logf("%s has:\n%s", shortest, script{original.broken, shorten(original.lines, fails)})
+}
+
+func TestASeedFixesTheStepsAndSparesTheBystander(t *testing.T) {
+	first := func(seed uint64) (lines []line) {
+		for l := range generate(seed) {
+			if lines = append(lines, l); len(lines) == 2000 {
+				break
+			}
+		}
+		return lines
+	}
+	require.Equal(t, first(1), first(1))
+	require.NotEqual(t, first(1), first(2))
+	chosen := map[string]bool{}
+	for _, l := range first(1) {
+		chosen[l.step] = true
+		require.True(t, l.tenant != tenantNames[2] || stepNamed(l.step).effect == harmless, l)
+	}
+	require.Len(t, chosen, len(steps))
+}

@@ -1,0 +1,358 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+// effect is what the rules must allow for, from a step until the next "settle".
+type effect int
+
+const (
+	harmless    effect = iota
+	restarts           // the tenant's members may restart, and its change log may have a gap
+	fault              // in addition, its operations may fail if they change nothing
+	sharedFault        // the operations of all tenants may fail, and their logs may have gaps, but no member restarts
+)
+
+// step is one thing that happens to a tenant. It takes its choices from r.rand, and does nothing if it does not apply.
+type step struct {
+	name   string
+	weight int // how often it is chosen
+	effect effect
+	do     func(*run, *tenant)
+}
+
+var steps = []step{
+	{"backup", 3, harmless, backUp},
+	{"restore-replace", 4, restarts, restoreReplace},
+	{"restore-live", 1, harmless, restoreLive},
+	{"restore-control-plane", 3, harmless, restoreControlPlane},
+	{"restore-namespace", 3, harmless, restoreNamespace},
+	{"edit-values", 3, restarts, editValues},
+	{"create-or-delete-control-plane", 2, harmless, createOrDeleteControlPlane},
+	{"recreate-control-plane", 2, harmless, recreateControlPlane},
+	{"rotate-ca", 3, harmless, rotateCA},
+	{"pass-hour", 3, harmless, passHour},
+
+	{"rotate-credentials", 1, fault, rotateCredentials},
+	{"kill-controller", 4, sharedFault, func(r *run, _ *tenant) { r.kill(controller) }},
+	{"kill-writer", 3, sharedFault, func(r *run, _ *tenant) { r.kill(writer) }},
+	{"kill-member", 3, fault, killMember},
+	{"fill-etcd", 2, fault, fillEtcd},
+	{"slow-store", 1, sharedFault, func(r *run, _ *tenant) { r.endLater(r.env.SlowStore()) }},
+	{"stop-store", 2, sharedFault, func(r *run, _ *tenant) { r.endLater(r.env.StopStore()) }},
+	{"add-quota", 2, fault, addQuota},
+	{"add-policy", 2, fault, addPolicy},
+
+	{"lose-object", 2, restarts, loseObject},
+	{"lose-quorum", 2, restarts, loseQuorum},
+	{"lose-volumes", 1, restarts, loseVolumes},
+	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false) }},
+	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true) }},
+
+	{"settle", 0, harmless, func(r *run, _ *tenant) { r.settle() }},
+}
+
+func stepNamed(name string) step {
+	if i := slices.IndexFunc(steps, func(s step) bool { return s.name == name }); i >= 0 {
+		return steps[i]
+	}
+	return step{}
+}
+
+// succeeded reports whether an operation has succeeded. Only a fault excuses its failure.
+func (r *run) succeeded(t *tenant, err error) bool {
+	r.Helper()
+	if err != nil && (!t.faulted || !exitedWith(err, exitNegative)) {
+		r.broke(promisesAreKept, "%v", err)
+	}
+	if err != nil {
+		r.logf("failed during a fault: %v", err)
+	}
+	return err == nil
+}
+
+// jobName returns a name that no other step uses.
+func (r *run) jobName() string { return fmt.Sprint("step-", len(r.done.lines)) }
+
+func backUp(r *run, t *tenant) {
+	began := time.Now()
+	if _, err := r.plugin(t, "backup", "--wait", "--class", className, "--name", r.jobName()); r.succeeded(t, err) {
+		t.backups = append(t.backups, source{period{began, time.Now()}, r.jobName()})
+	}
+}
+
+// pickSource returns a Backup, or more often a moment in a window. If the restore needs control planes, each of them must have been
+// running with all its namespaces then, and must exist now.
+func (r *run) pickSource(t *tenant, needed ...*controlPlane) (source, bool) {
+	all := slices.Clone(t.backups)
+	for _, w := range r.status(t).ChangeLog.Windows {
+		for range 5 {
+			if moment, found := r.pickMoment(t, w); found {
+				all = append(all, moment)
+			}
+		}
+	}
+	for _, c := range needed {
+		all = slices.DeleteFunc(all, func(s source) bool {
+			versions := slices.Concat(c.cas.during(s.period), c.history().during(s.period))
+			return !c.exists() || slices.ContainsFunc(versions, func(v version) bool { return len(v.state) == 0 })
+		})
+	}
+	if len(all) == 0 {
+		r.logf("nothing to restore")
+		return source{}, false
+	}
+	return pick(r.rand, all), true
+}
+
+// restoreReplace also makes its safety snapshot a source for later steps. After a fault, there may be none.
+func restoreReplace(r *run, t *tenant) {
+	from, found := r.pickSource(t)
+	if !found {
+		return
+	}
+	paused := t.pause()
+	if r.restore(t, from, t.controlPlanes, selection{}, t.includeAll()) && !t.faulted {
+		t.backups = append(t.backups, source{period{paused, paused}, r.jobName()})
+	}
+}
+
+func restoreLive(r *run, t *tenant) {
+	if from, found := r.pickSource(t, t.controlPlanes...); found {
+		r.restore(t, from, t.controlPlanes, selection{}, "--method=Live", t.includeAll())
+	}
+}
+
+func restoreControlPlane(r *run, t *tenant) {
+	c := pick(r.rand, t.controlPlanes)
+	if from, found := r.pickSource(t, c); found {
+		r.restore(t, from, []*controlPlane{c}, selection{}, "--control-plane="+c.String())
+	}
+}
+
+func restoreNamespace(r *run, t *tenant) {
+	c, part := pick(r.rand, t.controlPlanes), selection{namespace: pick(r.rand, namespaces), addOnly: r.rand.IntN(2) == 0}
+	if from, found := r.pickSource(t, c); found {
+		r.restore(t, from, []*controlPlane{c}, part,
+			"--control-plane="+c.String(), "--only-namespace="+part.namespace, fmt.Sprint("--add-only=", part.addOnly))
+	}
+}
+
+// includeAll returns the flag that also restores recreated control planes.
+func (t *tenant) includeAll() string {
+	return fmt.Sprintf("--include-control-planes=%s,%s", t.controlPlanes[0], t.controlPlanes[1])
+}
+
+// restore pauses the clients of the restored control planes, and checks the result. The others keep writing, and must lose nothing.
+func (r *run) restore(t *tenant, from source, restored []*controlPlane, part selection, flags ...string) bool {
+	for _, c := range restored {
+		c.pause()
+		defer c.resume()
+	}
+	args := append([]string{"restore", from.argument(), "--yes", "--skip-dry-run", "--name", r.jobName()}, flags...)
+	r.logf("%s", strings.Join(args, " "))
+	began := time.Now()
+	_, err := r.plugin(t, args...)
+	if err != nil && from.backup == "" && !r.status(t).advertises(from.to) {
+		r.logf("the window has gone meanwhile: %v", err)
+		return false
+	}
+	if !r.succeeded(t, err) {
+		return false
+	}
+	r.login(t)
+	for _, c := range restored {
+		r.checkRestored(c, began, part.restored(c.data.current(), c.data.during(from.period)))
+	}
+	return true
+}
+
+func (s source) argument() string {
+	if s.backup != "" {
+		return s.backup
+	}
+	return "--to=" + s.to.UTC().Format(time.RFC3339Nano)
+}
+
+// editValues commits a change, and does not wait for the rollout.
+func editValues(r *run, t *tenant) {
+	switch r.rand.IntN(4) {
+	case 0:
+		t.values["replicas"] = 4 - t.values["replicas"].(int) // between 1 and 3
+	case 1:
+		t.values["resources"] = map[string]any{"cpu": fmt.Sprint(500+r.rand.IntN(500), "m")}
+	default:
+		t.values["autoCompactionRetention"] = fmt.Sprint(1+r.rand.IntN(30), "m")
+	}
+	r.must(t.SetValues(r.ctx, t.values))
+}
+
+func createOrDeleteControlPlane(r *run, t *tenant) {
+	if c := t.controlPlanes[1]; c.exists() {
+		r.deleteControlPlane(c)
+	} else {
+		r.createControlPlane(c)
+	}
+}
+
+func recreateControlPlane(r *run, t *tenant) {
+	if c := pick(r.rand, t.controlPlanes); c.exists() {
+		r.deleteControlPlane(c)
+		r.createControlPlane(c)
+	}
+}
+
+func rotateCA(r *run, t *tenant) {
+	if c := pick(r.rand, t.controlPlanes); c.exists() {
+		began := time.Now()
+		r.deleteAndWait(t, c.caSecret())
+		r.issueKeys(c, began)
+	}
+}
+
+// passHour ends the hour for which the retention rules of all tenants are only announced.
+func passHour(r *run, _ *tenant) {
+	for _, t := range r.tenants {
+		r.await(settles, func() error {
+			return r.env.StartRetention(r.ctx, client.ObjectKey{Namespace: t.Namespace, Name: planName})
+		})
+		t.retaining = true
+	}
+}
+
+func rotateCredentials(r *run, t *tenant) {
+	revoke, err := r.env.RotateCredentials(r.ctx, t.Namespace)
+	r.must(err)
+	r.endLater(revoke)
+}
+
+// kill kills a program during one of the next steps, and starts it again up to 15 seconds later.
+func (r *run) kill(p program) {
+	downtime := r.upTo(15 * time.Second)
+	r.after(r.upTo(8*time.Second), func() error { return r.env.Kill(r.ctx, p, downtime) })
+}
+
+func killMember(r *run, t *tenant) {
+	if members := r.members(t); len(members) > 0 {
+		r.endLater(r.env.StopMember(t.Namespace, pick(r.rand, members)))
+	}
+}
+
+const fillerPrefix = "/filler/"
+
+// fillEtcd writes more than the first quota, or until etcd refuses. If the autoscaler cannot make space, followRemedies deletes the keys.
+func fillEtcd(r *run, t *tenant) {
+	value := strings.Repeat("x", 256<<10)
+	for n := range 40 {
+		ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
+		_, err := t.etcd.Load().Put(ctx, fmt.Sprint(fillerPrefix, r.jobName(), "/", n), value)
+		if cancel(); err != nil {
+			r.logf("filling ends after %d keys: %v", n, err)
+			return
+		}
+	}
+}
+
+func (r *run) deleteFiller(t *tenant) error {
+	ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
+	defer cancel()
+	_, err := t.etcd.Load().Delete(ctx, fillerPrefix, clientv3.WithPrefix())
+	return err
+}
+
+// addQuota puts the namespace above a ResourceQuota. It writes the usage too, because a quota controller may be absent or slow.
+func addQuota(r *run, t *tenant) {
+	quota := &corev1.ResourceQuota{ObjectMeta: t.named(r.jobName())}
+	quota.Spec.Hard = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("1")}
+	r.must(t.Client.Create(r.ctx, quota))
+	r.must(t.Client.Status().Patch(r.ctx, quota, mergePatch(`{"status":{"hard":{"pods":"1"},"used":{"pods":"%d"}}}`, len(r.members(t))+2)))
+	r.endLater(func() error { return t.Client.Delete(r.ctx, quota) })
+}
+
+// limitsPolicy requires a memory limit, which the init container of a restored member lacks.
+const limitsPolicy = `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: soak-%[1]s}
+spec:
+  matchConstraints:
+    namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %[2]s}}
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE]}]
+  validations:
+    - expression: object.spec.?initContainers.orValue([]).all(c, c.?resources.?limits.?memory.hasValue())
+      message: init containers need a memory limit
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: soak-%[1]s}
+spec: {policyName: soak-%[1]s, validationActions: [Deny]}
+`
+
+func addPolicy(r *run, t *tenant) {
+	objects, err := harness.Parse(fmt.Sprintf(limitsPolicy, r.jobName(), t.Namespace))
+	r.must(err)
+	for _, o := range objects {
+		r.must(t.Client.Create(r.ctx, o))
+	}
+	r.endLater(func() error {
+		return errors.Join(t.Client.Delete(r.ctx, objects[1]), t.Client.Delete(r.ctx, objects[0]))
+	})
+}
+
+// loseObject deletes a segment, or a snapshot that has a copy. The controller may take a day to notice that, so the step also does what
+// the manual says makes it look at once: it asks for a verification, or runs a RestoreJob.
+func loseObject(r *run, t *tenant) {
+	r.awaitProtected(t)
+	keys, err := r.env.Stored(r.ctx, t.Namespace)
+	r.must(err)
+	segments := slices.DeleteFunc(keys, func(key string) bool { return !strings.HasSuffix(key, ".seg") })
+	copied := slices.DeleteFunc(r.backups(t), func(b backupsv1alpha1.Backup) bool {
+		return b.Labels[mirrorv1alpha1.LabelMirror] != mirrorv1alpha1.StateCopied || b.Status.Phase != backupsv1alpha1.BackupReady
+	})
+	if len(segments) == 0 || len(copied) == 0 {
+		return
+	}
+	backup := pick(r.rand, copied)
+	if r.rand.IntN(2) == 0 {
+		r.logf("deleting the snapshot of %s", backup.Name)
+		r.must(r.env.DeleteStored(r.ctx, storedKey(backup)))
+		verify := mergePatch(`{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextProof)
+		r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, &backup, verify)))
+		return
+	}
+	segment := pick(r.rand, segments)
+	r.logf("deleting %s", segment)
+	t.lostSegment = true
+	r.must(r.env.DeleteStored(r.ctx, segment))
+	_, _ = r.plugin(t, "restore", backup.Name, "--dry-run", t.includeAll()) // its outcome does not matter
+}
+
+func (r *run) backups(t *tenant) []backupsv1alpha1.Backup {
+	list := &backupsv1alpha1.BackupList{}
+	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace)))
+	return list.Items
+}
+
+// storedKey returns the key in the URI s3://BUCKET/KEY of a Backup.
+func storedKey(b backupsv1alpha1.Backup) string {
+	if b.Status.Artifact == nil {
+		return ""
+	}
+	_, key, _ := strings.Cut(strings.TrimPrefix(b.Status.Artifact.URI, "s3://"), "/")
+	return key
+}

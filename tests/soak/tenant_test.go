@@ -1,0 +1,242 @@
+package soak
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+const (
+	className     = "etcd-s3"
+	planName      = "often"
+	flushInterval = 10 * time.Second
+	maxCount      = 2
+)
+
+// tenant is a namespace with an etcd and two control planes, and what the model knows of it.
+type tenant struct {
+	*harness.Tenant
+	values        map[string]any // as committed
+	etcd          atomic.Pointer[clientv3.Client]
+	controlPlanes []*controlPlane
+
+	backups     []source // manual Backups and safety snapshots, which retention keeps
+	disruptions disruptions
+	// faulted means that a fault has hit it since it last settled, so that an operation may fail.
+	faulted bool
+	// settledPods identifies the members' processes when it last settled. It is nil after a step that may restart them.
+	settledPods []string
+	lostSegment bool
+	retaining   bool     // the Plan's retention is in effect
+	orphans     []string // the stored objects whose Backups were lost with the namespace
+}
+
+// source is a Backup or a moment in the change log. Its data are those of some moment of the period.
+type source struct {
+	period
+	backup string
+}
+
+func (t *tenant) disrupt(e effect) {
+	if !t.disruptions.overlap(period{from: time.Now()}) {
+		t.disruptions = append(t.disruptions, period{from: time.Now()})
+	}
+	t.faulted = t.faulted || e >= fault
+	if e != sharedFault {
+		t.settledPods = nil
+	}
+}
+
+// pause stops all clients, and returns the time from which no further write is sent.
+func (t *tenant) pause() time.Time {
+	for _, c := range t.controlPlanes {
+		c.pause()
+	}
+	return time.Now()
+}
+
+func (t *tenant) named(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: t.Namespace, Name: name}
+}
+
+func (r *run) installTenants() {
+	for i, name := range tenantNames {
+		t := &tenant{values: harness.Quick([]int{3, 1, 1}[i])}
+		t.values["changes"], t.values["allowDowntime"], t.values["quotaBackendBytes"] = "Automatic", true, "8Mi"
+		t.values["autoCompactionRetention"] = "5m"
+		t.values["gitops"] = map[string]any{"enabled": true}
+		t.values["autoscaling"] = map[string]any{"enabled": true, "storage": map[string]any{"maxQuota": "16Mi"}}
+		var err error
+		t.Tenant, err = r.env.Install(r.ctx, name, t.values)
+		r.must(err)
+		t.disrupt(restarts)
+		r.tenants = append(r.tenants, t)
+	}
+	for _, t := range r.tenants {
+		r.await(settles, func() error { return r.rolledOut(t) })
+		r.login(t)
+		for _, name := range []string{"prod", "dev"} {
+			c := &controlPlane{tenant: t, name: name, paused: true}
+			t.controlPlanes = append(t.controlPlanes, c)
+			r.createControlPlane(c)
+			go c.keepWriting(r.ctx)
+		}
+		r.createPlan(t)
+	}
+	r.settle()
+}
+
+func (r *run) createPlan(t *tenant) {
+	plan := &backupsv1alpha1.Plan{ObjectMeta: t.named(planName)}
+	plan.Annotations = map[string]string{
+		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": flushInterval.String(),
+		"cozy-etcd.io/retention.maxCount": fmt.Sprint(maxCount),
+	}
+	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{
+		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName,
+	}
+	plan.Spec.BackupClassName, plan.Spec.Schedule.Type, plan.Spec.Schedule.Cron = className, "cron", "* * * * *"
+	r.must(t.Client.Create(r.ctx, plan))
+}
+
+// login replaces the tenant's etcd client, which may trust a lost CA or wait long before it connects again.
+func (r *run) login(t *tenant) {
+	r.await(settles, func() error {
+		c, err := r.env.Login(r.ctx, t.Namespace)
+		if err != nil {
+			return fmt.Errorf("log in to the etcd of %s: %w", t.Namespace, err)
+		}
+		r.Cleanup(func() { _ = c.Close() })
+		if previous := t.etcd.Swap(c); previous != nil {
+			_ = previous.Close()
+		}
+		return nil
+	})
+}
+
+func (r *run) members(t *tenant) (names []string) {
+	list := &etcdv1alpha2.EtcdMemberList{}
+	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace)))
+	for _, m := range list.Items {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+func (r *run) memberPods(t *tenant) []corev1.Pod {
+	list := &corev1.PodList{}
+	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace), client.HasLabels{etcdv1alpha2.LabelRole}))
+	return list.Items
+}
+
+func mergePatch(format string, args ...any) client.Patch {
+	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
+}
+
+// deleteAndWait deletes an object, and waits until it is gone.
+func (r *run) deleteAndWait(t *tenant, o client.Object) {
+	r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, o)))
+	r.await(settles, func() error {
+		if err := t.Client.Get(r.ctx, client.ObjectKeyFromObject(o), o); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		return fmt.Errorf("%T %s is not deleted; its finalizers are %v", o, client.ObjectKeyFromObject(o), o.GetFinalizers())
+	})
+}
+
+// Exit codes of the plugin.
+const (
+	exitNegative = 3
+	exitNotFound = 5
+)
+
+// exitError is a command of the plugin that did not succeed.
+type exitError struct {
+	args   []string
+	code   int
+	stderr string
+}
+
+func (e *exitError) Error() string {
+	return fmt.Sprintf("%q exited with %d:\n%s", strings.Join(e.args, " "), e.code, e.stderr)
+}
+
+func exitedWith(err error, code int) bool {
+	exit, ok := errors.AsType[*exitError](err)
+	return ok && exit.code == code
+}
+
+// plugin runs a command in the tenant's namespace, and returns its standard output.
+func (r *run) plugin(t *tenant, args ...string) ([]byte, error) {
+	r.Helper()
+	ctx, cancel := context.WithTimeout(r.ctx, r.patience)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := r.env.Plugin(ctx, slices.Concat(args, []string{"-n", t.Namespace})...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+		r.must(err)
+		return out, nil
+	}
+	err = &exitError{cmd.Args[1:], cmd.ProcessState.ExitCode(), stderr.String()}
+	if ctx.Err() != nil {
+		r.timedOut(settles, err)
+	}
+	return out, err
+}
+
+// status is the output of the command "status".
+type status struct {
+	Health, Protection string
+	Problems           []string
+	Operations         []operation
+	Alarms             []struct{ Type string }
+	Autoscaler         struct{ Problems []string }
+	Mirror             struct{ PendingBackups int }
+	ChangeLog          struct {
+		Reason  string
+		Through time.Time
+		Windows []window
+	}
+}
+
+type operation struct {
+	Kind, Name, Phase, Message string
+	Since                      time.Time
+}
+
+type window struct {
+	Start, End time.Time
+	Cause      string
+}
+
+func (s status) advertises(moment time.Time) bool {
+	return slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return !moment.Before(w.Start) && !moment.After(w.End) })
+}
+
+func (r *run) status(t *tenant) (s status) {
+	out, err := r.plugin(t, "status", "-o", "json")
+	if err != nil && !exitedWith(err, exitNegative) {
+		r.broke(statusIsTrue, "%v", err)
+	}
+	r.must(json.Unmarshal(out, &s))
+	return s
+}
