@@ -2,7 +2,7 @@ package soak
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +13,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -126,28 +130,31 @@ func (c *controlPlane) write(ctx context.Context) {
 	c.data.acknowledge(time.Now())
 }
 
-// encode returns the Namespace or ConfigMap of a key, in JSON.
+// encode returns the Namespace or ConfigMap of a key, as an API server stores it.
 func encode(key, value string) string {
-	if name, found := strings.CutPrefix(key, namespaceKey("")); found {
-		return fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, name)
+	var o runtime.Object
+	if parts := strings.Split(key, "/"); len(parts) == 2 {
+		o = &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: parts[1]}}
+	} else {
+		o = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: parts[1], Name: parts[2]}, Data: map[string]string{"value": value}}
 	}
-	parts := strings.Split(key, "/")
-	return fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":%q,"name":%q},"data":{"value":%q}}`,
-		parts[1], parts[2], value)
+	return runtime.EncodeOrDie(storageEncoder, o)
 }
 
-// decode is the inverse of encode.
-func decode(objects []json.RawMessage) (state, error) {
+var storageEncoder = scheme.Codecs.EncoderForVersion(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), corev1.SchemeGroupVersion)
+
+// decode is the inverse of encode. It also reads JSON.
+func decode[Bytes ~[]byte](objects []Bytes) (state, error) {
 	s := state{}
 	for _, raw := range objects {
-		var o corev1.ConfigMap
-		if err := json.Unmarshal(raw, &o); err != nil {
-			return nil, fmt.Errorf("%q: %w", raw, err)
-		}
-		if o.Kind == "Namespace" {
+		decoded, err := runtime.Decode(scheme.Codecs.UniversalDeserializer(), raw)
+		switch o := decoded.(type) {
+		case *corev1.Namespace:
 			s[namespaceKey(o.Name)] = ""
-		} else {
+		case *corev1.ConfigMap:
 			s[configMapKey(o.Namespace, o.Name)] = o.Data["value"]
+		default:
+			return nil, errors.Join(fmt.Errorf("%q is no Namespace or ConfigMap", raw), err)
 		}
 	}
 	return s, nil
@@ -155,7 +162,7 @@ func decode(objects []json.RawMessage) (state, error) {
 
 // read returns the control plane's data in etcd.
 func (r *run) read(c *controlPlane) state {
-	var objects []json.RawMessage
+	var objects [][]byte
 	r.await(settles, func() error {
 		ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
 		defer cancel()

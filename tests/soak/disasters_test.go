@@ -27,6 +27,15 @@ const (
 // awaitProtected ends the faults, and waits until the status promises a recovery. It returns the time up to which no write may be lost.
 func (r *run) awaitProtected(t *tenant) (through time.Time) {
 	r.awaitFaults()
+	// The status may not know of a lost object yet, so a base after it is needed too.
+	r.await(settles, func() error {
+		if !slices.ContainsFunc(r.backups(t), func(b backupsv1alpha1.Backup) bool {
+			return b.Annotations[backupsv1alpha1.AnnotationChangeLog] != "" && b.Spec.TakenAt.After(t.lostObject)
+		}) {
+			return fmt.Errorf("%s has no new base", t.Namespace)
+		}
+		return nil
+	})
 	return r.awaitSettled(t, time.Now()).ChangeLog.Through
 }
 

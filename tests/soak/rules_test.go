@@ -68,7 +68,7 @@ func (r *run) awaitSettled(t *tenant, since time.Time) (s status) {
 		calm := !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
 		// The Plan reports a lost segment for two days.
 		problems := len(s.Problems)
-		if t.lostSegment && s.ChangeLog.Reason == backupsv1alpha1.ReasonChangeLogMismatch {
+		if !t.lostObject.IsZero() && s.ChangeLog.Reason == backupsv1alpha1.ReasonChangeLogMismatch {
 			problems--
 		}
 		if s.Health != "Healthy" || problems > 0 || !calm || !open || s.ChangeLog.Through.Before(since) || s.Mirror.PendingBackups > 0 {

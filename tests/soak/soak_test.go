@@ -150,6 +150,7 @@ func (r *run) must(err error) {
 // await repeats a check until it passes. A slow machine can cause a timeout too, so that is reported differently from a wrong result.
 func (r *run) await(expected rule, check func() error) {
 	r.Helper()
+	logged := time.Now()
 	for deadline := time.Now().Add(r.patience); ; time.Sleep(time.Second) {
 		err := check()
 		if err == nil {
@@ -158,6 +159,10 @@ func (r *run) await(expected rule, check func() error) {
 		r.checkClients()
 		if time.Now().After(deadline) {
 			r.timedOut(expected, err)
+		}
+		if time.Since(logged) > 30*time.Second {
+			r.logf("waiting: %v", err)
+			logged = time.Now()
 		}
 	}
 }

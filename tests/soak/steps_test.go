@@ -328,6 +328,7 @@ func loseObject(r *run, t *tenant) {
 		return
 	}
 	backup := pick(r.rand, copied)
+	t.lostObject, t.faulted = time.Now(), true
 	if r.rand.IntN(2) == 0 {
 		r.logf("deleting the snapshot of %s", backup.Name)
 		r.must(r.env.DeleteStored(r.ctx, storedKey(backup)))
@@ -337,7 +338,6 @@ func loseObject(r *run, t *tenant) {
 	}
 	segment := pick(r.rand, segments)
 	r.logf("deleting %s", segment)
-	t.lostSegment = true
 	r.must(r.env.DeleteStored(r.ctx, segment))
 	_, _ = r.plugin(t, "restore", backup.Name, "--dry-run", t.includeAll()) // its outcome does not matter
 }

@@ -43,9 +43,9 @@ type tenant struct {
 	faulted bool
 	// settledPods identifies the members' processes when it last settled. It is nil after a step that may restart them.
 	settledPods []string
-	lostSegment bool
-	retaining   bool     // the Plan's retention is in effect
-	orphans     []string // the stored objects whose Backups were lost with the namespace
+	lostObject  time.Time // when the store last lost one
+	retaining   bool      // the Plan's retention is in effect
+	orphans     []string  // the stored objects whose Backups were lost with the namespace
 }
 
 // source is a Backup or a moment in the change log. Its data are those of some moment of the period.
