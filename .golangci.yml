@@ -56,7 +56,7 @@ linters:
           list-mode: strict
           files: ["**/controller/internal/etcd/quorum/**", "**/controller/fault/**", "!$test"]
           allow: [$gostd]
-        # Each group imports only the groups below it: cli, controllers, restore, backup, platform, etcd, runtime.
+        # Each group imports only the groups below it: cli, controllers, restore, backup, platform, etcd, domain, runtime.
         layer-cli:
           files: ["**/controller/internal/cli/**", "**/controller/cmd/kubectl-cozy_etcd/**", "!$test"]
           deny:
@@ -107,14 +107,21 @@ linters:
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/platform, desc: a higher layer}
-        layer-runtime:
-          files: ["**/controller/internal/runtime/**", "!$test"]
+        layer-domain:
+          files: ["**/controller/internal/domain/**", "!$test"]
           deny:
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/restore, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/backup, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/platform, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/etcd, desc: a higher layer}
+        # The framework knows nothing about etcd, backups or our API.
+        layer-runtime:
+          list-mode: lax
+          files: ["**/controller/internal/runtime/**", "!$test"]
+          allow: [github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/, github.com/cozy-etcd/cozy-etcd/controller/fault]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd, desc: runtime imports only runtime and fault}
         adapters:
           files: ["**/controller/**", "**/backupstrategy/**", "!**/controller/internal/etcd/*.go", "!**/backupstrategy/store/s3/**", "!$test"]
           deny:
@@ -122,7 +129,7 @@ linters:
             - {pkg: github.com/aws, desc: only backupstrategy/store/s3 talks to S3}
         # Observed state is plain data, so that rules can be tested without a cluster.
         observed:
-          files: ["**/controller/internal/runtime/observed/**", "**/controller/internal/controllers/restorejob/state/**", "!$test"]
+          files: ["**/controller/internal/domain/observed/**", "**/controller/internal/controllers/restorejob/state/**", "!$test"]
           deny:
             - {pkg: sigs.k8s.io/controller-runtime, desc: observed state has no clients}
             - {pkg: k8s.io/client-go, desc: observed state has no clients}

@@ -50,9 +50,9 @@ func TestFlagsAreDocumented(t *testing.T) {
 }
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
-	metrics := sourceStrings(t, "../controller/internal/runtime/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
+	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
 	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
-		metrics = append(metrics, sourceStrings(t, "../controller/internal/runtime/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
+		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
 	alerts := sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`)

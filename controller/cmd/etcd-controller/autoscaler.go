@@ -9,9 +9,9 @@ import (
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/autoscaler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 var autoscalerKinds = []schema.GroupVersionKind{autoscalingv1alpha1.GroupVersion.WithKind("EtcdAutoscaler")}

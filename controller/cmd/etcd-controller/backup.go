@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupdeletion"
@@ -19,10 +20,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // copier returns the Copier of the platform's S3 credentials. It does nothing without --credentials-source.

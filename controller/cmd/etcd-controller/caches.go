@@ -22,10 +22,10 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
 )
 
 // cacheSelectors exclude objects that are never read from the cache.

@@ -16,9 +16,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // options are the command-line flags. Every default works in the Deployment of charts/etcd-controller.

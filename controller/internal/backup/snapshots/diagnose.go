@@ -15,7 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list

@@ -13,9 +13,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
 // Health is the state of an etcd's members.

@@ -14,7 +14,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
 // Area groups problems, so that a command can present some of them.

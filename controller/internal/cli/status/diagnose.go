@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 // nearQuota is the percentage of the quota at which a database needs attention.

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
 // lockHolder explains the operation that another one waits for. The Lease comes first. Tenants cannot read it, so the operation that is

@@ -3,7 +3,7 @@ package autoscaler
 import (
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 // Observed is the state of one EtcdAutoscaler and its etcd, from which the rules decide.

@@ -21,7 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 )
 
 // calls records requests to the API server, except watches.

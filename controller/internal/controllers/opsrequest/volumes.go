@@ -12,8 +12,8 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
 // ReaderState is the state of the Pods through which a request reads the volumes of members.

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 )
 
 // missedAfter is how late a run may start without schedule.catchUp. Cozystack's controller has the same limit.

@@ -16,10 +16,10 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/lock"
 )
 
 // runUntilReason runs a job until its Ready condition has the reason.

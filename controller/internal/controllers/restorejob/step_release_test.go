@@ -20,8 +20,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/fieldmanager"
 )
 
 func TestSuspensionByAnAdministratorIsNeverLifted(t *testing.T) {

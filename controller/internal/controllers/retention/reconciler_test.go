@@ -23,7 +23,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 )
 
 // fixture is a namespace with an etcd, a nightly Plan, and its own BackupClass.

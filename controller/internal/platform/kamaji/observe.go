@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // observePods reads the control plane's Deployment and Pods, and what would keep them from stopping.

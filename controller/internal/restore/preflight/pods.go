@@ -15,7 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=list

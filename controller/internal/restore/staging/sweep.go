@@ -17,9 +17,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/metrics"
 )
 
 // RetryPeriod is how long a failed deletion is retried. After that the saved credentials are deleted, while the checkpoint and the

@@ -13,9 +13,9 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
 )
 
 // maxLag is how many revisions a member may be behind. It exceeds what clients write while the members are queried.

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 // Complete reports whether the operator has reconciled the current generation, and all members are ready voters. Neither Available nor

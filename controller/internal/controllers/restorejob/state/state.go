@@ -6,9 +6,9 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/observed"
 )
 
 // Observed is the only input of the rules. It includes the time.
