@@ -11,6 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -60,13 +62,14 @@ func setupRestores(
 	if err := add(mgr, "RestoreJobs", r); err != nil {
 		return err
 	}
-	uninstaller := &restorejob.ReleaseUninstaller{
+	releases := &uninstaller.Reconciler{
 		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Wrap: wrap,
+		Finished: restorejob.Finished,
 	}
-	if err := add(mgr, "the uninstall of suspended HelmReleases", uninstaller); err != nil {
+	if err := add(mgr, "the uninstall of suspended HelmReleases", releases); err != nil {
 		return err
 	}
-	cleaner := &restorejob.SeedCleaner{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}
+	cleaner := &seeds.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}
 	if err := add(mgr, "the detachment of restored members from their snapshots", cleaner); err != nil {
 		return err
 	}

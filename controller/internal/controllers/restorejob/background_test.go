@@ -70,7 +70,7 @@ func TestAStepThatKeepsKillingTheControllerIsGivenUp(t *testing.T) {
 	in.keySync.Opener = opener
 	in.start(`"dryRun":true`)
 	for n := 1; n <= 3; n++ {
-		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || finished(j) })
+		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || Finished(j) })
 		in.background.Stop(job.UID)
 		in.background = NewBackground()
 	}
@@ -87,7 +87,7 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for n := 1; n <= 3; n++ {
-		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || finished(j) })
+		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || Finished(j) })
 		in.background.Stop(job.UID)
 		require.NoError(t, in.reconciler().recordShutdown(stopped))
 		in.background = NewBackground()

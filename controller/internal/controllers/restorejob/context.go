@@ -104,7 +104,7 @@ func (t *Tools) finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader
 // Staging returns the manager of staged snapshots and their credentials.
 func (t *Tools) Staging() *staging.Cleaner {
 	return &staging.Cleaner{
-		Checkpoints: t.Checkpoints, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Finished: finished, Events: t.Events,
+		Checkpoints: t.Checkpoints, Reader: t.Reader, Artifacts: t.Artifacts, Background: t.Background, Finished: Finished, Events: t.Events,
 		Now: t.Now,
 	}
 }

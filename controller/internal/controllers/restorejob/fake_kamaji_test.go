@@ -168,7 +168,7 @@ func (k *fakeKamaji) drive(job string, want int, check func()) *backupsv1alpha1.
 	for {
 		res, err := k.reconcileOnce(job)
 		j := k.job(job)
-		if finished(j) {
+		if Finished(j) {
 			return j
 		}
 		require.True(k.t, time.Now().Before(deadline), "%v %+v", err, j.Status)

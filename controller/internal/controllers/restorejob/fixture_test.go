@@ -244,7 +244,7 @@ func (f *fixture) run(name string, until func(*backupsv1alpha1.RestoreJob) bool)
 // finish drives a job to its end, cleanup included.
 func (f *fixture) finish(name string) *backupsv1alpha1.RestoreJob {
 	f.t.Helper()
-	return f.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return j == nil || finished(j) })
+	return f.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return j == nil || Finished(j) })
 }
 
 // job returns the RestoreJob, or nil if it is gone.

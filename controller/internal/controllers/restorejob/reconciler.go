@@ -1,8 +1,9 @@
 // Package restorejob reconciles RestoreJobs. The method Replace deletes the EtcdCluster and recreates it from a snapshot; the method Live
 // writes keys back into the running etcd.
 //
-// rules.go lists the rules in order. Each step_*.go file has the rules of one step, with their conditions, decisions and actions. The
-// observe*.go files read the state that the rules decide on. STATES.md describes every rule.
+// rules.go lists the rules in order. Each step has one file with its rules, conditions, decisions and actions: replace_*.go and live_*.go
+// for the steps of one method, and step_*.go for those that both share.
+// The observe*.go files read the state that the rules decide on. STATES.md describes every rule.
 package restorejob
 
 import (
@@ -65,7 +66,7 @@ func (r *Reconciler) buildOperation() {
 			}
 		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]{
-			APIReader: r.Reader, Skip: finished, Ended: state.Terminal, RetryForever: true,
+			APIReader: r.Reader, Skip: Finished, Ended: state.Terminal, RetryForever: true,
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
@@ -127,8 +128,8 @@ func (rc *reconcileContext) cause(step string) string {
 	return fmt.Sprintf("%s of Backup %q: %s", what, rc.Job.Spec.BackupRef.Name, step)
 }
 
-// finished reports whether a job needs no more reconciles.
-func finished(job *backupsv1alpha1.RestoreJob) bool {
+// Finished reports whether a job needs no more reconciles.
+func Finished(job *backupsv1alpha1.RestoreJob) bool {
 	s := state.Observed{Job: observeJob(job)}
 	return state.Terminal(s) && !s.HasFinalizer()
 }
@@ -153,7 +154,7 @@ func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (cli
 // the job fails with BackupNotFound, unless it is being deleted: its finalizers may be another driver's.
 func (r *Reconciler) ofOtherKind(ctx context.Context, key types.NamespacedName) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	if r.Client.Get(ctx, key, job) != nil || finished(job) || claimed(job) {
+	if r.Client.Get(ctx, key, job) != nil || Finished(job) || claimed(job) {
 		return false, nil //nolint:nilerr // the reconcile reports the same error
 	}
 	if name := job.Spec.BackupRef.Name; backupsv1alpha1.PossibleName(name) {

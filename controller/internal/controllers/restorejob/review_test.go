@@ -116,7 +116,7 @@ func (r *reviewFixture) restore(options string) (job *backupsv1alpha1.RestoreJob
 		for {
 			res, err := reconciler.Reconcile(r.t.Context(), ctrl.Request{NamespacedName: key})
 			if job = r.job(key.Name); err != nil || res.RequeueAfter != statemachine.Immediately {
-				return finished(job)
+				return Finished(job)
 			}
 		}
 	})

@@ -13,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 )
 
 // A restored member's snapshot reference is removed only once it has its own data. With neither, its next Pod would start an empty cluster.
@@ -39,8 +40,8 @@ func TestSeedCleanerRemovesTheSnapshotReference(t *testing.T) {
 	}
 	cleaned := func() bool {
 		t.Helper()
-		seeds := &SeedCleaner{Client: f.interceptedClient(), Reader: f.admin}
-		_, err := seeds.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
+		cleaner := &seeds.Reconciler{Client: f.interceptedClient(), Reader: f.admin}
+		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 		require.NoError(t, err)
 		require.NoError(t, f.admin.Get(t.Context(), name, m))
 		return m.Spec.Restore == nil

@@ -2,12 +2,10 @@ package restorejob
 
 import (
 	"context"
-	"fmt"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -26,6 +24,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -68,7 +67,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 			builder.WithPredicates(restoreJobEnded()))
 	enqueue := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
 	for _, o := range watched {
-		served, err := kindServed(mgr, o)
+		served, err := apis.Served(mgr.GetClient(), o)
 		if err != nil {
 			return err
 		}
@@ -98,21 +97,6 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		inner = r.Wrap(r)
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, inner)
-}
-
-func kindServed(mgr ctrl.Manager, o client.Object) (bool, error) {
-	kind, err := mgr.GetClient().GroupVersionKindFor(o)
-	if err != nil {
-		return false, err
-	}
-	_, err = mgr.GetRESTMapper().RESTMapping(kind.GroupKind(), kind.Version)
-	if meta.IsNoMatchError(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("look up kind %s: %w", kind.Kind, err)
-	}
-	return true, nil
 }
 
 // restoreJobEnded selects the events that unblock the next RestoreJob.
@@ -146,7 +130,7 @@ func (r *Reconciler) unfinishedJobsIn(ctx context.Context, o client.Object) []re
 	}
 	var requests []reconcile.Request
 	for i := range jobs.Items {
-		if job := &jobs.Items[i]; !finished(job) {
+		if job := &jobs.Items[i]; !Finished(job) {
 			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: job.Namespace, Name: job.Name}})
 		}
 	}

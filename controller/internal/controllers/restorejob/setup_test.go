@@ -93,7 +93,7 @@ func TestRestoreInAManagerWithTheGeneratedRole(t *testing.T) {
 
 	f.setupTenant("again")
 	start := time.Now()
-	for job := f.job("again"); !finished(job); job = f.job("again") {
+	for job := f.job("again"); !Finished(job); job = f.job("again") {
 		require.Less(t, time.Since(start), testTimeout, "%+v", job.Status)
 		f.ops.step()
 		time.Sleep(pollInterval)

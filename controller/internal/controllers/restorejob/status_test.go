@@ -86,7 +86,7 @@ func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 		if j.Status.Phase == phaseFailed && strings.Contains(j.Status.Message, "the restore continues") {
 			message = j.Status.Message
 		}
-		return finished(j)
+		return Finished(j)
 	})
 	require.Contains(t, message, "Another client set status.phase to Failed")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)

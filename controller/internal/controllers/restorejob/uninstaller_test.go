@@ -11,6 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 )
 
@@ -41,7 +42,7 @@ func (f *fixture) setReleaseHistory(snapshots ...fluxv2.Snapshot) {
 
 func (f *fixture) reconcileUninstaller() time.Duration {
 	f.t.Helper()
-	d := &ReleaseUninstaller{Client: f.admin, Reader: f.admin, Events: f.events, Now: func() time.Time {
+	d := &uninstaller.Reconciler{Finished: Finished, Client: f.admin, Reader: f.admin, Events: f.events, Now: func() time.Time {
 		return time.Now().Add(f.clockOffset)
 	}}
 	res, err := d.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: "etcd"}})

@@ -167,7 +167,7 @@ func (rc *reconcileContext) priorSuspension() any {
 }
 
 // leaveSuspended removes our finalizer from a release that must not run. The annotation stays for the next restore, and the finalizer of
-// the ReleaseUninstaller is added.
+// the uninstaller is added.
 func (rc *reconcileContext) leaveSuspended(ctx context.Context) error {
 	finalizers := flux.ForeignFinalizers(rc.Release.Object)
 	if r := rc.State.Release; r.Suspended && r.SuspendedByJob && !r.Deleting { // a deleted object accepts no new finalizer

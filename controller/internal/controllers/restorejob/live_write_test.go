@@ -138,9 +138,9 @@ func (in *incident) startAPIServer() {
 func (in *incident) end() *backupsv1alpha1.RestoreJob {
 	in.t.Helper()
 	job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool {
-		return condition(j, "Ready") == "False/"+backupsv1alpha1.ReasonWaking || finished(j)
+		return condition(j, "Ready") == "False/"+backupsv1alpha1.ReasonWaking || Finished(j)
 	})
-	if !finished(job) {
+	if !Finished(job) {
 		in.startAPIServer()
 	}
 	job = in.finish("r")

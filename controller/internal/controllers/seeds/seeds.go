@@ -1,8 +1,12 @@
-package restorejob
+// Package seeds removes spec.restore from the first member of a restored cluster once the member has its own data. The operator leaves
+// the field set, so every later Pod of the member would need the S3 credentials and the restore image, and could not start without
+// them after a node drain.
+package seeds
 
 import (
 	"context"
 	"fmt"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -19,15 +23,17 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
 
-// SeedCleaner removes spec.restore from the first member of a restored cluster once the member has its own data. The operator leaves
-// the field set, so every later Pod of the member would need the S3 credentials and the restore image, and could not start without
-// them after a node drain. It needs no checkpoint, so it also covers past restores.
-type SeedCleaner struct {
+// recheck is how often a member is checked while its cluster has no ID, which no watch covers.
+const recheck = 30 * time.Second
+
+// Reconciler reconciles EtcdMembers. It needs no checkpoint, so it also covers past restores.
+type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	// Wrap optionally wraps every reconcile.
@@ -35,14 +41,14 @@ type SeedCleaner struct {
 }
 
 // SetupWithManager starts the watch, if the API server serves EtcdMembers.
-func (s *SeedCleaner) SetupWithManager(mgr ctrl.Manager) error {
-	served, err := kindServed(mgr, &etcdv1alpha2.EtcdMember{})
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{})
 	if err != nil || !served {
 		return err
 	}
-	var inner reconcile.Reconciler = s
-	if s.Wrap != nil {
-		inner = s.Wrap(s)
+	var inner reconcile.Reconciler = r
+	if r.Wrap != nil {
+		inner = r.Wrap(r)
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
@@ -59,13 +65,13 @@ func bootstrappedSeed(m *etcdv1alpha2.EtcdMember) bool {
 }
 
 // Reconcile makes at most one change.
-func (s *SeedCleaner) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	m := &etcdv1alpha2.EtcdMember{}
-	if err := s.Reader.Get(ctx, req.NamespacedName, m); err != nil || !bootstrappedSeed(m) {
+	if err := r.Reader.Get(ctx, req.NamespacedName, m); err != nil || !bootstrappedSeed(m) {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster); err != nil {
+	if err := r.Reader.Get(ctx, types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	switch {
@@ -78,7 +84,7 @@ func (s *SeedCleaner) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Res
 	}
 	before := m.DeepCopy()
 	m.Spec.Restore = nil
-	err := s.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
+	err := r.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
 		client.FieldOwner(fieldmanager.Restore))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return ctrl.Result{}, nil // deleted, or the event of a newer version follows

@@ -1,0 +1,25 @@
+// Package apis finds out whether the API server serves a kind, for controllers that work with and without an optional CRD.
+package apis
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Served reports whether the API server serves the kind of an object.
+func Served(c client.Client, o client.Object) (bool, error) {
+	kind, err := c.GroupVersionKindFor(o)
+	if err != nil {
+		return false, err
+	}
+	_, err = c.RESTMapper().RESTMapping(kind.GroupKind(), kind.Version)
+	if meta.IsNoMatchError(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("look up kind %s: %w", kind.Kind, err)
+	}
+	return true, nil
+}
