@@ -21,6 +21,11 @@ func (p *Platform) InstallBackupClass(ctx context.Context) error {
 
 // InstallBackupClassAt is InstallBackupClass with another endpoint, such as a proxy.
 func (p *Platform) InstallBackupClassAt(ctx context.Context, endpoint string) error {
+	return p.InstallNamedBackupClass(ctx, "etcd-s3", endpoint)
+}
+
+// InstallNamedBackupClass is InstallBackupClassAt with another name for the class and its strategy.
+func (p *Platform) InstallNamedBackupClass(ctx context.Context, name, endpoint string) error {
 	strategy, err := Example(p.Root, "backup", "strategy.yaml")
 	if err != nil {
 		return err
@@ -29,10 +34,12 @@ func (p *Platform) InstallBackupClassAt(ctx context.Context, endpoint string) er
 	if err != nil {
 		return err
 	}
+	class.Name, class.Spec.Strategies[0].StrategyRef.Name = name, name
 	parameters := class.Spec.Strategies[0].Parameters
 	parameters["endpoint"], parameters["bucket"], parameters["region"] = endpoint, p.S3.Bucket, p.S3.Region
 	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored // higher levels are slow, so only their own tests use them
 	for _, o := range strategy {
+		o.SetName(name)
 		if err := p.Apply(ctx, o); err != nil {
 			return err
 		}

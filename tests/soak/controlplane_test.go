@@ -16,10 +16,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 const (
@@ -133,10 +135,12 @@ func (c *controlPlane) write(ctx context.Context) {
 // encode returns the Namespace or ConfigMap of a key, as an API server stores it.
 func encode(key, value string) string {
 	var o runtime.Object
+	uid := types.UID(key)
 	if parts := strings.Split(key, "/"); len(parts) == 2 {
-		o = &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: parts[1]}}
+		o = &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: parts[1], UID: uid}}
 	} else {
-		o = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: parts[1], Name: parts[2]}, Data: map[string]string{"value": value}}
+		name := metav1.ObjectMeta{Namespace: parts[1], Name: parts[2], UID: uid}
+		o = &corev1.ConfigMap{ObjectMeta: name, Data: map[string]string{"value": value}}
 	}
 	return runtime.EncodeOrDie(storageEncoder, o)
 }
@@ -186,13 +190,25 @@ func (c *controlPlane) object() *kamajiv1alpha1.TenantControlPlane {
 	return &kamajiv1alpha1.TenantControlPlane{ObjectMeta: c.tenant.named(c.name)}
 }
 
+const controlPlaneManifest = `
+apiVersion: kamaji.clastix.io/v1alpha1
+kind: TenantControlPlane
+metadata: {namespace: %[1]s, name: %[2]s}
+spec:
+  dataStore: %[1]s
+  dataStoreSchema: %[2]s
+  kubernetes: {version: v1.34.3, kubelet: {}}
+  networkProfile: {port: 6443}
+  controlPlane: {service: {serviceType: ClusterIP}, deployment: {replicas: %[3]d}}
+`
+
 // createControlPlane creates it unless it exists, and starts its client. Existing Secrets keep their keys.
 func (r *run) createControlPlane(c *controlPlane) {
 	tcp, began := c.object(), time.Now()
-	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = c.tenant.Namespace, c.name
-	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
-	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
-	r.must(client.IgnoreAlreadyExists(c.tenant.Client.Create(r.ctx, tcp)))
+	manifest, err := harness.Parse(fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers()))
+	r.must(err)
+	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
+	r.await(settles, func() error { return client.IgnoreAlreadyExists(c.tenant.Client.Create(r.ctx, manifest[0])) })
 	r.await(settles, func() error {
 		r.must(c.tenant.Client.Get(r.ctx, client.ObjectKeyFromObject(tcp), tcp))
 		if tcp.Status.Storage.Setup.Schema == "" {
@@ -205,7 +221,7 @@ func (r *run) createControlPlane(c *controlPlane) {
 }
 
 func (r *run) issueKeys(c *controlPlane, began time.Time) {
-	r.must(r.env.IssueKeys(r.ctx, c.object()))
+	r.await(settles, func() error { return r.env.IssueKeys(r.ctx, c.object()) })
 	c.setCA(began, r.storedCA(c))
 }
 

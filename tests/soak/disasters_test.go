@@ -36,13 +36,17 @@ func (r *run) awaitProtected(t *tenant) (through time.Time) {
 		}
 		return nil
 	})
-	return r.awaitSettled(t, time.Now()).ChangeLog.Through
+	s := r.awaitSettled(t, time.Now())
+	if s.Protection != "Protected" {
+		r.broke(statusIsTrue, "%s has no problem, but its protection is %s", t.Namespace, s.Protection)
+	}
+	return s.ChangeLog.Through
 }
 
 // loseMembers stops members for good, and erases their volumes.
 func (r *run) loseMembers(t *tenant, members []string) {
 	for _, name := range members {
-		r.env.StopMember(t.Namespace, name)
+		r.stopMember(t, name)
 	}
 	for _, name := range members {
 		r.must(r.env.EraseVolume(r.ctx, t.Namespace, name))
@@ -82,7 +86,7 @@ func loseQuorum(r *run, t *tenant) {
 	survivor, start := pick(r.rand, members), func() error { return nil }
 	if r.rand.IntN(3) == 0 {
 		r.logf("%s falls behind", survivor)
-		start = r.env.StopMember(t.Namespace, survivor)
+		start = r.stopMember(t, survivor)
 		time.Sleep(3*flushInterval + clockSlack)
 		through = r.status(t).ChangeLog.Through
 	}
@@ -125,7 +129,7 @@ func loseQuorum(r *run, t *tenant) {
 func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	promised := period{from: r.awaitProtected(t).Add(-clockSlack)}
 	if withBucket {
-		promised = t.disruptions.extend(period{from: promised.from.Add(-mirrorLag)})
+		promised = t.disruptions.extend(period{from: promised.from.Add(-mirrorLag)}, flushInterval)
 	}
 	backups, emptied := r.backups(t), r.rand.IntN(2) == 0
 	cluster, err := t.Cluster(r.ctx)
@@ -170,7 +174,7 @@ func (r *run) deleteNamespace(t *tenant, emptied bool) {
 	for _, c := range t.controlPlanes {
 		if !emptied { // Kamaji cannot remove its finalizer without etcd
 			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, c.object())))
-			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, c.object(), mergePatch(`{"metadata":{"finalizers":null}}`))))
+			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, c.object(), withoutFinalizers)))
 		}
 		r.deleteAndWait(t, c.object())
 	}

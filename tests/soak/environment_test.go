@@ -17,18 +17,22 @@ import (
 type environment interface {
 	// Install creates a namespace with S3 credentials and a HelmRelease. The steps use only the Kubernetes client of the result.
 	Install(ctx context.Context, namespace string, values map[string]any) (*harness.Tenant, error)
+	// Values are the chart values that this environment needs.
+	Values() map[string]any
 	Login(ctx context.Context, namespace string) (*clientv3.Client, error)
 	// Plugin returns a command that runs as an administrator.
 	Plugin(ctx context.Context, args ...string) *exec.Cmd
 	// RecoverFlags name the source, the private key and the S3 credentials.
 	RecoverFlags(fromMirror bool) []string
-	// IssueKeys returns once a control plane has its Secrets NAME-ca and NAME-sa-certificate.
+	// APIServers is the number of replicas of a control plane. None of them may write to etcd.
+	APIServers() int
+	// IssueKeys succeeds once a control plane has its Secrets NAME-ca and NAME-sa-certificate.
 	IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error
 
 	// Kill returns when the program runs again.
 	Kill(ctx context.Context, p program, downtime time.Duration) error
-	Usage(ctx context.Context, p program) (usage, error)
-	StopMember(namespace, member string) (start func() error)
+	Metrics(ctx context.Context, p program) (string, error)
+	StopMember(ctx context.Context, namespace, member string) (start func() error, err error)
 	EraseVolume(ctx context.Context, namespace, member string) error
 
 	SlowStore() (end func() error)
@@ -51,5 +55,3 @@ const (
 	controller program = "controller"
 	writer     program = "writer"
 )
-
-type usage struct{ goroutines, liveHeapBytes float64 }

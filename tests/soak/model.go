@@ -1,7 +1,7 @@
 // Package soak runs random steps against three tenants, and compares what happens with a model of their acknowledged writes.
 //
 // Read it in this order: model.go, soak_test.go (the run), steps_test.go and disasters_test.go (the steps), rules_test.go (the rules).
-// local_test.go has all that depends on the local environment. docs/development/testing.md explains how to run it.
+// local_test.go and cluster_test.go have all that depends on the environment. docs/development/testing.md explains how to run it.
 package soak
 
 import (
@@ -144,10 +144,11 @@ type disruptions []period
 
 func (d disruptions) overlap(p period) bool { return slices.ContainsFunc(d, p.overlaps) }
 
-// extend moves the start of p back to that of the disruptions that include it.
-func (d disruptions) extend(p period) period {
+// extend moves the start of p back to that of the disruptions that include it. Each counts from earlier, by the time that a killed
+// writer may not have flushed.
+func (d disruptions) extend(p period, unflushed time.Duration) period {
 	for _, one := range slices.Backward(d) {
-		if one.overlaps(period{p.from, p.from}) {
+		if one.from = one.from.Add(-unflushed); one.overlaps(period{p.from, p.from}) {
 			p.from = one.from
 		}
 	}

@@ -59,9 +59,10 @@ func TestASelectionLeavesTheRestAlone(t *testing.T) {
 
 func TestAMomentInADisruptionReachesBackToItsStart(t *testing.T) {
 	d := disruptions{seconds(1, 5), seconds(4, 9), {from: second(20)}}
-	require.Equal(t, seconds(1, 8), d.extend(seconds(7, 8)))
-	require.Equal(t, seconds(10, 21), d.extend(seconds(10, 21)))
-	require.Equal(t, seconds(20, 31), d.extend(seconds(30, 31)))
+	require.Equal(t, seconds(1, 8), d.extend(seconds(7, 8), 0))
+	require.Equal(t, seconds(10, 21), d.extend(seconds(10, 21), 0))
+	require.Equal(t, seconds(20, 31), d.extend(seconds(30, 31), 0))
+	require.Equal(t, seconds(17, 19), d.extend(seconds(18, 19), 3*time.Second))
 	require.False(t, d.overlap(seconds(10, 19)))
 	require.True(t, d.overlap(seconds(10, 20)))
 }

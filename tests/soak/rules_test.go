@@ -166,7 +166,7 @@ func (r *run) checkRestored(c *controlPlane, began time.Time, want []version) ve
 
 // moment returns what a time in the change log stands for. If the writer may have been behind, that is any state since it was current.
 func (t *tenant) moment(at time.Time) source {
-	return source{period: t.disruptions.extend(period{at.Add(-clockSlack), at})}
+	return source{period: t.disruptions.extend(period{at.Add(-clockSlack), at}, flushInterval)}
 }
 
 // pickMoment returns a random moment of a window, at which no restore was writing.
@@ -320,10 +320,23 @@ func (t *tenant) deletions() (n int) {
 	return n
 }
 
+type usage struct{ goroutines, liveHeapBytes float64 }
+
+func (r *run) usageOf(p program) (u usage, err error) {
+	text, err := r.env.Metrics(r.ctx, p)
+	for name, value := range map[string]*float64{"\ngo_goroutines ": &u.goroutines, "\ngo_gc_heap_live_bytes ": &u.liveHeapBytes} {
+		_, rest, _ := strings.Cut(text, name)
+		if _, scanErr := fmt.Sscan(rest, value); scanErr != nil {
+			err = errors.Join(err, fmt.Errorf("metric %q of the %s: %w", name, p, scanErr))
+		}
+	}
+	return u, err
+}
+
 // checkUsage compares a program with its state when the tenants first settled. The margins allow for work in progress.
 func (r *run) checkUsage(p program) {
 	r.await(nothingLeaks, func() error {
-		now, err := r.env.Usage(r.ctx, p)
+		now, err := r.usageOf(p)
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 // The first tenant has three members, and the others start with one. The last is the bystander, which gets only harmless steps.
-var tenantNames = []string{"tenant-a", "tenant-b", "tenant-c"}
+var tenantNames = []string{"soak-a", "soak-b", "soak-c"}
 
 const failedFile = "failed.steps"
 
@@ -60,7 +60,11 @@ func TestSoak(t *testing.T) {
 	t.Log("running", source)
 	defer r.report(source)
 	r.began, r.rand = time.Now(), rand.New(rand.NewPCG(0, 0))
-	r.env = startLocal(t, dir)
+	if os.Getenv("TEST_CLUSTER_KUBECONFIG") == "" {
+		r.env = startLocal(t, dir)
+	} else {
+		r.env = connect(t, dir)
+	}
 	t.Cleanup(r.faults.Wait)
 	r.installTenants()
 	end := time.Now().Add(limit)

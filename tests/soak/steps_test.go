@@ -74,16 +74,29 @@ func stepNamed(name string) step {
 	return step{}
 }
 
-// succeeded reports whether an operation has succeeded. Only a fault excuses its failure.
-func (r *run) succeeded(t *tenant, err error) bool {
+// operate runs a command that creates a job, and returns the job's name. If it fails during a fault, the user repeats it once the faults
+// have ended, and then it must succeed. It returns "" if the user gives up, because the source has gone.
+func (r *run) operate(t *tenant, from source, args ...string) (name string) {
 	r.Helper()
-	if err != nil && (!t.faulted || !exitedWith(err, exitNegative)) {
-		r.broke(promisesAreKept, "%v", err)
-	}
-	if err != nil {
+	for _, name = range []string{r.jobName(), r.jobName() + "-again"} {
+		_, err := r.plugin(t, append(args, "--name", name)...)
+		switch {
+		case err == nil:
+			return name
+		case from.backup == "" && !from.to.IsZero() && !r.status(t).advertises(from.to):
+			r.logf("the window has gone meanwhile: %v", err)
+			return ""
+		case !exitedWith(err, exitNegative) || !t.faulted || name != r.jobName():
+			r.broke(promisesAreKept, "%v", err)
+		}
 		r.logf("failed during a fault: %v", err)
+		if t.lostObject.After(t.disruptions[len(t.disruptions)-1].from) {
+			return ""
+		}
+		r.awaitFaults()
+		r.awaitSettled(t, time.Now())
 	}
-	return err == nil
+	return ""
 }
 
 // jobName returns a name that no other step uses.
@@ -91,8 +104,8 @@ func (r *run) jobName() string { return fmt.Sprint("step-", len(r.done.lines)) }
 
 func backUp(r *run, t *tenant) {
 	began := time.Now()
-	if _, err := r.plugin(t, "backup", "--wait", "--class", className, "--name", r.jobName()); r.succeeded(t, err) {
-		t.backups = append(t.backups, source{period{began, time.Now()}, r.jobName()})
+	if name := r.operate(t, source{}, "backup", "--wait", "--class", className); name != "" {
+		t.backups = append(t.backups, source{period{began, time.Now()}, name})
 	}
 }
 
@@ -164,15 +177,10 @@ func (r *run) restore(t *tenant, from source, restored []*controlPlane, part sel
 		c.pause()
 		defer c.resume()
 	}
-	args := append([]string{"restore", from.argument(), "--yes", "--skip-dry-run", "--name", r.jobName()}, flags...)
+	args := append([]string{"restore", from.argument(), "--yes", "--skip-dry-run"}, flags...)
 	r.logf("%s", strings.Join(args, " "))
 	began := time.Now()
-	_, err := r.plugin(t, args...)
-	if err != nil && from.backup == "" && !r.status(t).advertises(from.to) {
-		r.logf("the window has gone meanwhile: %v", err)
-		return false
-	}
-	if !r.succeeded(t, err) {
+	if r.operate(t, from, args...) == "" {
 		return false
 	}
 	r.login(t)
@@ -249,7 +257,7 @@ func (r *run) kill(p program) {
 
 func killMember(r *run, t *tenant) {
 	if members := r.members(t); len(members) > 0 {
-		r.endLater(r.env.StopMember(t.Namespace, pick(r.rand, members)))
+		r.endLater(r.stopMember(t, pick(r.rand, members)))
 	}
 }
 
@@ -284,6 +292,9 @@ func addQuota(r *run, t *tenant) {
 	r.endLater(func() error { return t.Client.Delete(r.ctx, quota) })
 }
 
+// policyLabel marks the admission policies of the test.
+const policyLabel = "cozy-etcd.io/test-cluster"
+
 // limitsPolicy requires a memory limit, which the init container of a restored member lacks.
 const limitsPolicy = `
 apiVersion: admissionregistration.k8s.io/v1
@@ -307,6 +318,7 @@ func addPolicy(r *run, t *tenant) {
 	objects, err := harness.Parse(fmt.Sprintf(limitsPolicy, r.jobName(), t.Namespace))
 	r.must(err)
 	for _, o := range objects {
+		o.SetLabels(map[string]string{policyLabel: "true"})
 		r.must(t.Client.Create(r.ctx, o))
 	}
 	r.endLater(func() error {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -24,7 +25,8 @@ import (
 )
 
 const (
-	className     = "etcd-s3"
+	className     = "soak"
+	mirrorName    = "soak"
 	planName      = "often"
 	flushInterval = 10 * time.Second
 	maxCount      = 2
@@ -83,6 +85,7 @@ func (r *run) installTenants() {
 		t.values["autoCompactionRetention"] = "5m"
 		t.values["gitops"] = map[string]any{"enabled": true}
 		t.values["autoscaling"] = map[string]any{"enabled": true, "storage": map[string]any{"maxQuota": "16Mi"}}
+		maps.Copy(t.values, r.env.Values())
 		var err error
 		t.Tenant, err = r.env.Install(r.ctx, name, t.values)
 		r.must(err)
@@ -140,6 +143,13 @@ func (r *run) members(t *tenant) (names []string) {
 	return names
 }
 
+// stopMember keeps a member down until start is called.
+func (r *run) stopMember(t *tenant, member string) (start func() error) {
+	start, err := r.env.StopMember(r.ctx, t.Namespace, member)
+	r.must(err)
+	return start
+}
+
 func (r *run) memberPods(t *tenant) []corev1.Pod {
 	list := &corev1.PodList{}
 	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace), client.HasLabels{etcdv1alpha2.LabelRole}))
@@ -150,11 +160,15 @@ func mergePatch(format string, args ...any) client.Patch {
 	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
 }
 
-// deleteAndWait deletes an object, and waits until it is gone.
+var withoutFinalizers = mergePatch(`{"metadata":{"finalizers":null}}`)
+
+// deleteAndWait deletes an object, and waits until it is gone or replaced.
 func (r *run) deleteAndWait(t *tenant, o client.Object) {
+	r.must(client.IgnoreNotFound(t.Client.Get(r.ctx, client.ObjectKeyFromObject(o), o)))
+	uid := o.GetUID()
 	r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, o)))
 	r.await(settles, func() error {
-		if err := t.Client.Get(r.ctx, client.ObjectKeyFromObject(o), o); err != nil {
+		if err := t.Client.Get(r.ctx, client.ObjectKeyFromObject(o), o); err != nil || o.GetUID() != uid {
 			return client.IgnoreNotFound(err)
 		}
 		return fmt.Errorf("%T %s is not deleted; its finalizers are %v", o, client.ObjectKeyFromObject(o), o.GetFinalizers())

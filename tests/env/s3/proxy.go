@@ -48,14 +48,22 @@ func Object(method, key string) func(*http.Request) bool {
 }
 
 // StartProxy listens on a free loopback port and forwards to the endpoint of a server.
-func StartProxy(endpoint string) (*Proxy, error) { return startProxy(endpoint, nil) }
+func StartProxy(endpoint string) (*Proxy, error) { return StartProxyOn(Loopback, endpoint) }
 
-func startProxy(endpoint string, serving *tls.Config) (*Proxy, error) {
+// Loopback is the address on which proxies listen by default.
+const Loopback = "127.0.0.1"
+
+// StartProxyOn is StartProxy on another IP address of this machine, such as one that the Pods of a test cluster can reach.
+func StartProxyOn(address, endpoint string) (*Proxy, error) {
+	return startProxy(address, endpoint, nil)
+}
+
+func startProxy(address, endpoint string, serving *tls.Config) (*Proxy, error) {
 	target, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
 	if err != nil {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}

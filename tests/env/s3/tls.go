@@ -14,7 +14,10 @@ import (
 )
 
 // StartTLSProxy is StartProxy with https. Its certificate for 127.0.0.1 is signed by a new private CA, which is in Proxy.CA.
-func StartTLSProxy(endpoint string) (*Proxy, error) {
+func StartTLSProxy(endpoint string) (*Proxy, error) { return StartTLSProxyOn(Loopback, endpoint) }
+
+// StartTLSProxyOn is StartTLSProxy on another IP address of this machine.
+func StartTLSProxyOn(address, endpoint string) (*Proxy, error) {
 	ca, err := issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "S3 test CA"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}, nil)
@@ -22,13 +25,13 @@ func StartTLSProxy(endpoint string) (*Proxy, error) {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}
 	serving, err := issue(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "S3"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: "S3"}, IPAddresses: []net.IP{net.ParseIP(address)},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}, ca)
 	if err != nil {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}
-	p, err := startProxy(endpoint, &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*serving}})
+	p, err := startProxy(address, endpoint, &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*serving}})
 	if err != nil {
 		return nil, err
 	}

@@ -35,13 +35,19 @@ type Offsite struct {
 // StartOffsite creates a mirror with the namespace's name, and deletes it when the test ends.
 func StartOffsite(t *testing.T, p *harness.Platform, namespace string) *Offsite {
 	t.Helper()
+	return StartOffsiteOn(t, p, s3.Loopback, namespace)
+}
+
+// StartOffsiteOn is StartOffsite with a store on another IP address of this machine.
+func StartOffsiteOn(t *testing.T, p *harness.Platform, address, namespace string) *Offsite {
+	t.Helper()
 	ctx := t.Context()
 	binary, err := kube.Binary(p.Bin, "versitygw")
 	require.NoError(t, err)
 	store, err := s3.Start(ctx, s3.Options{Dir: t.TempDir(), Binary: binary, Bucket: "offsite", Users: true})
 	require.NoError(t, err)
 	t.Cleanup(store.Stop)
-	front, err := s3.StartTLSProxy(store.Endpoint)
+	front, err := s3.StartTLSProxyOn(address, store.Endpoint)
 	require.NoError(t, err)
 	t.Cleanup(front.Stop)
 	access, secret, err := store.WithoutDelete(ctx)

@@ -1,0 +1,237 @@
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// cluster is a real cluster with the operator, Kamaji, cert-manager and the controller's chart. Flux is the fake one, in this process.
+type cluster struct {
+	*platform
+	clients kubernetes.Interface
+}
+
+var deployments = map[program]string{controller: "etcd-controller", writer: "etcd-controller-log-writer-0"}
+
+func connect(t *testing.T, logs string) *cluster {
+	stage.Silence()
+	address := os.Getenv("TEST_CLUSTER_LOCAL_ADDRESS")
+	require.NotEmpty(t, address, "set LOCAL_ADDRESS to an IP address of this machine that Pods can reach")
+	file, err := clientcmd.LoadFromFile(os.Getenv("TEST_CLUSTER_KUBECONFIG"))
+	require.NoError(t, err)
+	require.NoError(t, clientcmd.ResolveLocalPaths(file))
+	if name := os.Getenv("TEST_CLUSTER_CONTEXT"); name != "" || len(file.Contexts) != 1 {
+		require.Contains(t, file.Contexts, name, "set CONTEXT to a context of the kubeconfig")
+		file.CurrentContext = name
+	}
+	e := &env.Env{Name: "soak", Dir: t.TempDir()}
+	e.Kubeconfig = filepath.Join(e.Dir, "kubeconfig")
+	require.NoError(t, clientcmd.WriteToFile(*file, e.Kubeconfig))
+	e.Config, err = clientcmd.NewNonInteractiveClientConfig(*file, file.CurrentContext, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
+	require.NoError(t, err)
+	e.Config.QPS = -1
+	e.Client, err = client.NewWithWatch(e.Config, client.Options{Scheme: env.Scheme()})
+	require.NoError(t, err)
+	e.Bin, err = env.Bin()
+	require.NoError(t, err)
+	root, err := env.Root()
+	require.NoError(t, err)
+
+	c := &cluster{platform: &platform{Platform: &harness.Platform{Env: e, Root: root}, t: t}, clients: kubernetes.NewForConfigOrDie(e.Config)}
+	c.startFlux()
+	c.platform = startPlatform(t, c.Platform, address)
+	t.Cleanup(func() { c.cleanUp(logs) })
+	return c
+}
+
+// startFlux refuses a cluster that has Flux, because the fake would reconcile all its releases.
+func (c *cluster) startFlux() {
+	t, ctx := c.t, context.Background()
+	text, err := os.ReadFile(filepath.Join(c.Root, "tests", "env", "crds", "helm.toolkit.fluxcd.io_helmreleases.yaml"))
+	require.NoError(t, err)
+	crd, err := harness.Parse(string(text))
+	require.NoError(t, err)
+	require.NoError(t, c.Client.Create(ctx, crd[0]), "the soak test needs a cluster without Flux")
+	t.Cleanup(func() { require.NoError(t, errors.Join(c.Client.Delete(ctx, crd[0]), c.Kill(ctx, controller, 0))) })
+	require.NoError(t, poll(ctx, func() bool { return c.Client.List(ctx, &fluxv2.HelmReleaseList{}) == nil }))
+	require.NoError(t, c.Kill(ctx, controller, 0), "restart the controller, so that it watches HelmReleases")
+	chart := filepath.Join(c.Root, "charts", "etcd")
+	flux, err := helmcontroller.New(helmcontroller.Options{Config: c.Config, Charts: map[string]string{"charts/etcd": chart}})
+	require.NoError(t, err)
+	require.NoError(t, flux.Start(ctx))
+	t.Cleanup(flux.Stop)
+}
+
+// cleanUp saves the programs' logs, and deletes what the test has created.
+func (c *cluster) cleanUp(logs string) {
+	ctx := context.Background()
+	for p := range deployments {
+		if pod, err := c.pod(ctx, p); err == nil {
+			log, _ := c.clients.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{}).DoRaw(ctx)
+			require.NoError(c.t, os.WriteFile(filepath.Join(logs, string(p)+".log"), log, 0o600))
+		}
+	}
+	if c.t.Failed() && os.Getenv("TEST_CLUSTER_KEEP") != "" {
+		return
+	}
+	for _, kind := range []client.Object{&admissionv1.ValidatingAdmissionPolicyBinding{}, &admissionv1.ValidatingAdmissionPolicy{}} {
+		require.NoError(c.t, c.Client.DeleteAllOf(ctx, kind, client.HasLabels{policyLabel}))
+	}
+	for _, namespace := range tenantNames {
+		planes := &kamajiv1alpha1.TenantControlPlaneList{}
+		require.NoError(c.t, c.Client.List(ctx, planes, client.InNamespace(namespace)))
+		for i := range planes.Items { // Kamaji cannot remove its finalizer if etcd is down
+			_ = c.Client.Delete(ctx, &planes.Items[i])
+			_ = c.Client.Patch(ctx, &planes.Items[i], withoutFinalizers)
+		}
+		c.remove(&fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: harness.ReleaseName}})
+		c.remove(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	}
+	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
+	c.remove(&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}})
+	c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: className}})
+	for _, name := range []string{mirrorName, mirrorName + "-identity"} {
+		c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}})
+	}
+}
+
+func (c *cluster) remove(o client.Object) {
+	ctx := context.Background()
+	if err := poll(ctx, func() bool { return apierrors.IsNotFound(c.Client.Delete(ctx, o)) }); err != nil {
+		c.t.Errorf("%T %s is not deleted", o, client.ObjectKeyFromObject(o))
+	}
+}
+
+func poll(ctx context.Context, done func() bool) error {
+	return wait.PollUntilContextTimeout(ctx, time.Second, 3*time.Minute, true, func(context.Context) (bool, error) { return done(), nil })
+}
+
+func (c *cluster) Values() map[string]any {
+	return map[string]any{"clusterDomain": cmp.Or(os.Getenv("TEST_CLUSTER_CLUSTER_DOMAIN"), "cluster.local")}
+}
+
+// Login connects to the address of a ready member, as the Service would.
+func (c *cluster) Login(ctx context.Context, namespace string) (*clientv3.Client, error) {
+	return kamaji.ClientFromDataStore(ctx, c.Client, namespace, func(string) string {
+		pods := &corev1.PodList{}
+		_ = c.Client.List(ctx, pods, client.InNamespace(namespace), client.HasLabels{etcdv1alpha2.LabelRole})
+		ready := slices.DeleteFunc(pods.Items, isUnready)
+		if len(ready) == 0 {
+			return "" // the dial fails, and is repeated
+		}
+		return net.JoinHostPort(ready[rand.IntN(len(ready))].Status.PodIP, "2379")
+	})
+}
+
+func isUnready(p corev1.Pod) bool {
+	return p.DeletionTimestamp != nil || !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// APIServers returns 0. Kamaji still issues the keys, and sets up and deletes the storage.
+func (c *cluster) APIServers() int { return 0 }
+
+func (c *cluster) IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) (err error) {
+	for _, suffix := range []string{"-ca", "-sa-certificate"} {
+		err = errors.Join(err, c.Client.Get(ctx, client.ObjectKey{Namespace: tcp.Namespace, Name: tcp.Name + suffix}, &corev1.Secret{}))
+	}
+	return err
+}
+
+func deploymentOf(p program) *appsv1.Deployment {
+	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: deployments[p]}}
+}
+
+// pod returns a ready Pod of a program.
+func (c *cluster) pod(ctx context.Context, p program) (*corev1.Pod, error) {
+	d, pods := deploymentOf(p), &corev1.PodList{}
+	if err := c.Client.Get(ctx, client.ObjectKeyFromObject(d), d); err != nil {
+		return nil, err
+	}
+	err := c.Client.List(ctx, pods, client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels))
+	if ready := slices.DeleteFunc(pods.Items, isUnready); len(ready) > 0 {
+		return &ready[0], nil
+	}
+	return nil, errors.Join(err, fmt.Errorf("the %s has no ready Pod", p))
+}
+
+// Kill leaves the program with one replica.
+func (c *cluster) Kill(ctx context.Context, p program, downtime time.Duration) error {
+	d := deploymentOf(p)
+	if err := c.Client.Patch(ctx, d, mergePatch(`{"spec":{"replicas":0}}`)); err != nil {
+		return err
+	}
+	err := c.Client.DeleteAllOf(ctx, &corev1.Pod{},
+		client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels), client.GracePeriodSeconds(1))
+	time.Sleep(downtime)
+	return errors.Join(err, c.Client.Patch(context.WithoutCancel(ctx), d, mergePatch(`{"spec":{"replicas":1}}`)),
+		poll(ctx, func() bool { _, err := c.pod(ctx, p); return err == nil }))
+}
+
+func (c *cluster) Metrics(ctx context.Context, p program) (string, error) {
+	pod, err := c.pod(ctx, p)
+	if err != nil {
+		return "", err
+	}
+	text, err := c.clients.CoreV1().Pods(pod.Namespace).ProxyGet("http", pod.Name, "8080", "/metrics", nil).DoRaw(ctx)
+	return string(text), err
+}
+
+// StopMember deletes the member's Pod, and makes its successors unschedulable.
+func (c *cluster) StopMember(ctx context.Context, namespace, member string) (start func() error, err error) {
+	name := metav1.ObjectMeta{Namespace: namespace, Name: member}
+	restart := func(affinity string) error {
+		if err := c.Client.Patch(ctx, &etcdv1alpha2.EtcdMember{ObjectMeta: name}, mergePatch(`{"spec":{"affinity":%s}}`, affinity)); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		return client.IgnoreNotFound(c.Client.Delete(ctx, &corev1.Pod{ObjectMeta: name}, client.GracePeriodSeconds(1)))
+	}
+	return func() error { return restart(`{"nodeAffinity":null}`) }, restart(`{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":
+		{"nodeSelectorTerms":[{"matchExpressions":[{"key":"example.org/no-such-node","operator":"Exists"}]}]}}}`)
+}
+
+// EraseVolume deletes the claim. The operator creates an empty one.
+func (c *cluster) EraseVolume(ctx context.Context, namespace, member string) error {
+	claim, key := &corev1.PersistentVolumeClaim{}, client.ObjectKey{Namespace: namespace, Name: "data-" + member}
+	if err := c.Client.Get(ctx, key, claim); err != nil {
+		return err
+	}
+	uid := claim.UID
+	return errors.Join(c.Client.Delete(ctx, claim), poll(ctx, func() bool {
+		err := c.Client.Get(ctx, key, claim)
+		return apierrors.IsNotFound(err) || err == nil && claim.UID != uid
+	}))
+}

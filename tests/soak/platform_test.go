@@ -1,0 +1,189 @@
+package soak
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// platform is what the environments have in common: a primary store and a mirror that this process runs, and the plugin.
+type platform struct {
+	*harness.Platform
+	t       *testing.T
+	plugin  string
+	store   *s3.Proxy // in front of the primary bucket
+	offsite *stage.Offsite
+	// accounts are two pairs of access key and secret key for the primary bucket.
+	accounts [2][2]string
+
+	mu      sync.Mutex
+	account map[string]int    // which of the accounts a namespace has
+	revoked map[string]string // the access key that no longer works for a namespace
+}
+
+// startPlatform serves both stores on an IP address of this machine, and creates the BackupClass and the BackupMirror.
+func startPlatform(t *testing.T, base *harness.Platform, address string) *platform {
+	p := &platform{Platform: base, t: t, plugin: stage.Plugin(t, base), account: map[string]int{}, revoked: map[string]string{}}
+	p.startStore(context.Background(), address)
+	p.startMirror(context.Background(), address)
+	return p
+}
+
+func (p *platform) startStore(ctx context.Context, address string) {
+	t := p.t
+	binary, err := kube.Binary(p.Bin, "versitygw")
+	require.NoError(t, err)
+	p.S3, err = s3.Start(ctx, s3.Options{Dir: p.Dir, Binary: binary, Users: true})
+	require.NoError(t, err)
+	t.Cleanup(p.S3.Stop)
+	access, secret, err := p.S3.WithoutDelete(ctx)
+	require.NoError(t, err)
+	everything := fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":%q,"Action":"s3:*",
+		"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, access, p.S3.Bucket)
+	_, err = p.S3.Client().PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: &p.S3.Bucket, Policy: &everything})
+	require.NoError(t, err)
+	p.accounts = [2][2]string{{p.S3.AccessKey, p.S3.SecretKey}, {access, secret}}
+
+	p.store, err = s3.StartProxyOn(address, p.S3.Endpoint)
+	require.NoError(t, err)
+	t.Cleanup(p.store.Stop)
+	p.store.Inject(s3.Fault{Match: p.isRevoked, Status: http.StatusForbidden, Code: "InvalidAccessKeyId"})
+	require.NoError(t, p.InstallNamedBackupClass(ctx, className, p.store.Endpoint))
+	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, className))
+}
+
+// startMirror copies the Backups of all tenants. Its key also encrypts the recovery documents in the primary bucket.
+func (p *platform) startMirror(ctx context.Context, address string) {
+	t := p.t
+	p.offsite = stage.StartOffsiteOn(t, p.Platform, address, mirrorName)
+	tenants := metav1.LabelSelectorRequirement{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: tenantNames}
+	before := p.offsite.DeepCopy()
+	p.offsite.Spec.NamespaceSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{tenants}}
+	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, client.MergeFrom(before)))
+	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":10000}}`)))
+	key, err := os.ReadFile(p.offsite.IdentityFile)
+	require.NoError(t, err)
+	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: mirrorName + "-identity"},
+		Data:       map[string][]byte{"identity.txt": key},
+	}))
+	require.NoError(t, p.Client.Patch(ctx, &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}},
+		mergePatch(`{"metadata":{"annotations":{%q:%q}}}`, sealing.AnnotationRecipients, p.offsite.Spec.Encryption.Recipients[0])))
+}
+
+func (p *platform) Install(ctx context.Context, namespace string, values map[string]any) (*harness.Tenant, error) {
+	return p.InstallTenant(ctx, namespace, time.Hour, values)
+}
+
+func (p *platform) Plugin(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, p.plugin, args...)
+	cmd.Env = process.Environ("KUBECONFIG="+p.Kubeconfig, "TMPDIR="+p.Dir, "HOME="+p.Dir)
+	return cmd
+}
+
+func (p *platform) RecoverFlags(fromMirror bool) []string {
+	flags := []string{"--class", className, "--identity", p.offsite.IdentityFile, "--credentials", "default/" + className}
+	if fromMirror {
+		flags = append(flags, "--mirror", p.offsite.Name, "--apply")
+	}
+	return flags
+}
+
+func (p *platform) SlowStore() (end func() error) { return p.inject(s3.Fault{Delay: 2 * time.Second}) }
+
+func (p *platform) StopStore() (end func() error) {
+	return p.inject(s3.Fault{Status: http.StatusServiceUnavailable, Code: "ServiceUnavailable"})
+}
+
+func (p *platform) inject(f s3.Fault) func() error {
+	remove := p.store.Inject(f)
+	return func() error { remove(); return nil }
+}
+
+func (p *platform) Stored(ctx context.Context, namespace string) ([]string, error) {
+	return p.S3.List(ctx, "example/"+namespace+"/")
+}
+
+func (p *platform) DeleteStored(ctx context.Context, key string) error { return p.S3.Delete(ctx, key) }
+
+func (p *platform) RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error) {
+	p.mu.Lock()
+	previous := p.accounts[p.account[namespace]]
+	p.account[namespace] = 1 - p.account[namespace]
+	next := p.accounts[p.account[namespace]]
+	delete(p.revoked, namespace)
+	p.mu.Unlock()
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "etcd-backup-credentials"}}
+	err = p.Client.Patch(ctx, secret, mergePatch(`{"stringData":{"AWS_ACCESS_KEY_ID":%q,"AWS_SECRET_ACCESS_KEY":%q}}`, next[0], next[1]))
+	return func() error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.accounts[p.account[namespace]] != previous { // unless it is in use again
+			p.revoked[namespace] = previous[0]
+		}
+		return nil
+	}, err
+}
+
+func (p *platform) ResetCredentials(namespace string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.account, namespace)
+	delete(p.revoked, namespace)
+}
+
+func (p *platform) isRevoked(r *http.Request) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	target, _ := url.QueryUnescape(r.URL.String())
+	for namespace, key := range p.revoked {
+		if strings.Contains(target, "/"+namespace+"/") && strings.Contains(r.Header.Get("Authorization"), "Credential="+key+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+var retentionStart = regexp.MustCompile(`from [^ ]+: `)
+
+// StartRetention backdates the announcement. The controller keeps the time at which the rules take effect in the condition's message.
+func (p *platform) StartRetention(ctx context.Context, name client.ObjectKey) error {
+	plan := &backupsv1alpha1.Plan{}
+	if err := p.Client.Get(ctx, name, plan); err != nil {
+		return err
+	}
+	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention)
+	if c == nil {
+		return fmt.Errorf("Plan %s has not announced its retention", name)
+	}
+	c.Message = retentionStart.ReplaceAllString(c.Message, "from 2020-01-01T00:00:00Z: ")
+	if err := p.Client.Status().Update(ctx, plan); err != nil {
+		return err
+	}
+	return p.Client.Patch(ctx, plan, mergePatch(`{"metadata":{"annotations":{"example.org/reconcile":%q}}}`, rand.Text()))
+}
