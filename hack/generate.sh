@@ -8,7 +8,7 @@ BIN=${BIN:-$PWD/bin}
 hack/build-tools.sh gen
 gen=$BIN/controller-gen
 
-ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1 autoscaling/v1alpha1 mirror/v1alpha1)
+ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1 autoscaling/v1alpha1 mirror/v1alpha1 protection/v1alpha1)
 mirrors=(etcdoperator/v1alpha2 flux/v2 kamaji/v1alpha1 cozystack/v1alpha1)
 paths() { local p; for p in "$@"; do printf 'paths=./controller/api/%s\n' "$p"; done; }
 generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md

@@ -16,6 +16,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
@@ -31,6 +32,7 @@ func NewScheme() *runtime.Scheme {
 		gitopsv1alpha1.AddToScheme,
 		mirrorv1alpha1.AddToScheme,
 		autoscalingv1alpha1.AddToScheme,
+		protectionv1alpha1.AddToScheme,
 		etcdv1alpha2.AddToScheme,
 		fluxv2.AddToScheme,
 		kamajiv1alpha1.AddToScheme,

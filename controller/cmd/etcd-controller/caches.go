@@ -22,6 +22,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
@@ -43,10 +44,14 @@ func cacheSelectors(own string) map[client.Object]cache.ByObject {
 }
 
 // trim drops fields that are never read from the cache: managed fields, which are most of an EtcdCluster, and everything in a HelmRelease
-// except its values, because a platform has one for each application of each tenant.
+// except its values, because a platform has one for each application of each tenant. A DataStore may hold private keys, which are
+// dropped too.
 func trim(o any) (any, error) {
 	if object, err := meta.Accessor(o); err == nil {
 		object.SetManagedFields(nil)
+	}
+	if store, ok := o.(*kamajiv1alpha1.DataStore); ok {
+		store.Spec.BasicAuth, store.Spec.TLSConfig = nil, nil
 	}
 	u, ok := o.(*unstructured.Unstructured)
 	if !ok || u.GroupVersionKind() != fluxv2.GroupVersion.WithKind("HelmRelease") {

@@ -53,7 +53,7 @@ func optionalKinds() []schema.GroupVersionKind {
 			Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
 			Kind: backupsv1alpha1.EtcdApplicationKind,
 		},
-	}, slices.Concat(opsKinds, gitopsKinds, autoscalerKinds, mirrorKinds, kamajiKinds)...)
+	}, slices.Concat(opsKinds, gitopsKinds, autoscalerKinds, mirrorKinds, protectionKinds, kamajiKinds)...)
 }
 
 var (

@@ -89,7 +89,7 @@ func setupResourceChecks(mgr ctrl.Manager) error {
 func setupStateMetrics(mgr ctrl.Manager) error {
 	served := func(kinds []schema.GroupVersionKind) bool { return len(missingKinds(mgr.GetRESTMapper(), kinds)) == 0 }
 	c := &state.Collector{Cache: mgr.GetCache(), Registry: ctrlmetrics.Registry, Ops: served(opsKinds), GitOps: served(gitopsKinds)}
-	c.Autoscalers = served(autoscalerKinds)
+	c.Autoscalers, c.Protections = served(autoscalerKinds), served(protectionKinds)
 	if served(kamajiKinds) {
 		c.Kamaji = metadata.NewForConfigOrDie(mgr.GetConfig()) // the manager has made its own clients from it
 	}
@@ -150,7 +150,7 @@ func setup(mgr ctrl.Manager, o options, w *watchHealth) error {
 	if err != nil {
 		return err
 	}
-	if err := setupVerification(mgr, o, v, g.Wrap); err != nil {
+	if err := errors.Join(setupVerification(mgr, o, v, g.Wrap), setupProtections(mgr, o)); err != nil {
 		return err
 	}
 	return setupRestores(mgr, o, leases, v, g.Wrap)

@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -27,7 +27,7 @@ func (c *checker) checkChangeLogs(ctx context.Context, r *result) error {
 			continue
 		}
 		logged++
-		if behind.present(e, fleet.AreaChangeLog); !e.ChangeLog.Behind && len(e.ChangeLog.Windows) == 0 {
+		if behind.present(e, protectionv1alpha1.AreaChangeLog); !e.ChangeLog.Behind && len(e.ChangeLog.Windows) == 0 {
 			r.warnf("%s/%s cannot be restored to a time yet: %s", e.Namespace, e.Name, e.ChangeLog.Message)
 		}
 	}

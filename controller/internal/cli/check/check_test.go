@@ -159,13 +159,13 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Store", failed, "correct backupClassName", func(i in) { i.Plan.Spec.BackupClassName = "other" }},
 		{"Store", failed, "a/etcd-backup-credentials with the store's credentials is missing", func(i in) { i.secret.Name = "" }},
 		{"Store", failed, "has a line break", func(i in) { i.secret.Data[etcdv1alpha2.AccessKeyIDKey] = []byte("id\n") }},
-		{"Store", failed, "cannot read Backup a/last-night: refused", func(i in) {
+		{"Store", failed, "a/etcd: The controller cannot read Backup last-night: refused", func(i in) {
 			i.Backup.Status.Conditions = []metav1.Condition{{Type: "Stored", Reason: backupsv1alpha1.ReasonStoreUnavailable, Message: "refused"}}
 		}},
 		{"Store", warning, "untested", func(i in) { i.Backup = nil }},
 		{"DataStores", failed, "DataStore a is not ready", func(i in) { i.store.Status.Ready = false }},
 		{"DataStores", failed, "which does not exist", func(i in) { i.Cluster = nil }},
-		{"Plans", failed, "a/etcd has no Plan", func(i in) { i.Plan = nil }},
+		{"Plans", failed, "a/etcd: No Plan backs it up", func(i in) { i.Plan = nil }},
 		{"Plans", failed, "starts no runs: spec.schedule.cron", func(i in) { i.Plan.Spec.Schedule.Cron = "x" }},
 		{"Plans", failed, "why plan/nightly", func(i in) { i.Backup.Spec.TakenAt.Time = fleettest.Now.AddDate(0, 0, -2) }},
 		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},

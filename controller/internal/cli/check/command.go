@@ -74,16 +74,12 @@ func newChecker(ctx context.Context, c client.Client, source fleet.Source, names
 		controller: sync.OnceValues(func() (*appsv1.Deployment, error) { return findDeployment(ctx, c, controllerName) }),
 		etcds: sync.OnceValues(func() ([]*fleet.Etcd, error) {
 			etcds, err := source.Load(ctx, namespace, omitted)
-			if err == nil && slices.ContainsFunc(etcds, incomplete) {
+			if err == nil && slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete) {
 				return nil, missingPermission(omitted.List()[0].Permission)
 			}
 			return etcds, err
 		}),
 	}
-}
-
-func incomplete(e *fleet.Etcd) bool {
-	return e.Health == fleet.HealthUnknown || e.Protection == fleet.ProtectionUnknown
 }
 
 // skip is an error that says why a check could not be made.

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -19,9 +20,7 @@ func (c *checker) checkMirrors(ctx context.Context, r *result) error {
 		if e.Mirror != nil {
 			copied++
 		}
-		if e.Protection == fleet.MirrorBehind {
-			r.failf("%s/%s: %s", e.Namespace, e.Name, e.Advice())
-		}
+		r.present(e, protectionv1alpha1.AreaBackups, string(protectionv1alpha1.MirrorBehind))
 	}
 	mirrors := &mirrorv1alpha1.BackupMirrorList{}
 	switch err := c.List(ctx, mirrors); {

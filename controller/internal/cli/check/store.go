@@ -15,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -45,12 +46,8 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	secrets, read := sets.New[client.ObjectKey](), 0
 	for _, e := range etcds {
 		secrets.Insert(checkDestinations(r, e, stores)...)
-		switch b := e.NewestBackup; {
-		case b == nil || b.Verification == "" || b.Verification == backupsv1alpha1.ProofPending && b.StoreError == "":
-		case b.StoreError != "":
-			r.failf("The controller cannot read Backup %s/%s: %s. See: %s", e.Namespace, b.Name, b.StoreError,
-				e.Command("why", "backup/"+b.Name))
-		default:
+		r.present(e, protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable)
+		if b := e.NewestBackup; b != nil && b.Verification != "" && b.Verification != backupsv1alpha1.ProofPending && b.StoreError == "" {
 			read++
 		}
 	}

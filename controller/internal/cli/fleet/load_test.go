@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
@@ -48,33 +50,33 @@ func TestHealthAndProtection(t *testing.T) {
 	fenced := restoring(fleettest.True(backupsv1alpha1.ConditionFenced))
 	for name, c := range map[string]struct {
 		changes    changes
-		health     fleet.Health
-		protection fleet.Protection
+		health     protectionv1alpha1.Health
+		protection protectionv1alpha1.Protection
 	}{
-		"as it should be": {nil, fleet.Healthy, fleet.Protected},
-		"one member down": {changes{func(t tenant) { t.Cluster.Status.ReadyMembers = 2 }}, fleet.Degraded, fleet.Protected},
+		"as it should be": {nil, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
+		"one member down": {changes{func(t tenant) { t.Cluster.Status.ReadyMembers = 2 }}, protectionv1alpha1.Degraded, protectionv1alpha1.Protected},
 		"no quorum": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.Conditions[0].Status = 1, metav1.ConditionFalse
-		}}, fleet.Unavailable, fleet.Protected},
+		}}, protectionv1alpha1.Unavailable, protectionv1alpha1.Protected},
 		"starting": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.ClusterID, t.Backup = 0, "", nil
-		}}, fleet.Starting, fleet.NoBackup},
+		}}, protectionv1alpha1.Starting, protectionv1alpha1.NoBackup},
 		"scaled to zero": {changes{older(9), func(t tenant) { t.Cluster.Spec.Replicas = new(int32(0)) }},
-			fleet.ScaledToZero, fleet.Protected},
-		"deleted":            {changes{deleted}, fleet.Missing, fleet.Protected},
-		"deleted, dry run":   {changes{deleted, restoring(nil)}, fleet.Missing, fleet.Protected},
-		"deleted by restore": {changes{deleted, fenced}, fleet.Restoring, fleet.Protected},
-		"restore, no Backup": {changes{deleted, fenced, func(t tenant) { t.Backup = nil }}, fleet.Restoring, fleet.NoBackup},
-		"damaged Backup":     {changes{func(t tenant) { t.Backup.Status.Phase = backupsv1alpha1.BackupFailed }}, fleet.Healthy, fleet.NoBackup},
-		"recreated empty":    {changes{func(t tenant) { t.Cluster.UID = "another" }}, fleet.Healthy, fleet.NoBackup},
-		"no Plan":            {changes{func(t tenant) { t.Plan = nil }}, fleet.Healthy, fleet.NoPlan},
-		"invalid schedule":   {changes{func(t tenant) { t.Plan.Spec.Schedule.Cron = "x" }}, fleet.Healthy, fleet.PlanNotReady},
-		"a run is missing":   {changes{older(1)}, fleet.Healthy, fleet.Overdue},
-		"a run is late":      {changes{older(1), backingUp}, fleet.Healthy, fleet.Protected},
-		"two runs are late":  {changes{older(2), backingUp}, fleet.Healthy, fleet.Overdue},
-		"a weekly Plan":      {changes{older(4), func(t tenant) { t.Plan.Spec.Schedule.Cron = "0 2 * * MON" }}, fleet.Healthy, fleet.Protected},
+			protectionv1alpha1.ScaledToZero, protectionv1alpha1.Protected},
+		"deleted":            {changes{deleted}, protectionv1alpha1.Missing, protectionv1alpha1.Protected},
+		"deleted, dry run":   {changes{deleted, restoring(nil)}, protectionv1alpha1.Missing, protectionv1alpha1.Protected},
+		"deleted by restore": {changes{deleted, fenced}, protectionv1alpha1.Restoring, protectionv1alpha1.Protected},
+		"restore, no Backup": {changes{deleted, fenced, func(t tenant) { t.Backup = nil }}, protectionv1alpha1.Restoring, protectionv1alpha1.NoBackup},
+		"damaged Backup":     {changes{func(t tenant) { t.Backup.Status.Phase = backupsv1alpha1.BackupFailed }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoBackup},
+		"recreated empty":    {changes{func(t tenant) { t.Cluster.UID = "another" }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoBackup},
+		"no Plan":            {changes{func(t tenant) { t.Plan = nil }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoPlan},
+		"invalid schedule":   {changes{func(t tenant) { t.Plan.Spec.Schedule.Cron = "x" }}, protectionv1alpha1.Healthy, protectionv1alpha1.PlanNotReady},
+		"a run is missing":   {changes{older(1)}, protectionv1alpha1.Healthy, protectionv1alpha1.Overdue},
+		"a run is late":      {changes{older(1), backingUp}, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
+		"two runs are late":  {changes{older(2), backingUp}, protectionv1alpha1.Healthy, protectionv1alpha1.Overdue},
+		"a weekly Plan":      {changes{older(4), func(t tenant) { t.Plan.Spec.Schedule.Cron = "0 2 * * MON" }}, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
 		"a new Plan": {changes{older(9), func(t tenant) { t.Plan.CreationTimestamp.Time = fleettest.Now }},
-			fleet.Healthy, fleet.Protected},
+			protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
 	} {
 		a := fleettest.NewTenant("a")
 		for _, change := range c.changes {
@@ -82,7 +84,8 @@ func TestHealthAndProtection(t *testing.T) {
 		}
 		e := load(t, a)[0]
 		require.Equal(t, []any{c.health, c.protection}, []any{e.Health, e.Protection}, name)
-		require.Equal(t, c.protection.Bad(), e.Advice() != "", name)
+		explained := slices.ContainsFunc(e.Attention, func(p protectionv1alpha1.Problem) bool { return p.Reason == string(c.protection) })
+		require.Equal(t, c.protection.Bad(), explained, name)
 	}
 }
 
@@ -101,7 +104,7 @@ func TestSummary(t *testing.T) {
 	}
 	e := load(t, a)[0]
 	require.Equal(t, []string{"newer", "last-night"}, []string{e.NewestBackup.Name, e.NewestVerifiedBackup.Name})
-	require.Equal(t, &fleet.Run{Plan: "nightly", Time: fleettest.Now.Add(14 * time.Hour)}, e.NextRun)
+	require.Equal(t, &protectionv1alpha1.Run{Plan: "nightly", Time: metav1.NewTime(fleettest.Now.Add(14 * time.Hour))}, e.NextRun)
 	require.Len(t, e.Operations, 1)
 	require.Len(t, e.PendingApprovals, 1)
 	require.Equal(t, []string{"Progressing", "Proposed"}, []string{e.Operations[0].Name, e.PendingApprovals[0].Name})

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -59,15 +60,16 @@ func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
 	case <-ctx.Done():
 		return fmt.Errorf("list Events: %w", ctx.Err())
 	}
+	serving := []protectionv1alpha1.Health{protectionv1alpha1.Healthy, protectionv1alpha1.Degraded, protectionv1alpha1.ControlPlaneDown}
 	for _, e := range etcds {
 		failing := 0
 		for _, at := range p.failed[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] {
-			if at.After(e.recovered) {
+			if at.After(e.ReadySince.Time) {
 				failing++
 			}
 		}
-		if (e.Health == Healthy || e.Health == Degraded || e.Health == ControlPlaneDown) && failing > e.Replicas/2 {
-			e.Health, e.ReadyMembers = Unavailable, min(e.ReadyMembers, max(e.Replicas-failing, 0))
+		if slices.Contains(serving, e.Health) && failing > e.Replicas/2 {
+			e.CorrectHealth(protectionv1alpha1.Unavailable, min(e.ReadyMembers, max(e.Replicas-failing, 0)))
 		}
 	}
 	slices.SortFunc(etcds, compare)

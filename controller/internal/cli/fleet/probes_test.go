@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -56,6 +56,6 @@ func TestFailedProbesRevealAnAlarmBeforeTheOperatorDoes(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, source.ReadProbes(t.Context()).Apply(t.Context(), etcds))
 		require.Equal(t, c.first, fmt.Sprintf("%s %s %d", etcds[0].Namespace, etcds[0].Health, etcds[0].ReadyMembers), name)
-		require.Equal(t, fleet.Healthy, etcds[1].Health, name)
+		require.Equal(t, protectionv1alpha1.Healthy, etcds[1].Health, name)
 	}
 }

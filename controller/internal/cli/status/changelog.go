@@ -6,19 +6,19 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // logState says how far behind a change log is, or why it records nothing.
-func logState(c *fleet.ChangeLog, now time.Time) string {
+func logState(c *protectionv1alpha1.ChangeLog, now time.Time) string {
 	switch current := c.Reason == backupsv1alpha1.ReasonChangeLogCurrent; {
 	case !c.Enabled():
 		return "off"
 	case !c.Through.IsZero() && (current || c.Reason == backupsv1alpha1.ReasonChangeLogLagging):
-		return "lag " + terminal.Age(now, c.Through)
+		return "lag " + terminal.Age(now, c.Through.Time)
 	case current:
 		return "current"
 	}
@@ -26,13 +26,13 @@ func logState(c *fleet.ChangeLog, now time.Time) string {
 }
 
 // logSummary returns how far the windows reach back, their gaps, and the lag.
-func logSummary(c *fleet.ChangeLog, now time.Time) any {
+func logSummary(c *protectionv1alpha1.ChangeLog, now time.Time) any {
 	if c == nil {
 		return none
 	}
 	summary := logState(c, now)
 	if gaps := len(c.Windows) - 1; gaps >= 0 {
-		summary = fmt.Sprintf("%s back, %s, %s", terminal.Age(now, c.Windows[0].Start), text.Count(gaps, "gap"), summary)
+		summary = fmt.Sprintf("%s back, %s, %s", terminal.Age(now, c.Windows[0].Start.Time), text.Count(gaps, "gap"), summary)
 	}
 	if c.Behind {
 		return terminal.Red(summary)
@@ -41,7 +41,7 @@ func logSummary(c *fleet.ChangeLog, now time.Time) any {
 }
 
 // printWindows prints the newest windows, and the gap after each. Their times can be given to --to.
-func printWindows(t *terminal.Terminal, c *fleet.ChangeLog, now time.Time) {
+func printWindows(t *terminal.Terminal, c *protectionv1alpha1.ChangeLog, now time.Time) {
 	if c == nil || len(c.Windows) == 0 {
 		return
 	}
@@ -54,11 +54,11 @@ func printWindows(t *terminal.Terminal, c *fleet.ChangeLog, now time.Time) {
 			end = moment.Format(w.End.Truncate(time.Second))
 		}
 		if i+1 < len(windows) {
-			then = fmt.Sprintf("gap of %s (%s)", terminal.Age(windows[i+1].Start, w.End), cmp.Or(w.Cause, "cause unknown"))
+			then = fmt.Sprintf("gap of %s (%s)", terminal.Age(windows[i+1].Start.Time, w.End.Time), cmp.Or(w.Cause, "cause unknown"))
 		} else if w.Cause != "" {
-			then = fmt.Sprintf("nothing for %s (%s)", terminal.Age(now, w.End), w.Cause)
+			then = fmt.Sprintf("nothing for %s (%s)", terminal.Age(now, w.End.Time), w.Cause)
 		}
-		table.Row(moment.Format(w.Start), end, w.Bases, then)
+		table.Row(moment.Format(w.Start.Time), end, w.Bases, then)
 	}
 	table.Print()
 	printRest(t, len(c.Windows))

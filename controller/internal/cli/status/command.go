@@ -2,11 +2,13 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -38,6 +40,9 @@ The control planes' shares are bytes of live keys and values, as counted in the 
 
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
 from the first failed readiness probes.
+
+With -A, and if you may not read all of an etcd's objects, the result comes from the controller's EtcdProtections. They follow a change
+within seconds. If the controller's Lease does not show that they are current, the plugin reads the objects instead.
 
 The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, or that is unknown; a control plane is down; a request
 has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if it has a
@@ -71,9 +76,12 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 	env.Progressf("Reading all namespaces…")
 	var omitted command.Omissions
 	probes := source.ReadProbes(ctx)
-	etcds, err := source.Load(ctx, "", &omitted)
-	if err != nil {
-		return err
+	etcds, err := source.Stored(ctx, "")
+	noteUnused(env, err)
+	if len(etcds) == 0 {
+		if etcds, err = source.Load(ctx, "", &omitted); err != nil {
+			return err
+		}
 	}
 	late, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
@@ -91,6 +99,35 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 		return command.Exit(command.ExitFailed)
 	}
 	return nil
+}
+
+// noteUnused says why EtcdProtections are not shown, if there is an error.
+func noteUnused(env *command.Env, err error) {
+	if err != nil {
+		env.Notef("EtcdProtections are not used: %s\n", command.Explain(err))
+	}
+}
+
+// assess prefers the etcd's own objects, because its EtcdProtection follows a change only after a few seconds. It uses the EtcdProtection
+// if the user may not read all of them.
+func assess(ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey, omitted *command.Omissions,
+) (*fleet.Etcd, error) {
+	named := func(e *fleet.Etcd) bool { return e.Name == key.Name }
+	etcds, err := source.Load(ctx, key.Namespace, omitted)
+	if len(omitted.List()) > 0 {
+		stored, storedErr := source.Stored(ctx, key.Namespace)
+		if i := slices.IndexFunc(stored, named); i >= 0 {
+			*omitted = command.Omissions{}
+			return stored[i], nil
+		}
+		if err != nil || slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete) {
+			noteUnused(env, storedErr)
+		}
+	}
+	if i := slices.IndexFunc(etcds, named); i >= 0 {
+		return etcds[i], nil
+	}
+	return nil, cmp.Or(err, command.Errorf(command.ExitNotFound, "namespace %s has no etcd %q", key.Namespace, key.Name))
 }
 
 func runOne(ctx context.Context, env *command.Env, o options) error {
@@ -112,15 +149,11 @@ func runOne(ctx context.Context, env *command.Env, o options) error {
 	}
 	env.Progressf("Reading the status of %s/%s…", namespace, name)
 	r := &reader{Reader: c, config: config, now: source.Now}
-	etcds, err := source.Load(ctx, namespace, &r.omitted)
+	etcd, err := assess(ctx, env, source, client.ObjectKey{Namespace: namespace, Name: name}, &r.omitted)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name })
-	if i < 0 {
-		return command.Errorf(command.ExitNotFound, "namespace %s has no etcd %q", namespace, name)
-	}
-	report := r.read(ctx, etcds[i])
+	report := r.read(ctx, etcd)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

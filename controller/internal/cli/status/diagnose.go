@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
@@ -15,12 +15,12 @@ const nearQuota = 80
 func (s *report) diagnose() {
 	s.correctHealth()
 	s.explainAlarms()
-	for _, p := range s.Etcd.Problems() {
-		s.Problems = append(s.Problems, p.Text)
+	for _, p := range s.Attention {
+		s.Problems = append(s.Problems, s.Describe(p))
 	}
 	for _, m := range s.Members {
 		switch {
-		case m.Problem != "" && s.Health != fleet.Restoring && s.Health != fleet.ScaledToZero:
+		case m.Problem != "" && s.Health != protectionv1alpha1.Restoring && s.Health != protectionv1alpha1.ScaledToZero:
 			s.problemf("Member %s: %s", m.Name, m.Problem)
 		case m.Status != nil && len(s.Alarms) == 0 && !s.Autoscaler.OwnsQuota() && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
 			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.CommandOn("ops", "defrag"))
@@ -51,18 +51,21 @@ func (s *report) correctHealth() {
 			ready++
 		}
 	}
-	if len(s.Members) > 0 {
-		s.ReadyMembers = ready
+	if len(s.Members) == 0 {
+		return
 	}
+	health := s.Health
 	switch {
-	case s.Health == fleet.Restoring || s.Health == fleet.Starting || s.Health == fleet.ScaledToZero:
+	case health == protectionv1alpha1.Restoring || health == protectionv1alpha1.Starting || health == protectionv1alpha1.ScaledToZero:
 	case answered > 0 && led == 0, down > 0 && s.votersDown():
-		s.Health = fleet.NoQuorum
+		health = protectionv1alpha1.NoQuorum
 	case len(s.Alarms) > 0:
-		s.Health = fleet.Alarm
-	case down > 0 && (s.Health == fleet.Healthy || s.Health == fleet.ControlPlaneDown), led > 0 && s.Health == fleet.Unavailable:
-		s.Health = fleet.Degraded
+		health = protectionv1alpha1.Alarm
+	case down > 0 && (health == protectionv1alpha1.Healthy || health == protectionv1alpha1.ControlPlaneDown),
+		led > 0 && health == protectionv1alpha1.Unavailable:
+		health = protectionv1alpha1.Degraded
 	}
+	s.CorrectHealth(health, ready)
 }
 
 // votersDown reports whether too few voters are left for a quorum. A leader proves the opposite: it steps down without one.

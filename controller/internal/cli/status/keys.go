@@ -17,7 +17,7 @@ import (
 
 // CountKeys returns the number of keys on the first member that has any. It returns zero only if every member has answered so.
 func CountKeys(ctx context.Context, c client.Reader, config *rest.Config, name client.ObjectKey) (int64, error) {
-	r, s := &reader{Reader: c, config: config}, &report{Etcd: &fleet.Etcd{Namespace: name.Namespace, Name: name.Name}}
+	r, s := &reader{Reader: c, config: config}, &report{Etcd: fleet.New(name.Namespace, name.Name)}
 	r.readCluster(ctx, s)
 	cluster, err := lineage.RunningCluster(ctx, c, name.Namespace, name.Name)
 	if err != nil || r.firstError != nil {

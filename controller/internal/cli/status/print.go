@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -29,11 +30,11 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 		t.Notef("No etcds found.\n")
 		return
 	}
-	age := func(b *fleet.Backup) string {
+	age := func(b *protectionv1alpha1.Backup) string {
 		if b == nil {
 			return none
 		}
-		return terminal.Age(now, b.TakenAt)
+		return terminal.Age(now, b.TakenAt.Time)
 	}
 	table, mirrored := t.Table(), slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.Mirror != nil })
 	logged := slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.ChangeLog != nil })
@@ -62,27 +63,27 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 		t.Printf("\n%s\n", terminal.Red("Needs attention:"))
 	}
 	for _, e := range troubled[:min(len(troubled), maxRows)] {
-		t.Printf("- %s/%s: %s\n", e.Namespace, e.Name, e.Problems()[0].Text)
+		t.Printf("- %s/%s: %s\n", e.Namespace, e.Name, e.Describe(e.Attention[0]))
 	}
 	if len(troubled) > maxRows {
 		t.Printf("… and %d more\n", len(troubled)-maxRows)
 	}
 }
 
-func mirrorLag(m *fleet.Mirror, now time.Time) string {
+func mirrorLag(m *protectionv1alpha1.Mirror, now time.Time) string {
 	switch {
 	case m == nil:
 		return none
 	case m.LaggingSince.IsZero():
 		return "0s"
 	}
-	return terminal.Age(now, m.LaggingSince)
+	return terminal.Age(now, m.LaggingSince.Time)
 }
 
-func offsiteCopy(m *fleet.Mirror, now time.Time) string {
+func offsiteCopy(m *protectionv1alpha1.Mirror, now time.Time) string {
 	line := "none"
 	if b := m.NewestCopy; b != nil {
-		line = fmt.Sprintf("%s, %s ago", b.Name, terminal.Age(now, b.TakenAt))
+		line = fmt.Sprintf("%s, %s ago", b.Name, terminal.Age(now, b.TakenAt.Time))
 	}
 	if m.PendingBackups > 0 {
 		line += "; " + text.Count(m.PendingBackups, "Backup") + " pending"
@@ -93,11 +94,11 @@ func offsiteCopy(m *fleet.Mirror, now time.Time) string {
 	return line
 }
 
-func health(h fleet.Health) any {
+func health(h protectionv1alpha1.Health) any {
 	switch {
-	case h == fleet.Healthy:
+	case h == protectionv1alpha1.Healthy:
 		return terminal.Green(string(h))
-	case h == fleet.Degraded || h == fleet.Starting || h == fleet.Restoring:
+	case h == protectionv1alpha1.Degraded || h == protectionv1alpha1.Starting || h == protectionv1alpha1.Restoring:
 		return terminal.Yellow(string(h))
 	case h.Bad():
 		return terminal.Red(string(h))
@@ -105,9 +106,9 @@ func health(h fleet.Health) any {
 	return h
 }
 
-func protection(p fleet.Protection) any {
+func protection(p protectionv1alpha1.Protection) any {
 	switch {
-	case p == fleet.Protected:
+	case p == protectionv1alpha1.Protected:
 		return terminal.Green(string(p))
 	case p.Bad():
 		return terminal.Red(string(p))
@@ -164,11 +165,12 @@ func (s *report) print(t *terminal.Terminal, now time.Time) {
 }
 
 func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
-	backup := func(b *fleet.Backup) string {
+	backup := func(b *protectionv1alpha1.Backup) string {
 		if b == nil {
 			return "none"
 		}
-		return fmt.Sprintf("%s, %s ago, %s, %s", b.Name, terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes), cmp.Or(b.Verification, none))
+		age := terminal.Age(now, b.TakenAt.Time)
+		return fmt.Sprintf("%s, %s ago, %s, %s", b.Name, age, text.Size(b.SizeBytes), cmp.Or(b.Verification, none))
 	}
 	table := t.Table()
 	table.Row("Etcd:", terminal.Bold(s.Namespace+"/"+s.Name))
@@ -180,8 +182,8 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		table.Row("Autoscaler:", autoscaler(s.Autoscaler))
 	}
 	table.Row("Protection:", protection(s.Protection))
-	if s.Protection != fleet.ProtectionUnknown {
-		if s.NewestBackup != s.NewestVerifiedBackup {
+	if s.Protection != protectionv1alpha1.ProtectionUnknown {
+		if !ptr.Equal(s.NewestBackup, s.NewestVerifiedBackup) {
 			table.Row("Newest Backup:", backup(s.NewestBackup))
 		}
 		table.Row("Verified Backup:", backup(s.NewestVerifiedBackup))
@@ -193,14 +195,14 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		}
 		next := "none"
 		if r := s.NextRun; r != nil {
-			next = fmt.Sprintf("in %s (%s, Plan %s)", terminal.Duration(r.Time.Sub(now)), r.Time.Format(time.RFC3339), r.Plan)
+			next = fmt.Sprintf("in %s (%s, Plan %s)", terminal.Duration(r.Time.Sub(now)), r.Time.UTC().Format(time.RFC3339), r.Plan)
 		}
 		table.Row("Next run:", next)
 	}
 	table.Print()
 }
 
-func autoscaler(a *fleet.Autoscaler) string {
+func autoscaler(a *protectionv1alpha1.Autoscaler) string {
 	parts := []string{a.Name, cmp.Or(a.State, "no status")}
 	for i, owned := range []*resource.Quantity{a.Size, a.Quota, a.Memory} {
 		if owned != nil {
@@ -290,14 +292,15 @@ func (s *report) printControlPlanes(t *terminal.Terminal) {
 	}
 }
 
-func printOperations(t *terminal.Terminal, title string, all []fleet.Operation, now time.Time) {
+func printOperations(t *terminal.Terminal, title string, all []protectionv1alpha1.Operation, now time.Time) {
 	if len(all) == 0 {
 		return
 	}
 	t.Printf("\n")
 	table := t.Table(title, "TYPE", "PHASE", "AGE", "MESSAGE")
 	for _, o := range all[:min(len(all), maxRows)] {
-		table.Row(strings.ToLower(o.Kind)+"/"+o.Name, o.Type, o.Phase, terminal.Age(now, o.Since), text.Truncate(o.Message, maxMessage))
+		age := terminal.Age(now, o.Since.Time)
+		table.Row(strings.ToLower(o.Kind)+"/"+o.Name, o.Type, o.Phase, age, text.Truncate(o.Message, maxMessage))
 	}
 	table.Print()
 	printRest(t, len(all))

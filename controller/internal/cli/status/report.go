@@ -117,7 +117,7 @@ func (r *reader) ok(what string, err error) bool {
 func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
 	s := &report{Etcd: summary}
 	r.readControlPlanes(ctx, s)
-	s.addSizes()
+	r.readSizes(ctx, s)
 	r.readFailedJobs(ctx, s)
 	r.readCluster(ctx, s)
 	s.diagnose()
@@ -127,7 +127,7 @@ func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
 
 // Alarms asks the members of an etcd for its alarms. It maps each type to a member that it was raised for, or to "" if it names none.
 func Alarms(ctx context.Context, c client.Reader, config *rest.Config, etcd client.ObjectKey) (map[string]string, error) {
-	r, s := &reader{Reader: c, config: config}, &report{Etcd: &fleet.Etcd{Namespace: etcd.Namespace, Name: etcd.Name}}
+	r, s := &reader{Reader: c, config: config}, &report{Etcd: fleet.New(etcd.Namespace, etcd.Name)}
 	r.readCluster(ctx, s)
 	alarms := map[string]string{}
 	for _, a := range s.Alarms {
@@ -223,12 +223,13 @@ func (r *reader) readRecordedControlPlanes(ctx context.Context, s *report) {
 	}
 }
 
-// addSizes adds the size of each control plane in the newest verified Backup.
-func (s *report) addSizes() {
-	if s.NewestVerifiedBackup == nil {
+// readSizes adds the size of each control plane in the newest verified Backup.
+func (r *reader) readSizes(ctx context.Context, s *report) {
+	b := &backupsv1alpha1.Backup{}
+	if s.NewestVerifiedBackup == nil || r.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.NewestVerifiedBackup.Name}, b) != nil {
 		return
 	}
-	sizes, recorded := datasize.Parse(s.NewestVerifiedBackup.DataBytes)
+	sizes, recorded := datasize.Parse(b.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if !recorded {
 		return
 	}
@@ -244,7 +245,7 @@ func (s *report) addSizes() {
 func (r *reader) readFailedJobs(ctx context.Context, s *report) {
 	_ = command.Each(ctx, r, &backupsv1alpha1.BackupJobList{}, func(j *backupsv1alpha1.BackupJob) {
 		ours := backupstrategy.IsEtcdApplication(j.Spec.ApplicationRef) && j.Spec.ApplicationRef.Name == s.Name
-		superseded := s.NewestBackup != nil && !j.CreationTimestamp.After(s.NewestBackup.TakenAt) ||
+		superseded := s.NewestBackup != nil && !j.CreationTimestamp.After(s.NewestBackup.TakenAt.Time) ||
 			s.failedBackup != nil && j.CreationTimestamp.Before(&s.failedBackup.CreationTimestamp)
 		if ours && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
 			s.failedBackup = j.DeepCopy()

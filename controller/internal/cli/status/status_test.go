@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
@@ -77,18 +78,19 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 	corrupt := &observed.MemberStatus{HasLeader: true, Alarms: []string{"memberID:11 alarm:CORRUPT "}}
 	for _, c := range []struct {
 		answers []answer
-		health  fleet.Health
+		health  protectionv1alpha1.Health
 		problem string
 	}{
-		{[]answer{led, led, led}, fleet.Healthy, ""},
-		{[]answer{led, led, nil}, fleet.Degraded, "Member c: no response: timeout"},
-		{[]answer{led, nil, nil}, fleet.Degraded, "1 of 3 members are ready"},
-		{[]answer{leaderless, nil, nil}, fleet.NoQuorum, "RecoverFromQuorumLoss"},
-		{[]answer{leaderless, leaderless, leaderless}, fleet.NoQuorum, "no quorum"},
-		{[]answer{corrupt, corrupt, corrupt}, fleet.Alarm, "replace-member b"},
-		{[]answer{led, led, {HasLeader: true, DBSize: 90}}, fleet.Healthy, "Member c is near its quota"},
+		{[]answer{led, led, led}, protectionv1alpha1.Healthy, ""},
+		{[]answer{led, led, nil}, protectionv1alpha1.Degraded, "Member c: no response: timeout"},
+		{[]answer{led, nil, nil}, protectionv1alpha1.Degraded, "1 of 3 members are ready"},
+		{[]answer{leaderless, nil, nil}, protectionv1alpha1.NoQuorum, "RecoverFromQuorumLoss"},
+		{[]answer{leaderless, leaderless, leaderless}, protectionv1alpha1.NoQuorum, "no quorum"},
+		{[]answer{corrupt, corrupt, corrupt}, protectionv1alpha1.Alarm, "replace-member b"},
+		{[]answer{led, led, {HasLeader: true, DBSize: 90}}, protectionv1alpha1.Healthy, "Member c is near its quota"},
 	} {
-		s := &report{Etcd: &fleet.Etcd{Health: fleet.Healthy, Protection: fleet.Protected, Replicas: 3}}
+		s := &report{Etcd: fleet.New("a", "etcd")}
+		s.Health, s.Protection, s.Replicas = protectionv1alpha1.Healthy, protectionv1alpha1.Protected, 3
 		for _, name := range []string{"a", "b", "c"} {
 			s.Members = append(s.Members, &member{Name: name, id: name, Ready: true, QuotaBytes: 100})
 		}
@@ -112,11 +114,13 @@ func TestSharesAreBytesOfTheNewestVerifiedBackup(t *testing.T) {
 			`new .* 5 +- +-\n.*as of Backup b`,
 		"": `many .* 900 +- +-\nnew .*\nfew .*\n.*after the next verification`,
 	} {
-		s := &report{Etcd: &fleet.Etcd{NewestVerifiedBackup: &fleet.Backup{Name: "b", DataBytes: annotation}}}
+		a, s := fleettest.NewTenant("a"), &report{Etcd: fleet.New("a", "etcd")}
+		a.Backup.Name, a.Backup.Annotations = "b", map[string]string{backupsv1alpha1.AnnotationDataBytes: annotation}
+		s.NewestVerifiedBackup = &protectionv1alpha1.Backup{Name: "b"}
 		for name, keys := range map[string]int64{"many": 900, "few": 1, "new": 5} {
 			s.ControlPlanes = append(s.ControlPlanes, &controlPlane{Name: name, State: "Ready", Keys: &keys, prefix: "/" + name + "/"})
 		}
-		s.addSizes()
+		(&reader{Reader: fleettest.Builder(a).Build()}).readSizes(t.Context(), s)
 		require.Regexp(t, want, printed(s))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 )
 
 // autoscalerOf returns the autoscaler of an etcd, or nil.
@@ -23,7 +23,7 @@ func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alp
 	f.fromReady(a.Status.Conditions)
 	f.because(w.controller(ctx, f, a, f.Reason == ""))
 	f.because(w.follow(ctx, operationIn(f.Message)))
-	for _, problem := range fleet.AutoscalerOf(a).Problems {
+	for _, problem := range assessment.AutoscalerOf(a).Problems {
 		f.advise(problem, "")
 	}
 	for _, s := range a.Shortages() {
@@ -41,7 +41,7 @@ func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alp
 // adviseOnSpace chooses the remedy for a full database. A commit of a higher quota has no effect while an autoscaler owns it.
 func (w *walker) adviseOnSpace(ctx context.Context, f *Finding, etcd string) {
 	a := w.autoscalerOf(ctx, etcd)
-	if !fleet.AutoscalerOf(a).OwnsQuota() {
+	if !assessment.AutoscalerOf(a).OwnsQuota() {
 		w.apply(f, databaseFull, etcd, nil)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
@@ -61,10 +62,9 @@ var changeLogAdvice = map[string]advice{
 // changeLog adds a Plan's windows. Starting and waiting for a base are problems only if they last.
 func (w *walker) changeLog(f *Finding, p *backupsv1alpha1.Plan) {
 	c := kinds.Condition(p.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
-	starting := c.Reason == backupsv1alpha1.ReasonChangeLogStarting || c.Reason == backupsv1alpha1.ReasonWaitingForBase
 	_, known := changeLogAdvice[c.Reason]
 	switch {
-	case known && (!starting || w.Now.Sub(c.LastTransitionTime.Time) > slow):
+	case known && (!assessment.LogStarting(c.Reason) || w.Now.Sub(c.LastTransitionTime.Time) > slow):
 		w.adviseOn(f, []metav1.Condition{c}, p.Spec.ApplicationRef.Name, changeLogAdvice)
 	case c.Type != "":
 		f.detail(c.Type + " (" + c.Reason + "): " + c.Message)

@@ -18,7 +18,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -83,7 +84,7 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 	replicas := ptr.Deref(c.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
 	available := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	f.State, f.Reason, f.Message = fmt.Sprintf("%d of %d members ready", c.Status.ReadyMembers, replicas), available.Reason, available.Message
-	healthy := c.Status.ReadyMembers >= replicas && available.Status == metav1.ConditionTrue && c.DeletionTimestamp.IsZero()
+	healthy := assessment.HealthOf(c) == protectionv1alpha1.Healthy && c.DeletionTimestamp.IsZero()
 	if !healthy && !w.disrupting {
 		f.because(w.runningOn(ctx, c.Name))
 	}
@@ -103,7 +104,7 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 		f.Problem = true
 		w.adviseOnMembers(ctx, f, c.Name, available, members, alarms)
 	}
-	if a := w.autoscalerOf(ctx, c.Name); fleet.AutoscalerOf(a).Blocked() {
+	if a := w.autoscalerOf(ctx, c.Name); assessment.AutoscalerOf(a).Blocked() {
 		f.because(w.explain(ctx, a))
 	}
 	progress := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)

@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -20,7 +21,8 @@ import (
 
 // problems returns those of the object's etcd that concern the object. An operation is not blamed for what is expected while it runs.
 func (w *walker) problems(ctx context.Context, ref kinds.Ref, o client.Object) (found []string) {
-	name, concerns := "", func(p fleet.Problem) bool { return p.Area == fleet.AreaService && !p.Warning }
+	type problem = protectionv1alpha1.Problem
+	name, concerns := "", func(p problem) bool { return p.Area == protectionv1alpha1.AreaService && !p.Warning }
 	switch o := o.(type) {
 	case *opsv1alpha1.EtcdOpsRequest:
 		name = o.Spec.ClusterRef.Name
@@ -30,10 +32,12 @@ func (w *walker) problems(ctx context.Context, ref kinds.Ref, o client.Object) (
 		}
 	case *backupsv1alpha1.Plan:
 		name = o.Spec.ApplicationRef.Name
-		concerns = func(p fleet.Problem) bool { return p.Area == fleet.AreaBackups || p.Area == fleet.AreaChangeLog }
+		concerns = func(p problem) bool {
+			return p.Area == protectionv1alpha1.AreaBackups || p.Area == protectionv1alpha1.AreaChangeLog
+		}
 	}
 	if ref.Kind == kinds.Cluster || ref.Kind == kinds.Etcd {
-		name, concerns = ref.Name, func(fleet.Problem) bool { return true }
+		name, concerns = ref.Name, func(problem) bool { return true }
 	}
 	if name == "" || w.Etcds == nil {
 		return nil
@@ -47,9 +51,9 @@ func (w *walker) problems(ctx context.Context, ref kinds.Ref, o client.Object) (
 		}
 	}
 	if i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name }); i >= 0 {
-		for _, p := range etcds[i].Problems() {
+		for _, p := range etcds[i].Attention {
 			if concerns(p) {
-				found = append(found, p.Text)
+				found = append(found, etcds[i].Describe(p))
 			}
 		}
 	}

@@ -39,8 +39,8 @@ func TestEachProblemIsShownWithItsCause(t *testing.T) {
 			a.Log("WaitingForBase", 0)
 			a.Plan.Status.Conditions[0].LastTransitionTime.Time = fleettest.Now
 		},
-		"Needs attention.*no progress for 20m: the cause": withRequest(opsv1alpha1.Progressing),
-		"Needs attention.*ended as Failed: the cause":     withRequest(opsv1alpha1.Failed),
+		"Needs attention.*no progress since 2026-11-20T11:40:00Z: the cause": withRequest(opsv1alpha1.Progressing),
+		"Needs attention.*ended as Failed: the cause":                        withRequest(opsv1alpha1.Failed),
 		"Needs attention.*not rolled out .VolumeShrinks.: the cause": func(a tenant) {
 			e := &gitopsv1alpha1.Etcd{ObjectMeta: named("etcd")}
 			e.Status.GitOps.ChangeRequestStatus = gitopsv1alpha1.Failed

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"strconv"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,6 +20,10 @@ var (
 		"namespace", "application", "status", "reason")
 	autoscalerShortage = newDesc("autoscaler_shortage", "Storage or memory that an etcd needs, and its autoscaler cannot raise. Always 1.",
 		"namespace", "application", "resource", "reason")
+	protectionStatus = newDesc("protection_status", "The health and the protection in an EtcdProtection. Always 1.",
+		"namespace", "application", "health", "protection")
+	problem = newDesc("problem", "Something that an EtcdProtection lists as needing attention. Always 1.",
+		"namespace", "application", "area", "reason", "warning")
 )
 
 func (o *objects) collectClusters(emit emitFunc) {
@@ -55,6 +60,23 @@ func (o *objects) collectAutoscalers(emit emitFunc) {
 			if key := [3]string{a.Namespace, a.Spec.EtcdRef.Name, s.Resource}; !reported[key] {
 				reported[key] = true
 				emit(autoscalerShortage, 1, a.Namespace, a.Spec.EtcdRef.Name, s.Resource, s.Reason)
+			}
+		}
+	}
+}
+
+func (o *objects) collectProtections(emit emitFunc) {
+	for i := range o.protections.Items {
+		p := &o.protections.Items[i]
+		if p.Status.Health == "" {
+			continue
+		}
+		emit(protectionStatus, 1, p.Namespace, p.Name, string(p.Status.Health), string(p.Status.Protection))
+		reported := map[[3]string]bool{}
+		for _, a := range p.Status.Attention {
+			if key := [3]string{string(a.Area), a.Reason, strconv.FormatBool(a.Warning)}; !reported[key] {
+				reported[key] = true
+				emit(problem, 1, p.Namespace, p.Name, key[0], key[1], key[2])
 			}
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 const (
@@ -34,8 +35,8 @@ const (
 type Collector struct {
 	Cache    client.Reader
 	Registry prometheus.Registerer
-	// Ops, GitOps and Autoscalers report whether EtcdOpsRequests, GitOps Etcds and EtcdAutoscalers are served.
-	Ops, GitOps, Autoscalers bool
+	// These report whether EtcdOpsRequests, GitOps Etcds, EtcdAutoscalers and EtcdProtections are served.
+	Ops, GitOps, Autoscalers, Protections bool
 	// Kamaji reads TenantControlPlanes. It is nil if they are not served.
 	Kamaji metadata.Interface
 
@@ -66,7 +67,7 @@ func (c *Collector) Start(ctx context.Context) error {
 func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		clusterCreated, membersDesired, membersReady, requestCount, requestFailed, requestProposed, requestProgress, gitOpsStatus, scaledToZero,
-		autoscalerShortage,
+		autoscalerShortage, protectionStatus, problem,
 	} {
 		descriptions <- d
 	}
@@ -92,6 +93,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	o.collectRequests(emit)
 	o.collectGitOps(emit)
 	o.collectAutoscalers(emit)
+	o.collectProtections(emit)
 	o.collectControlPlanes(emit)
 }
 
@@ -109,6 +111,7 @@ type objects struct {
 	requests      opsv1alpha1.EtcdOpsRequestList
 	etcds         gitopsv1alpha1.EtcdList
 	autoscalers   autoscalingv1alpha1.EtcdAutoscalerList
+	protections   protectionv1alpha1.EtcdProtectionList
 	controlPlanes []any // of *metav1.PartialObjectMetadata
 }
 
@@ -120,6 +123,7 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 	}
 	for list, served := range map[client.ObjectList]bool{
 		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.autoscalers: c.Autoscalers,
+		&o.protections: c.Protections,
 	} {
 		if !served {
 			continue

@@ -1,4 +1,4 @@
-package fleet
+package assessment
 
 import (
 	"fmt"
@@ -23,10 +23,10 @@ func TestAllPagesAreRead(t *testing.T) {
 		}[r.URL.Query().Get("continue")])
 	}))
 	defer fakeAPIServer.Close()
-	stream, err := newBackupStream(&rest.Config{Host: fakeAPIServer.URL})
+	stream, err := NewBackupStream(&rest.Config{Host: fakeAPIServer.URL})
 	require.NoError(t, err)
 	var seen []string
-	require.NoError(t, stream.each(t.Context(), "", func(b *backupsv1alpha1.Backup) {
+	require.NoError(t, stream.Each(t.Context(), "", func(b *backupsv1alpha1.Backup) {
 		seen = append(seen, fmt.Sprint(b.Name, b.Spec.TakenAt.Year()))
 	}))
 	require.Equal(t, []string{"a2026", "b1", "c1"}, seen)

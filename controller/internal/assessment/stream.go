@@ -1,4 +1,4 @@
-package fleet
+package assessment
 
 import (
 	"context"
@@ -15,25 +15,29 @@ import (
 	"k8s.io/client-go/rest"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// backupStream lists Backups, which outnumber all other objects. It decodes each one as it arrives, and only the fields of a summary.
-// The typed client would wait for a whole page, and then parse it three times.
-type backupStream struct{ client rest.Interface }
+// pageSize is the number of Backups in one response.
+const pageSize = 1000
 
-func newBackupStream(config *rest.Config) (backupStream, error) {
+// BackupStream lists Backups, which outnumber all other objects. It decodes each one as it arrives, and only the fields of a summary.
+// The typed client would wait for a whole page, and then parse it three times.
+type BackupStream struct{ client rest.Interface }
+
+// NewBackupStream returns a BackupStream for an API server.
+func NewBackupStream(config *rest.Config) (BackupStream, error) {
 	config = rest.CopyConfig(config)
 	config.APIPath, config.GroupVersion = "/apis", &backupsv1alpha1.GroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	c, err := rest.RESTClientFor(config)
-	return backupStream{c}, err
+	return BackupStream{c}, err
 }
 
-func (s backupStream) each(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
+// Each visits the Backups of a namespace, or of all if it is empty.
+func (s BackupStream) Each(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 	for next := ""; ; {
 		body, err := s.client.Get().Namespace(namespace).Resource("backups").
-			Param("limit", strconv.Itoa(command.PageSize)).Param("continue", next).Stream(ctx)
+			Param("limit", strconv.Itoa(pageSize)).Param("continue", next).Stream(ctx)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,72 @@
+package v1alpha1
+
+// LeaseName is the Lease in the controller's namespace that is renewed while all EtcdProtections are current. Any user may get it.
+const LeaseName = "cozy-etcd-protection"
+
+// Health is the state of an etcd's members.
+type Health string
+
+// Values of Health.
+const (
+	Healthy      Health = "Healthy"
+	ScaledToZero Health = "ScaledToZero"
+	Starting     Health = "Starting"
+	Restoring    Health = "Restoring"
+	Degraded     Health = "Degraded"    // some members are down, but there is a quorum
+	Unavailable  Health = "Unavailable" // no quorum, or an alarm: the operator cannot tell which
+	Missing      Health = "Missing"     // it has Plans or Backups, but no EtcdCluster
+	// ControlPlaneDown means that the members are healthy, but a control plane on them has no API server.
+	ControlPlaneDown Health = "ControlPlaneDown"
+)
+
+// Values of Health that only the plugin shows.
+const (
+	NoQuorum      Health = "NoQuorum" // according to the members themselves
+	Alarm         Health = "Alarm"    // according to the members themselves
+	HealthUnknown Health = "Unknown"  // the user may not read EtcdClusters
+)
+
+// Bad reports whether the state needs attention.
+func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero }
+
+// Protection is the state of an etcd's backups.
+type Protection string
+
+// Values of Protection.
+const (
+	Protected    Protection = "Protected"
+	NoBackup     Protection = "NoBackup" // no usable Backup has the data of the running cluster
+	NoPlan       Protection = "NoPlan"
+	PlanNotReady Protection = "PlanNotReady"
+	Overdue      Protection = "Overdue"      // a scheduled run left no usable Backup
+	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
+	// ChangeLogBehind means that a Plan enables the change log, but it lags, lacks a base, is misconfigured or failed its audit.
+	ChangeLogBehind Protection = "ChangeLogBehind"
+	// ProtectionUnknown means that the user may not read Backups or Plans. Only the plugin shows it.
+	ProtectionUnknown Protection = "Unknown"
+)
+
+// Bad reports whether the state needs attention.
+func (p Protection) Bad() bool { return p != Protected }
+
+// Area groups problems.
+type Area string
+
+// Values of Area.
+const (
+	AreaService    Area = "Service" // members, control planes and changes
+	AreaAutoscaler Area = "Autoscaler"
+	AreaBackups    Area = "Backups"
+	AreaChangeLog  Area = "ChangeLog"
+)
+
+// Values of Problem.Reason, beside those of Health and Protection.
+const (
+	ProblemRestoreFailed     = "RestoreFailed"
+	ProblemCommitRefused     = "CommitRefused"
+	ProblemRequestFailed     = "RequestFailed"
+	ProblemRequestStuck      = "RequestStuck"
+	ProblemMemberMissing     = "MemberMissing"
+	ProblemAutoscalerBlocked = "AutoscalerBlocked"
+	ProblemStoreUnreadable   = "StoreUnreadable"
+)

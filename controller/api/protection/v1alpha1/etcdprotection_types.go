@@ -1,0 +1,198 @@
+package v1alpha1
+
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// EtcdProtection reports the health and the backups of the etcd with the same name. The controller creates it, updates it when the
+// assessment changes, and deletes it when no EtcdCluster, Plan, Backup or unfinished operation of that etcd is left.
+// +kubebuilder:object:root=true
+// +kubebuilder:resource:shortName=etcdprot
+// +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.health`
+// +kubebuilder:printcolumn:name="Protection",type=string,JSONPath=`.status.protection`
+// +kubebuilder:printcolumn:name="Last Backup",type=date,JSONPath=`.status.newestBackup.takenAt`
+// +kubebuilder:printcolumn:name="Next Backup",type=string,JSONPath=`.status.nextRun.time`
+// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Attention",type=string,JSONPath=`.status.attention[0].reason`
+// +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.attention[0].message`,priority=1
+type EtcdProtection struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	// Status is the assessment. It is not a subresource, so the object is complete from its creation.
+	Status EtcdProtectionStatus `json:"status,omitzero"`
+}
+
+// EtcdProtectionList is a list of EtcdProtection.
+// +kubebuilder:object:root=true
+type EtcdProtectionList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []EtcdProtection `json:"items"`
+}
+
+// EtcdProtectionStatus is the assessment as the controller stores it.
+type EtcdProtectionStatus struct {
+	Assessment `json:",inline"`
+	// ControllerNamespace holds the Lease cozy-etcd-protection. The status is current only while that Lease is renewed.
+	ControllerNamespace string `json:"controllerNamespace,omitempty"`
+	// Conditions has Ready, which is True if nothing needs attention.
+	// +listType=map
+	// +listMapKey=type
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// Assessment is the state of one etcd. It has times and no ages, so that it stays the same while nothing happens.
+type Assessment struct {
+	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown or Missing.
+	Health Health `json:"health"`
+	// Replicas is the desired number of members.
+	Replicas int `json:"replicas"`
+	// ReadyMembers is the number of members that the operator reports as ready.
+	ReadyMembers int `json:"readyMembers"`
+	// ReadySince is since when the operator has seen all members ready.
+	ReadySince metav1.Time `json:"readySince,omitzero"`
+	// Version is the etcd version in the EtcdCluster's spec.
+	Version string `json:"version,omitempty"`
+	// Protection is Protected, NoBackup, NoPlan, PlanNotReady, Overdue, MirrorBehind or ChangeLogBehind.
+	Protection Protection `json:"protection"`
+	// NewestBackup is the newest usable Backup of the running cluster's lineage.
+	NewestBackup *Backup `json:"newestBackup,omitempty"`
+	// NewestVerifiedBackup is the newest of those Backups that was verified.
+	NewestVerifiedBackup *Backup `json:"newestVerifiedBackup,omitempty"`
+	// NextRun is the next scheduled backup.
+	NextRun *Run `json:"nextRun,omitempty"`
+	// Operations are the unfinished BackupJobs, RestoreJobs and EtcdOpsRequests, oldest first.
+	Operations []Operation `json:"operations,omitempty"`
+	// PendingApprovals are the EtcdOpsRequests that wait for a user, oldest first.
+	PendingApprovals []Operation `json:"pendingApprovals,omitempty"`
+	// Mirror is set if a BackupMirror selects the etcd's Backups.
+	Mirror *Mirror `json:"mirror,omitempty"`
+	// Autoscaler is set if the etcd has an EtcdAutoscaler.
+	Autoscaler *Autoscaler `json:"autoscaler,omitempty"`
+	// ChangeLog is set if a Plan enables the change log, or bases remain.
+	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
+	// Attention lists what needs attention, starting with the members.
+	Attention []Problem `json:"attention,omitempty"`
+}
+
+// Backup describes a Backup.
+type Backup struct {
+	// Name is the name of the Backup.
+	Name string `json:"name"`
+	// TakenAt is when its snapshot was taken.
+	TakenAt metav1.Time `json:"takenAt"`
+	// SizeBytes is the size of its snapshot.
+	SizeBytes int64 `json:"sizeBytes"`
+	// Verification is the deepest verification that it has passed.
+	Verification string `json:"verification,omitempty"`
+	// StoreError is why the controller's last check of the object could not reach or read the store.
+	StoreError string `json:"storeError,omitempty"`
+}
+
+// Run is a scheduled run of a Plan.
+type Run struct {
+	// Plan is the name of the Plan.
+	Plan string `json:"plan"`
+	// Time is the scheduled time.
+	Time metav1.Time `json:"time"`
+}
+
+// Operation is a BackupJob, RestoreJob or EtcdOpsRequest.
+type Operation struct {
+	// Kind is the kind of the object.
+	Kind string `json:"kind"`
+	// Name is the name of the object.
+	Name string `json:"name"`
+	// Type is Backup, Restore, or the type of the EtcdOpsRequest.
+	Type string `json:"type"`
+	// Phase is the phase of the object.
+	Phase string `json:"phase"`
+	// Since is when the object was created.
+	Since metav1.Time `json:"since"`
+	// Message is the message in its status.
+	Message string `json:"message,omitempty"`
+}
+
+// Mirror describes the off-site copies of an etcd's Backups.
+type Mirror struct {
+	// NewestCopy is the newest Backup of the running cluster's lineage that has a copy.
+	NewestCopy *Backup `json:"newestCopy,omitempty"`
+	// PendingBackups counts the Backups that wait for a copy.
+	PendingBackups int `json:"pendingBackups"`
+	// LaggingSince is since when a Backup has waited that is newer than the newest copy.
+	LaggingSince metav1.Time `json:"laggingSince,omitzero"`
+}
+
+// Autoscaler describes an EtcdAutoscaler.
+type Autoscaler struct {
+	// Name is the name of the EtcdAutoscaler.
+	Name string `json:"name"`
+	// State is the reason of its Ready condition.
+	State string `json:"state,omitempty"`
+	// Size is the size of the volumes, if the autoscaler owns it.
+	Size *resource.Quantity `json:"size,omitempty"`
+	// Quota is the quota of the database, if the autoscaler owns it.
+	Quota *resource.Quantity `json:"quota,omitempty"`
+	// Memory is the memory of the members, if the autoscaler owns it.
+	Memory *resource.Quantity `json:"memory,omitempty"`
+	// Problems say why it does not work, or cannot grow what is needed now. Each has the remedy.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Blocked reports whether there is an autoscaler, and it needs attention.
+func (a *Autoscaler) Blocked() bool { return a != nil && len(a.Problems) > 0 }
+
+// OwnsQuota reports whether there is an autoscaler that would override a change of the quota.
+func (a *Autoscaler) OwnsQuota() bool { return a != nil && a.Quota != nil }
+
+// ChangeLog describes an etcd's change log.
+type ChangeLog struct {
+	// Plan is the Plan that reports on the log. It is empty if only bases remain.
+	Plan string `json:"plan,omitempty"`
+	// Reason is that of the Plan's ChangeLog condition.
+	Reason string `json:"reason,omitempty"`
+	// Message is that of the Plan's ChangeLog condition.
+	Message string `json:"message,omitempty"`
+	// Windows are the restorable periods, oldest first. A gap lies between each two.
+	Windows []Window `json:"windows"`
+	// Through is the time up to which the open log is stored. An EtcdProtection has it only while the log lags.
+	Through metav1.Time `json:"through,omitzero"`
+	// Behind means that the log is enabled, but cannot be relied on.
+	Behind bool `json:"behind"`
+}
+
+// Enabled reports whether a Plan asks for the log.
+func (c *ChangeLog) Enabled() bool {
+	return c != nil && c.Reason != "" && c.Reason != backupsv1alpha1.ReasonChangeLogOff
+}
+
+// Window is a period in which any moment can be restored.
+type Window struct {
+	// Start is the first restorable second.
+	Start metav1.Time `json:"start"`
+	// End is the last restorable second. An EtcdProtection omits it while the window is open and current.
+	End metav1.Time `json:"end,omitzero"`
+	// Cause is why it ends. It is empty while the window is open and current.
+	Cause string `json:"cause,omitempty"`
+	// Bases counts the Backups from which a restore into the window can start.
+	Bases int `json:"bases"`
+}
+
+// Problem is something that needs attention.
+type Problem struct {
+	// Area is Service, Autoscaler, Backups or ChangeLog.
+	Area Area `json:"area"`
+	// Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
+	// RequestStuck, MemberMissing, AutoscalerBlocked and StoreUnreadable.
+	Reason string `json:"reason"`
+	// Message gives the cause, for people.
+	Message string `json:"message"`
+	// Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes it, without the namespace.
+	Command []string `json:"command,omitempty"`
+	// Warning marks what may be intended, or is expected to pass.
+	Warning bool `json:"warning,omitempty"`
+}

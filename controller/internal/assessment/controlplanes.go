@@ -1,0 +1,91 @@
+package assessment
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+type controlPlane struct {
+	name, state           string // the name is empty if it is redacted
+	stopped, halfRestored bool   // by a job
+}
+
+type controlPlanes struct {
+	known   bool
+	stores  DataStores
+	byStore map[string][]controlPlane
+}
+
+// DataStores indexes DataStores by NamespacesOf, so that none is compared with each etcd.
+type DataStores map[string][]kamajiv1alpha1.DataStore
+
+// Add keeps the name, the endpoints and the status of a DataStore.
+func (all DataStores) Add(s *kamajiv1alpha1.DataStore) {
+	kept := kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: s.Name}, Status: s.Status}
+	kept.Spec.Driver, kept.Spec.Endpoints = s.Spec.Driver, s.Spec.Endpoints
+	for _, namespace := range NamespacesOf(s) {
+		all[namespace] = append(all[namespace], kept)
+	}
+}
+
+// Of returns the DataStores that point at an etcd.
+func (all DataStores) Of(namespace, name string) []kamajiv1alpha1.DataStore {
+	return kamaji.DataStoresOf(all[namespace], namespace, name)
+}
+
+// NamespacesOf returns the namespaces of the Services that a DataStore's endpoints name, as in etcd.NAMESPACE.svc:2379.
+func NamespacesOf(s *kamajiv1alpha1.DataStore) (namespaces []string) {
+	for _, endpoint := range s.Spec.Endpoints {
+		labels := strings.FieldsFunc(endpoint, func(r rune) bool { return r == '.' || r == ':' })
+		if at := slices.Index(labels, "svc"); at > 0 && !slices.Contains(namespaces, labels[at-1]) {
+			namespaces = append(namespaces, labels[at-1])
+		}
+	}
+	return namespaces
+}
+
+// DataStoreOf returns the name of the DataStore that holds a control plane's data.
+func DataStoreOf(p *kamajiv1alpha1.TenantControlPlane) string {
+	return cmp.Or(p.Status.Storage.DataStoreName, p.Spec.DataStore)
+}
+
+func (l *loader) readControlPlanes(ctx context.Context) error {
+	all := &l.planes
+	all.stores, all.byStore = DataStores{}, map[string][]controlPlane{}
+	err := each(ctx, l, &kamajiv1alpha1.DataStoreList{}, all.stores.Add)
+	if err == nil {
+		err = each(ctx, l, &kamajiv1alpha1.TenantControlPlaneList{}, func(p *kamajiv1alpha1.TenantControlPlane) {
+			all.byStore[DataStoreOf(p)] = append(all.byStore[DataStoreOf(p)], controlPlane{
+				name: kamaji.QualifiedName(p), state: p.Status.Kubernetes.Version.Status,
+				stopped:      metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationAsleepFor),
+				halfRestored: metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored),
+			})
+		})
+	}
+	all.known = err == nil || meta.IsNoMatchError(err) // Kamaji is optional
+	return err
+}
+
+func (l *loader) controlPlanesOf(etcd client.ObjectKey) (found []controlPlane) {
+	for _, s := range l.planes.stores.Of(etcd.Namespace, etcd.Name) {
+		for _, p := range l.planes.byStore[s.Name] {
+			if l.Redact && !strings.HasPrefix(p.name, etcd.Namespace+"/") {
+				p.name = ""
+			}
+			if !slices.Contains(found, p) {
+				found = append(found, p)
+			}
+		}
+	}
+	return found
+}

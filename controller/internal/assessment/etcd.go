@@ -1,0 +1,159 @@
+// Package assessment judges the health and the protection of etcds, and lists what needs attention. The controller stores the result in
+// EtcdProtections, and the plugin presents it. It makes the same few lists for one namespace as for thousands.
+package assessment
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
+)
+
+// Etcd is the assessment of one etcd. Its JSON form is the output of "status -o json".
+type Etcd struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	protectionv1alpha1.Assessment
+	// Plans has the Plans that back it up.
+	Plans []Plan `json:"-"`
+	// ControllerNamespace holds the head of its change log. It is empty if that is not known.
+	ControllerNamespace string `json:"-"`
+	// HasNeighbors reports whether its namespace has other etcds.
+	HasNeighbors bool `json:"-"`
+	// Expires is when the assessment may change although no object does. It is zero if that cannot happen.
+	Expires time.Time `json:"-"`
+
+	now, created       time.Time
+	bootstrapped       bool
+	unavailable        string            // the operator's explanation
+	membersCurrent     *metav1.Condition // nil without a cluster
+	refusedCommit      *metav1.Condition
+	requests           []*opsv1alpha1.EtcdOpsRequest // oldest first
+	restores           []restore
+	lastRestore        *restore
+	newestPending      string    // the newest Backup that waits for its off-site copy
+	logSince           time.Time // of the status of the Plan's ChangeLog condition
+	controlPlanes      []controlPlane
+	controlPlanesKnown bool
+}
+
+// Plan describes a Plan.
+type Plan struct {
+	Name, Class string
+
+	problem  string // why it starts no runs
+	schedule cron.Schedule
+	created  time.Time
+}
+
+// restore is a RestoreJob that is running or has changed the etcd. Once it has finished, Since is when it did.
+type restore struct {
+	protectionv1alpha1.Operation
+	started, finished bool
+	reason            string
+}
+
+// Values of Operation.Type, beside the types of EtcdOpsRequests.
+const (
+	typeBackup  = "Backup"
+	typeRestore = "Restore"
+)
+
+// grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.
+const grace = 2 * time.Hour
+
+// NeedsAttention reports whether the etcd has a problem.
+func (e *Etcd) NeedsAttention() bool { return len(e.Attention) > 0 }
+
+// Select adds to the arguments of a plugin command the flag that selects this etcd, if its namespace has others.
+func (e *Etcd) Select(args ...string) []string {
+	if e.HasNeighbors {
+		return append(slices.Clone(args), "--etcd="+e.Name)
+	}
+	return args
+}
+
+// passed reports whether a deadline has passed. Every comparison with the clock goes through it, so that Expires misses none.
+func (e *Etcd) passed(deadline time.Time) bool {
+	if e.now.After(deadline) {
+		return true
+	}
+	if e.Expires.IsZero() || deadline.Before(e.Expires) {
+		e.Expires = deadline
+	}
+	return false
+}
+
+func compareOperations(a, b protectionv1alpha1.Operation) int {
+	return cmp.Or(a.Since.Compare(b.Since.Time), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
+}
+
+func (e *Etcd) concludeHealth() {
+	requests.Sort(e.requests)
+	slices.SortFunc(e.restores, func(a, b restore) int { return compareOperations(a.Operation, b.Operation) })
+	for _, r := range e.restores {
+		if r.finished {
+			e.lastRestore = &r
+			continue
+		}
+		e.Operations = append(e.Operations, r.Operation)
+		if r.started && e.Health.Bad() && e.Health != protectionv1alpha1.Degraded {
+			e.Health = protectionv1alpha1.Restoring
+		}
+	}
+	slices.SortFunc(e.Operations, compareOperations)
+	slices.SortFunc(e.PendingApprovals, compareOperations)
+	switch {
+	case e.Health == protectionv1alpha1.Starting && e.failedRestore() != nil:
+		e.Health = protectionv1alpha1.Unavailable
+	case e.Health == protectionv1alpha1.Healthy && len(e.controlPlaneProblems()) > 0:
+		e.Health = protectionv1alpha1.ControlPlaneDown
+	}
+}
+
+func (e *Etcd) concludeProtection() {
+	overdue, running := false, e.Health != protectionv1alpha1.ScaledToZero // otherwise its data cannot change
+	for _, p := range e.Plans {
+		if p.problem != "" || !running {
+			continue
+		}
+		if next := p.schedule.After(e.now); !e.passed(next) && (e.NextRun == nil || next.Before(e.NextRun.Time.Time)) {
+			e.NextRun = &protectionv1alpha1.Run{Plan: p.Name, Time: metav1.NewTime(next)}
+		}
+		overdue = overdue || e.NewestBackup != nil && e.missedRun(p)
+	}
+	e.concludeChangeLog()
+	switch {
+	case e.NewestBackup == nil:
+		e.Protection = protectionv1alpha1.NoBackup
+	case len(e.Plans) == 0 && running:
+		e.Protection = protectionv1alpha1.NoPlan
+	case e.NextRun == nil && running:
+		e.Protection = protectionv1alpha1.PlanNotReady
+	case overdue:
+		e.Protection = protectionv1alpha1.Overdue
+	case e.Mirror != nil && !e.Mirror.LaggingSince.IsZero() && e.passed(e.Mirror.LaggingSince.Add(offsite.MaxLag)):
+		e.Protection = protectionv1alpha1.MirrorBehind
+	case e.ChangeLog != nil && e.ChangeLog.Behind:
+		e.Protection = protectionv1alpha1.ChangeLogBehind
+	default:
+		e.Protection = protectionv1alpha1.Protected
+	}
+}
+
+// missedRun reports whether the Plan's first run after the newest Backup should have finished. A job may wait for hours in its
+// schedule.window, so one in progress excuses one run.
+func (e *Etcd) missedRun(p Plan) bool {
+	due := p.schedule.After(slices.MaxFunc([]time.Time{e.NewestBackup.TakenAt.Time, p.created}, time.Time.Compare))
+	if slices.ContainsFunc(e.Operations, func(o protectionv1alpha1.Operation) bool { return o.Type == typeBackup }) {
+		due = p.schedule.After(due)
+	}
+	return e.passed(due.Add(grace))
+}
