@@ -56,7 +56,7 @@ linters:
           list-mode: strict
           files: ["**/controller/internal/etcd/quorum/**", "**/controller/fault/**", "!$test"]
           allow: [$gostd]
-        # Each group imports only the groups below it: cli, controllers, restore, backup, platform, etcd, domain, runtime.
+        # Each group imports only the groups below it: cli, controllers, assessment, restore, backup, platform, etcd, domain, runtime.
         layer-cli:
           files: ["**/controller/internal/cli/**", "**/controller/cmd/kubectl-cozy_etcd/**", "!$test"]
           deny:
@@ -85,9 +85,14 @@ linters:
           allow: [github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/]
           deny:
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        layer-assessment:
+          files: ["**/controller/internal/assessment/**", "!$test"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
         layer-restore:
           files: ["**/controller/internal/restore/**", "!$test"]
           deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/assessment, desc: a higher layer}
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: a higher layer}
         layer-backup:
           files: ["**/controller/internal/backup/**", "!$test"]

@@ -175,7 +175,7 @@ crds:
   # @required
   # @schema {"type": ["boolean", "string"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   install: true
-  # Install the CRDs of the groups that end in cozy-etcd.io. EtcdOpsRequests, GitOps mode and BackupMirrors need them.
+  # Install the CRDs of the groups that end in cozy-etcd.io. EtcdOpsRequests, GitOps mode, BackupMirrors and EtcdProtections need them.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   ops: true
 

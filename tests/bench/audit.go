@@ -14,10 +14,13 @@ import (
 // user is the controller's identity in the audit log.
 const user = "system:serviceaccount:cozy-etcd-system:etcd-controller"
 
-// leaderLease is renewed every few seconds, even when the controller is idle.
-const leaderLease = "etcd-controller.cozy-etcd.io"
+// These Leases are renewed even when the controller is idle.
+const (
+	leaderLease     = "etcd-controller.cozy-etcd.io"
+	protectionLease = "cozy-etcd-protection"
+)
 
-// calls counts the controller's requests in a part of the audit log, by verb and resource. Watches and renewals of the leader's Lease are
+// calls counts the controller's requests in a part of the audit log, by verb and resource. Watches and renewals of those Leases are
 // counted separately, because they do not grow with the number of jobs. Lock Leases are included.
 type calls struct {
 	counted map[string]int
@@ -92,7 +95,7 @@ func readCalls(path string, from int64) (calls, int64, error) {
 			continue
 		}
 		switch {
-		case e.ObjectRef.Resource == "leases" && e.ObjectRef.Name == leaderLease:
+		case e.ObjectRef.Resource == "leases" && (e.ObjectRef.Name == leaderLease || e.ObjectRef.Name == protectionLease):
 			c.leases++
 		case e.Verb == "watch":
 			c.watches++

@@ -80,6 +80,7 @@ func BenchmarkBackupJob(b *testing.B) {
 		require.NoError(b, err)
 	}
 	awaitVerification(b, t, jobs)
+	time.Sleep(3 * time.Second) // until the EtcdProtection has followed
 	during, offset, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
 	overheads := arrivals.overheads(jobs)

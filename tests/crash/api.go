@@ -183,9 +183,12 @@ func isWrite(r *http.Request) bool {
 	}
 	path := r.URL.Path
 	return r.URL.Query().Get("dryRun") == "" && !strings.Contains(path, "/events") &&
-		!strings.HasSuffix(path, "/leases/etcd-controller.cozy-etcd.io") &&
+		!strings.HasSuffix(path, "/leases/etcd-controller.cozy-etcd.io") && !assessmentTargets.MatchString(path) &&
 		!strings.Contains(path, "/authorization.k8s.io/") && (r.Method != http.MethodPatch || !finishedLabelTargets.MatchString(path))
 }
+
+// assessmentTargets matches EtcdProtections and their Lease. They are written at unpredictable times, and no operation depends on them.
+var assessmentTargets = regexp.MustCompile(`^/apis/protection\.cozy-etcd\.io/|/leases/cozy-etcd-protection$`)
 
 // finishedLabelTargets matches the objects that are labelled 30 seconds after a job ends. Those writes occur at unpredictable times here,
 // and have their own tests.

@@ -3,6 +3,25 @@
 #
 # "max by" drops the labels of the controller's Pod, so that a new leader does not start another alert.
 
+# Health and protection, from the EtcdProtections. The problems that these leave out have their own alerts below.
+- alert: EtcdUnhealthy
+  expr: |
+    max by (namespace, application, reason)
+      (cozy_etcd_problem{area="Service", warning="false", reason!~"CommitRefused|RequestFailed|RequestStuck"})
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has been unhealthy for 15 minutes: {{ $labels.reason }}"
+- alert: EtcdUnprotected # the second metric is absent if the etcd was never backed up, is scaled to zero or is uninstalled
+  expr: |
+    max by (namespace, application, protection)
+      (cozy_etcd_protection_status{health!="Missing", protection=~"NoBackup|NoPlan|PlanNotReady|Overdue"})
+    and on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
+  for: 1h
+  labels: {severity: warning}
+  annotations:
+    summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has been unprotected for an hour: {{ $labels.protection }}"
+
 # Backups
 - alert: EtcdNeverBackedUp # a new etcd has as long as EtcdBackupTooOld allows
   expr: |

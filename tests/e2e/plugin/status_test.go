@@ -25,6 +25,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -72,6 +74,7 @@ func TestStatusAndBackups(t *testing.T) {
 		`loopback +yes +leader +3\.6\.\d+ .* of 4\.0 MiB`, `status/small .* 30 +- +-\nstatus/large .* 11 +- +-`)
 
 	t.Run("with Backups", func(t *testing.T) { backUpWithRetention(t, tenant) })
+	// The controller has stopped, and its last EtcdProtection reports a problem that no longer exists.
 	createYearlyPlan(t, namespace, "etcd-s3")
 	administrator.shows(0, "status -o yaml", `protection: Protected`, `leader: true`, `plan: yearly`)
 	r := restricted.shows(0, "status", `Health: +Healthy`, `Verified Backup: +second`, `yes +voter`,
@@ -125,6 +128,22 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 		require.Empty(t, r.stderr)
 	}
 	admin(t, "default").shows(0, "backups -A -o json", `"namespace": "status"`, `"expires": "2`)
+
+	protection := &protectionv1alpha1.EtcdProtection{}
+	require.Eventually(t, func() bool {
+		return platform.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: harness.ReleaseName}, protection) == nil &&
+			meta.IsStatusConditionTrue(protection.Status.Conditions, backupsv1alpha1.ConditionReady)
+	}, time.Minute, harness.Poll)
+	require.Equal(t, []string{"second", plan.Name}, []string{protection.Status.NewestBackup.Name, protection.Status.NextRun.Plan})
+	// A tenant may not list TenantControlPlanes, so only the EtcdProtection can tell it of this.
+	halfRestored := func(value string) {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, backupsv1alpha1.AnnotationHalfRestored, value)
+		small := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "small"}}
+		require.NoError(t, platform.Client.Patch(t.Context(), small, client.RawPatch(types.MergePatchType, patch)))
+	}
+	halfRestored(`"job"`)
+	defer halfRestored("null")
+	tenantUser(t, tenant.Namespace).shows(3, "status", `Health: +ControlPlaneDown`, `status/small is half restored`)
 }
 
 func statusWithoutPortForward(t *testing.T, namespace string) {
@@ -159,7 +178,8 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	)
 	groupVersion := regexp.MustCompile(`^/(api|apis/[^/]+)/[^/]+/`)
 	counter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("limit") || strings.Count(r.URL.Path, "/") > 3 { // not discovery
+		discovery := !r.URL.Query().Has("limit") && strings.Count(r.URL.Path, "/") <= 3
+		if !discovery && !strings.HasSuffix(r.URL.Path, protectionv1alpha1.LeaseName) { // that is read if an earlier test left an object
 			mu.Lock()
 			paths = append(paths, groupVersion.ReplaceAllString(r.URL.Path, "")+"?limit="+r.URL.Query().Get("limit"))
 			mu.Unlock()
@@ -174,6 +194,7 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	require.ElementsMatch(t, []string{
+		"etcdprotections?limit=1000", // no controller runs, so the plugin goes on to read the objects
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
 		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
 		"tenantcontrolplanes?limit=1000",

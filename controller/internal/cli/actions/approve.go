@@ -21,7 +21,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
 // approval is one run of the approve command.
@@ -186,7 +185,7 @@ func (a *approval) readProposal(ctx context.Context, ref kinds.Ref) (*opsv1alpha
 
 // show prints to stderr, like the prompt.
 func (a *approval) show(r *opsv1alpha1.EtcdOpsRequest) error {
-	a.Notef("%s: %s of %s\n  %s\n", kinds.RefOf(r), terminal.Bold(string(r.Spec.Type)), clusterOf(r), requests.Proposal(r))
+	a.Notef("%s: %s of %s\n  %s\n", kinds.RefOf(r), terminal.Bold(string(r.Spec.Type)), clusterOf(r), kinds.Proposal(r))
 	var change any
 	switch spec := r.Spec; {
 	case spec.StorageMigration != nil:

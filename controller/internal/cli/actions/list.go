@@ -13,7 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -83,7 +82,7 @@ func (s *session) printRequests(requests []*opsv1alpha1.EtcdOpsRequest, all bool
 	for _, r := range requests {
 		table.Row([]any{
 			r.Namespace, r.Name, r.Spec.ClusterRef.Name, r.Spec.Type, coloredPhase(r.Status.Phase), cmp.Or(r.Status.Done, "-"),
-			terminal.Age(s.Now(), r.CreationTimestamp.Time), text.Truncate(requests.Proposal(r), messageWidth),
+			terminal.Age(s.Now(), r.CreationTimestamp.Time), text.Truncate(kinds.Proposal(r), messageWidth),
 		}[first:]...)
 	}
 	table.Print()

@@ -19,7 +19,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
 // operation describes what BackupJobs, RestoreJobs and EtcdOpsRequests have in common.
@@ -202,7 +201,7 @@ func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOps
 
 func (w *walker) proposal(f *Finding, r *opsv1alpha1.EtcdOpsRequest) {
 	f.retry, f.Problem = nil, true
-	f.Message = requests.Proposal(r)
+	f.Message = kinds.Proposal(r)
 	if kinds.Approvable(r) {
 		f.advise("The request waits for approval:", w.Hints.Plugin("ops", "approve", r.Name))
 	}

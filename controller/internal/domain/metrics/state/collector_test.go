@@ -24,6 +24,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 func at(seconds int64) *metav1.Time { return new(metav1.Unix(seconds, 0)) }
@@ -82,7 +83,7 @@ func scrape(t *testing.T, metric string, objects ...client.Object) (series []str
 			require.NoError(t, controlPlanes.Add(&metav1.PartialObjectMetadata{ObjectMeta: p.ObjectMeta}))
 		}
 	}
-	collector := &Collector{Cache: fakeCache, Ops: true, GitOps: true, Autoscalers: true, controlPlanes: controlPlanes}
+	collector := &Collector{Cache: fakeCache, Ops: true, GitOps: true, Autoscalers: true, Protections: true, controlPlanes: controlPlanes}
 	require.NoError(t, registry.Register(collector))
 	families, err := registry.Gather()
 	require.NoError(t, err)
@@ -98,6 +99,16 @@ func scrape(t *testing.T, metric string, objects ...client.Object) (series []str
 		}
 	}
 	return series
+}
+
+func TestProtections(t *testing.T) {
+	p, declared := &protectionv1alpha1.EtcdProtection{ObjectMeta: named("etcd", 5)}, &protectionv1alpha1.EtcdProtection{}
+	declared.ObjectMeta = named("declared", 5)
+	p.Status.Health, p.Status.Protection = protectionv1alpha1.ControlPlaneDown, protectionv1alpha1.Protected
+	down := protectionv1alpha1.Problem{Area: protectionv1alpha1.AreaService, Reason: "ControlPlaneDown"}
+	p.Status.Attention = []protectionv1alpha1.Problem{down, down}
+	assert.Equal(t, []string{"etcd,ControlPlaneDown,a,Protected 1"}, scrape(t, "protection_status", p, declared))
+	assert.Equal(t, []string{"etcd,Service,a,ControlPlaneDown,false 1"}, scrape(t, "problem", p, declared))
 }
 
 func TestClusters(t *testing.T) {

@@ -1,0 +1,98 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/yaml"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// stored returns what a controller stores for a tenant, and its Lease.
+func stored(t *testing.T, a *fleettest.Tenant, leaseAge time.Duration) []client.Object {
+	etcds, err := fleettest.Source(fleettest.Builder(a).Build()).Load(t.Context(), "", &command.Omissions{})
+	require.NoError(t, err)
+	p := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: etcds[0].Namespace, Name: etcds[0].Name}}
+	p.Status.Assessment, p.Status.ControllerNamespace = etcds[0].Assessment, "system"
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: protectionv1alpha1.LeaseName}}
+	lease.Spec.RenewTime, lease.Spec.LeaseDurationSeconds = new(metav1.NewMicroTime(fleettest.Now.Add(-leaseAge))), new(int32(60))
+	return []client.Object{p, lease}
+}
+
+func TestAnEtcdProtectionAndTheHeadGiveTheSameOutputAsTheObjects(t *testing.T) {
+	tenant := func(lag time.Duration) *fleettest.Tenant {
+		a := fleettest.NewTenant("a")
+		a.Log("ChangeLogCurrent", lag)
+		a.Mirror("True", "Copied")
+		a.Autoscale("Stalled")
+		return a
+	}
+	a := tenant(time.Hour)
+	a.Others = append(a.Others, stored(t, tenant(0), time.Second)...)
+	source := fleettest.Source(fleettest.Builder(a).Build())
+	output := func(etcds []*fleet.Etcd, err error) string {
+		require.NoError(t, err)
+		var out strings.Builder
+		printAll(terminal.New(strings.NewReader(""), &out, &out), etcds, fleettest.Now)
+		fields, err := yaml.Marshal(etcds)
+		require.NoError(t, err)
+		return out.String() + string(fields)
+	}
+	want := output(source.Load(t.Context(), "", &command.Omissions{}))
+	require.Regexp(t, "ChangeLogBehind.*lag 60m", want)
+	require.Equal(t, want, output(source.Stored(t.Context(), "")))
+}
+
+func TestAUserWhoMayNotReadTheClusterGetsOnlyACurrentEtcdProtection(t *testing.T) {
+	forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "etcdclusters"}, "",
+		errors.New(`User "u" cannot list resource "etcdclusters" in API group "etcd-operator.cozystack.io" in the namespace "a"`))
+	for name, c := range map[string]struct {
+		leaseAge time.Duration
+		listErr  error
+		want     protectionv1alpha1.Health
+		note     string
+	}{
+		"current":          {time.Second, nil, protectionv1alpha1.Healthy, "^$"},
+		"controller down":  {2 * time.Minute, nil, protectionv1alpha1.HealthUnknown, "may be out of date"},
+		"clock behind":     {-time.Hour, nil, protectionv1alpha1.HealthUnknown, "may be out of date"},
+		"older controller": {time.Second, &meta.NoKindMatchError{}, protectionv1alpha1.HealthUnknown, "^$"},
+		"older Role":       {time.Second, forbidden, protectionv1alpha1.HealthUnknown, "^$"},
+	} {
+		a := fleettest.NewTenant("a")
+		a.Others = stored(t, fleettest.NewTenant("a"), c.leaseAge)
+		cluster := fleettest.Builder(a).WithInterceptorFuncs(interceptor.Funcs{
+			List: func(ctx context.Context, next client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+				if _, ok := list.(*etcdv1alpha2.EtcdClusterList); ok {
+					return forbidden
+				}
+				if _, ok := list.(*protectionv1alpha1.EtcdProtectionList); ok && c.listErr != nil {
+					return c.listErr
+				}
+				return next.List(ctx, list, opts...)
+			},
+		}).Build()
+		var out strings.Builder
+		env := &command.Env{Terminal: terminal.New(strings.NewReader(""), &out, &out)}
+		e, err := assess(t.Context(), env, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, e.Health, name)
+		require.Regexp(t, c.note, out.String(), name)
+	}
+}

@@ -1,0 +1,190 @@
+package protection
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/yaml"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+)
+
+// fixture reconciles namespace "a" in a fake cluster.
+type fixture struct {
+	client.Client
+	t           *testing.T
+	r           *Reconciler
+	now         time.Time
+	backupLists int
+	refusal     error // of each creation
+}
+
+func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
+	f := &fixture{t: t, now: fleettest.Now}
+	c := fleettest.Builder(a).WithIndex(&kamajiv1alpha1.DataStore{}, byEtcdNamespace, etcdNamespaces).
+		WithIndex(&kamajiv1alpha1.TenantControlPlane{}, byDataStore, dataStores).Build()
+	f.Client = c
+	f.r = &Reconciler{
+		Cache: c, Namespace: "system", Now: func() time.Time { return f.now },
+		Writer: interceptor.NewClient(c, interceptor.Funcs{
+			Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+				if f.refusal != nil {
+					return f.refusal
+				}
+				return c.Create(ctx, o)
+			},
+		}),
+		EachBackup: func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
+			f.backupLists++
+			return fleettest.Source(c).EachBackup(ctx, namespace, visit)
+		},
+		pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{},
+	}
+	return f
+}
+
+var (
+	request = reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "a"}}
+	etcd    = client.ObjectKey{Namespace: "a", Name: "etcd"}
+)
+
+// reconcile returns the EtcdProtection afterwards, or nil, and the delay of the next reconcile.
+func (f *fixture) reconcile() (*protectionv1alpha1.EtcdProtection, time.Duration) {
+	f.t.Helper()
+	result, err := f.r.Reconcile(f.t.Context(), request)
+	require.NoError(f.t, err)
+	p := &protectionv1alpha1.EtcdProtection{}
+	if err = f.Get(f.t.Context(), etcd, p); apierrors.IsNotFound(err) {
+		return nil, result.RequeueAfter
+	}
+	require.NoError(f.t, err)
+	return p, result.RequeueAfter
+}
+
+func TestOnlyADeadlineChangesAnIdleEtcd(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, time.Second)
+	stuck := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "stuck"}}
+	stuck.Spec.ClusterRef.Name, stuck.Status.StartedAt = "etcd", new(metav1.NewTime(fleettest.Now))
+	a.Others = append(a.Others, stuck)
+	f := newFixture(t, a)
+	var history []string
+	for range 4 {
+		p, after := f.reconcile()
+		ready := p.Status.Conditions[0]
+		history = append(history, fmt.Sprintf("%s %s %s %s", f.now.Format("15:04"), p.Status.Protection, ready.Status, ready.Reason))
+		require.Zero(t, p.Status.ChangeLog.Through)
+		require.Zero(t, p.Status.ChangeLog.Windows[1].End, "an open window has no end")
+		f.now = f.now.Add(after - 2*time.Second)
+		unchanged, _ := f.reconcile()
+		require.Equal(t, p.ResourceVersion, unchanged.ResourceVersion)
+		f.now = f.now.Add(2 * time.Second)
+	}
+	require.Equal(t, []string{
+		"12:00 Protected True Protected", "12:05 Protected False RequestStuck", "02:00 Protected False RequestStuck",
+		"04:00 Overdue False RequestStuck",
+	}, history)
+	require.Equal(t, 1, f.backupLists)
+}
+
+func TestItOutlivesTheClusterButNotTheEtcd(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	f := newFixture(t, a)
+	state := func() string {
+		p, _ := f.reconcile()
+		return fmt.Sprintf("%s %s %s", p.Labels["created"], p.Status.Health, p.Status.Protection)
+	}
+	p, _ := f.reconcile()
+	p.Labels = map[string]string{"created": "once"}
+	require.NoError(t, f.Update(t.Context(), p))
+
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+	job.Spec.BackupRef.Name, job.Status.Conditions = a.Backup.Name, fleettest.True(backupsv1alpha1.ConditionFenced)
+	require.NoError(t, errors.Join(f.Create(t.Context(), job), f.Delete(t.Context(), a.Cluster)))
+	require.Equal(t, "once Restoring Protected", state())
+
+	a.Cluster.ResourceVersion, a.Cluster.UID = "", "empty"
+	require.NoError(t, errors.Join(f.Delete(t.Context(), job), f.Create(t.Context(), a.Cluster)))
+	require.Equal(t, "once Healthy NoBackup", state(), "the Backups are compared with the new cluster's lineage")
+
+	require.NoError(t, errors.Join(f.Delete(t.Context(), a.Cluster), f.Delete(t.Context(), a.Plan)))
+	require.Equal(t, "once Missing NoPlan", state())
+
+	require.NoError(t, f.Delete(t.Context(), a.Backup))
+	delete(f.r.backups, "a") // as its event does
+	p, _ = f.reconcile()
+	require.Nil(t, p)
+	require.Empty(t, f.r.backups)
+}
+
+func TestAnObjectThatAUserDeclaresWaitsForItsEtcd(t *testing.T) {
+	declared := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "etcd"}}
+	f := newFixture(t, &fleettest.Tenant{Others: []client.Object{declared}})
+	p, _ := f.reconcile()
+	require.Zero(t, p.Status)
+	require.NoError(t, f.Create(t.Context(), fleettest.NewTenant("a").Cluster))
+	p, _ = f.reconcile()
+	require.Equal(t, protectionv1alpha1.Healthy, p.Status.Health)
+	require.Zero(t, f.backupLists, "the namespace has no Backups")
+}
+
+func TestControlPlanesOfOtherNamespacesAreNotNamed(t *testing.T) {
+	a, store := fleettest.NewTenant("a"), &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "s"}}
+	store.Spec.Driver, store.Spec.Endpoints = kamajiv1alpha1.DriverEtcd, []string{"etcd.a.svc:2379"}
+	a.Others = append(a.Others, store)
+	for namespace, name := range map[string]string{"a": "own", "neighbor": "private", "other-neighbor": "private"} {
+		p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		p.Spec.DataStore, p.Status.Kubernetes.Version.Status = "s", "NotReady"
+		a.Others = append(a.Others, p)
+	}
+	p, _ := newFixture(t, a).reconcile()
+	require.Equal(t, protectionv1alpha1.ControlPlaneDown, p.Status.Health)
+	require.Len(t, p.Status.Attention, 2)
+	stored, err := yaml.Marshal(p)
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)Control plane a/own has no.*A control plane in another namespace`, string(stored))
+	require.NotRegexp(t, "neighbor|private", string(stored))
+}
+
+func TestATenantCannotMakeItLargeOrInvalid(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	for i := range 3 * maxItems {
+		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: fmt.Sprint(i)}}
+		job.Spec.ApplicationRef, job.Status.Message = a.Plan.Spec.ApplicationRef, strings.Repeat("x", 2*maxMessage)
+		a.Others = append(a.Others, job)
+	}
+	a.Plan.Spec.ApplicationRef.Name = "Not a name"
+	f := newFixture(t, a)
+	p, _ := f.reconcile()
+	require.Len(t, p.Status.Operations, maxItems)
+	require.Len(t, p.Status.Operations[0].Message, maxMessage)
+	var all protectionv1alpha1.EtcdProtectionList
+	require.NoError(t, f.List(t.Context(), &all))
+	require.Len(t, all.Items, 1)
+}
+
+func TestAFailedWriteHoldsBackTheLease(t *testing.T) {
+	f := newFixture(t, fleettest.NewTenant("a"))
+	f.refusal = errors.New("refused")
+	_, err := f.r.Reconcile(t.Context(), request)
+	require.ErrorIs(t, err, f.refusal)
+	require.False(t, f.r.storedThrough(f.now))
+	f.refusal = nil
+	f.reconcile()
+	require.True(t, f.r.storedThrough(f.now))
+}
