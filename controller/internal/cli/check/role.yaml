@@ -296,6 +296,7 @@ rules:
   - datastores
   verbs:
   - list
+  - watch
 - apiGroups:
   - kamaji.clastix.io
   resources:
@@ -343,6 +344,17 @@ rules:
   verbs:
   - get
   - list
+  - watch
+- apiGroups:
+  - protection.cozy-etcd.io
+  resources:
+  - etcdprotections
+  verbs:
+  - create
+  - delete
+  - get
+  - list
+  - patch
   - watch
 - apiGroups:
   - storage.k8s.io
@@ -406,6 +418,14 @@ rules:
   - leases
   verbs:
   - create
+- apiGroups:
+  - coordination.k8s.io
+  resourceNames:
+  - cozy-etcd-protection
+  resources:
+  - leases
+  verbs:
+  - patch
 - apiGroups:
   - coordination.k8s.io
   resourceNames:
