@@ -152,6 +152,8 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Policies", failed, "image to other/c:v1", func(i in) { i.rewriteImages("other/c:v1") }},
 		{"Policies", passed, "are installed and bound", func(i in) { i.rewriteImages("listed/c:v1") }},
 		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
+		{"RBAC", failed, "may not create etcdprotections", func(i in) { i.denied = "etcdprotections" }},
+		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "etcdprotections", "EtcdProtection" }},
 		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
 		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},
 		{"Store", failed, "not an existing Etcd strategy", func(i in) { i.strategy.Name = "" }},

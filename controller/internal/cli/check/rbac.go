@@ -5,12 +5,16 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/yaml"
+
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 // roles is a copy of the chart's files/role.yaml, which hack/generate.sh keeps current.
@@ -61,6 +65,12 @@ func (c *checker) checkRBAC(ctx context.Context, r *result) error {
 	required, err := requiredPermissions(d.Namespace)
 	if err != nil {
 		return err
+	}
+	// A controller without EtcdProtections, such as an earlier version, needs neither them nor a watch of DataStores.
+	if _, err := c.IsObjectNamespaced(&protectionv1alpha1.EtcdProtection{}); meta.IsNoMatchError(err) {
+		required = slices.DeleteFunc(required, func(p authorizationv1.ResourceAttributes) bool {
+			return p.Group == protectionv1alpha1.Group || p.Resource == "datastores" && p.Verb == "watch"
+		})
 	}
 	account := cmp.Or(d.Spec.Template.Spec.ServiceAccountName, "default")
 	allowed := make([]bool, len(required))

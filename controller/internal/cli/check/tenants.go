@@ -56,8 +56,8 @@ func (c *checker) checkPlans(_ context.Context, r *result) error {
 	etcds, err := c.etcds()
 	count := 0
 	for _, e := range etcds {
-		if e.Health == protectionv1alpha1.ScaledToZero || e.Health == protectionv1alpha1.Missing && len(e.Plans) == 0 { // there is nothing to back up
-			continue
+		if e.Health == protectionv1alpha1.ScaledToZero || e.Health == protectionv1alpha1.Missing && len(e.Plans) == 0 {
+			continue // there is nothing to back up
 		}
 		r.present(e, protectionv1alpha1.AreaBackups, string(protectionv1alpha1.NoBackup), string(protectionv1alpha1.NoPlan),
 			string(protectionv1alpha1.PlanNotReady), string(protectionv1alpha1.Overdue))

@@ -53,30 +53,30 @@ func TestHealthAndProtection(t *testing.T) {
 		health     protectionv1alpha1.Health
 		protection protectionv1alpha1.Protection
 	}{
-		"as it should be": {nil, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
-		"one member down": {changes{func(t tenant) { t.Cluster.Status.ReadyMembers = 2 }}, protectionv1alpha1.Degraded, protectionv1alpha1.Protected},
+		"as it should be": {nil, "Healthy", "Protected"},
+		"one member down": {changes{func(t tenant) { t.Cluster.Status.ReadyMembers = 2 }}, "Degraded", "Protected"},
 		"no quorum": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.Conditions[0].Status = 1, metav1.ConditionFalse
-		}}, protectionv1alpha1.Unavailable, protectionv1alpha1.Protected},
+		}}, "Unavailable", "Protected"},
 		"starting": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.ClusterID, t.Backup = 0, "", nil
-		}}, protectionv1alpha1.Starting, protectionv1alpha1.NoBackup},
+		}}, "Starting", "NoBackup"},
 		"scaled to zero": {changes{older(9), func(t tenant) { t.Cluster.Spec.Replicas = new(int32(0)) }},
-			protectionv1alpha1.ScaledToZero, protectionv1alpha1.Protected},
-		"deleted":            {changes{deleted}, protectionv1alpha1.Missing, protectionv1alpha1.Protected},
-		"deleted, dry run":   {changes{deleted, restoring(nil)}, protectionv1alpha1.Missing, protectionv1alpha1.Protected},
-		"deleted by restore": {changes{deleted, fenced}, protectionv1alpha1.Restoring, protectionv1alpha1.Protected},
-		"restore, no Backup": {changes{deleted, fenced, func(t tenant) { t.Backup = nil }}, protectionv1alpha1.Restoring, protectionv1alpha1.NoBackup},
-		"damaged Backup":     {changes{func(t tenant) { t.Backup.Status.Phase = backupsv1alpha1.BackupFailed }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoBackup},
-		"recreated empty":    {changes{func(t tenant) { t.Cluster.UID = "another" }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoBackup},
-		"no Plan":            {changes{func(t tenant) { t.Plan = nil }}, protectionv1alpha1.Healthy, protectionv1alpha1.NoPlan},
-		"invalid schedule":   {changes{func(t tenant) { t.Plan.Spec.Schedule.Cron = "x" }}, protectionv1alpha1.Healthy, protectionv1alpha1.PlanNotReady},
-		"a run is missing":   {changes{older(1)}, protectionv1alpha1.Healthy, protectionv1alpha1.Overdue},
-		"a run is late":      {changes{older(1), backingUp}, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
-		"two runs are late":  {changes{older(2), backingUp}, protectionv1alpha1.Healthy, protectionv1alpha1.Overdue},
-		"a weekly Plan":      {changes{older(4), func(t tenant) { t.Plan.Spec.Schedule.Cron = "0 2 * * MON" }}, protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
+			"ScaledToZero", "Protected"},
+		"deleted":            {changes{deleted}, "Missing", "Protected"},
+		"deleted, dry run":   {changes{deleted, restoring(nil)}, "Missing", "Protected"},
+		"deleted by restore": {changes{deleted, fenced}, "Restoring", "Protected"},
+		"restore, no Backup": {changes{deleted, fenced, func(t tenant) { t.Backup = nil }}, "Restoring", "NoBackup"},
+		"damaged Backup":     {changes{func(t tenant) { t.Backup.Status.Phase = backupsv1alpha1.BackupFailed }}, "Healthy", "NoBackup"},
+		"recreated empty":    {changes{func(t tenant) { t.Cluster.UID = "another" }}, "Healthy", "NoBackup"},
+		"no Plan":            {changes{func(t tenant) { t.Plan = nil }}, "Healthy", "NoPlan"},
+		"invalid schedule":   {changes{func(t tenant) { t.Plan.Spec.Schedule.Cron = "x" }}, "Healthy", "PlanNotReady"},
+		"a run is missing":   {changes{older(1)}, "Healthy", "Overdue"},
+		"a run is late":      {changes{older(1), backingUp}, "Healthy", "Protected"},
+		"two runs are late":  {changes{older(2), backingUp}, "Healthy", "Overdue"},
+		"a weekly Plan":      {changes{older(4), func(t tenant) { t.Plan.Spec.Schedule.Cron = "0 2 * * MON" }}, "Healthy", "Protected"},
 		"a new Plan": {changes{older(9), func(t tenant) { t.Plan.CreationTimestamp.Time = fleettest.Now }},
-			protectionv1alpha1.Healthy, protectionv1alpha1.Protected},
+			"Healthy", "Protected"},
 	} {
 		a := fleettest.NewTenant("a")
 		for _, change := range c.changes {
