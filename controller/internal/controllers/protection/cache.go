@@ -3,6 +3,8 @@ package protection
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,6 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 )
 
@@ -68,15 +71,18 @@ func (r *Reconciler) list(ctx context.Context, list client.ObjectList, opts ...c
 	return meta.ExtractList(list)
 }
 
-// clusters converts the EtcdClusters, which are cached as unstructured objects.
+// clusters converts the EtcdClusters, which are cached as unstructured objects. One invalid field must not hide the rest.
 func (r *Reconciler) clusters(ctx context.Context, namespace string) ([]runtime.Object, error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
 	items, err := r.list(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
 	for i, o := range items {
-		if items[i], err = etcdv1alpha2.ClusterOf(o.(*unstructured.Unstructured)); err != nil {
-			return nil, err
+		cluster := &etcdv1alpha2.EtcdCluster{}
+		raw, err := json.Marshal(o)
+		if err := errors.Join(err, readable.Into(raw, cluster, &cluster.ObjectMeta)); err != nil {
+			return nil, fmt.Errorf("read an EtcdCluster: %w", err)
 		}
+		items[i] = cluster
 	}
 	return items, err
 }

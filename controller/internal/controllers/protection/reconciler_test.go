@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -176,6 +177,21 @@ func TestATenantCannotMakeItLargeOrInvalid(t *testing.T) {
 	var all protectionv1alpha1.EtcdProtectionList
 	require.NoError(t, f.List(t.Context(), &all))
 	require.Len(t, all.Items, 1)
+}
+
+func TestAClusterWithAnInvalidFieldIsStillAssessed(t *testing.T) {
+	f := newFixture(t, fleettest.NewTenant("a"))
+	f.r.Cache = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			err := c.List(ctx, list, opts...)
+			if clusters, ok := list.(*unstructured.UnstructuredList); ok {
+				return unstructured.SetNestedField(clusters.Items[0].Object, "1e1.5", "spec", "storage", "size")
+			}
+			return err
+		},
+	})
+	p, _ := f.reconcile()
+	require.Equal(t, []any{protectionv1alpha1.Healthy, protectionv1alpha1.Protected}, []any{p.Status.Health, p.Status.Protection})
 }
 
 func TestAFailedWriteHoldsBackTheLease(t *testing.T) {

@@ -51,20 +51,6 @@ func (o *objects) collectGitOps(emit emitFunc) {
 	}
 }
 
-// collectAutoscalers reports each Etcd once, because a duplicate series would fail the scrape for all tenants.
-func (o *objects) collectAutoscalers(emit emitFunc) {
-	reported := map[[3]string]bool{}
-	for i := range o.autoscalers.Items {
-		a := &o.autoscalers.Items[i]
-		for _, s := range a.Shortages() {
-			if key := [3]string{a.Namespace, a.Spec.EtcdRef.Name, s.Resource}; !reported[key] {
-				reported[key] = true
-				emit(autoscalerShortage, 1, a.Namespace, a.Spec.EtcdRef.Name, s.Resource, s.Reason)
-			}
-		}
-	}
-}
-
 func (o *objects) collectProtections(emit emitFunc) {
 	for i := range o.protections.Items {
 		p := &o.protections.Items[i]
@@ -77,6 +63,20 @@ func (o *objects) collectProtections(emit emitFunc) {
 			if key := [3]string{string(a.Area), a.Reason, strconv.FormatBool(a.Warning)}; !reported[key] {
 				reported[key] = true
 				emit(problem, 1, p.Namespace, p.Name, key[0], key[1], key[2])
+			}
+		}
+	}
+}
+
+// collectAutoscalers reports each Etcd once, because a duplicate series would fail the scrape for all tenants.
+func (o *objects) collectAutoscalers(emit emitFunc) {
+	reported := map[[3]string]bool{}
+	for i := range o.autoscalers.Items {
+		a := &o.autoscalers.Items[i]
+		for _, s := range a.Shortages() {
+			if key := [3]string{a.Namespace, a.Spec.EtcdRef.Name, s.Resource}; !reported[key] {
+				reported[key] = true
+				emit(autoscalerShortage, 1, a.Namespace, a.Spec.EtcdRef.Name, s.Resource, s.Reason)
 			}
 		}
 	}
