@@ -1,6 +1,7 @@
 package backupstrategy
 
 import (
+	"path"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,15 +11,24 @@ import (
 
 const uriScheme = "s3://"
 
-// Destination is the S3 location for snapshots. The EtcdSnapshot and the Backup use the canonical form that Validate returns.
+// Destination is a folder in S3: where snapshots, change logs or the copies of a mirror are stored. The EtcdSnapshot and the Backup use the
+// canonical form that Validate returns. The state of change logs stores it as JSON.
 type Destination struct {
-	Endpoint string // scheme://host[:port], without a trailing slash
-	Bucket   string
+	Endpoint string `json:"endpoint"` // scheme://host[:port], without a trailing slash
+	Bucket   string `json:"bucket"`
 	// Prefix is the key prefix. In canonical form it is empty or ends in exactly one slash.
-	Prefix                string
-	Region                string
-	ForcePathStyle        bool
-	CredentialsSecretName string // a Secret in the application's namespace
+	Prefix                string `json:"prefix,omitempty"`
+	Region                string `json:"region,omitempty"`
+	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the application's namespace
+}
+
+// Object returns the object that has a full key in the destination's bucket.
+func (d Destination) Object(key string) S3Object {
+	return S3Object{
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		CredentialsSecretName: d.CredentialsSecretName,
+	}
 }
 
 // ObjectKey returns the key of a snapshot, exactly as the operator builds it: the prefix, a slash unless the prefix ends in one, the
@@ -41,12 +51,7 @@ func (d Destination) String() string {
 }
 
 // Location converts the destination to the operator's type, whose Key is the prefix.
-func (d Destination) Location() etcdv1alpha2.S3Location {
-	return etcdv1alpha2.S3Location{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.Prefix, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretRef: corev1.LocalObjectReference{Name: d.CredentialsSecretName},
-	}
-}
+func (d Destination) Location() etcdv1alpha2.S3Location { return d.Object(d.Prefix).Location() }
 
 // DestinationOf returns the destination of a snapshot, or false if it is not in S3.
 func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
@@ -60,16 +65,24 @@ func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
 	}, true
 }
 
-// S3Object identifies a single object.
+// S3Object identifies a single object. The checkpoints of restores store it as JSON.
 type S3Object struct {
-	Endpoint              string
-	Bucket                string
-	Key                   string // the full key, not a prefix
-	Region                string
-	ForcePathStyle        bool
-	CredentialsSecretName string // a Secret in the Backup's namespace
-	SizeBytes             int64  // 0 if unknown
-	Checksum              string // sha256:<hex>, or empty if unknown
+	Endpoint              string `json:"endpoint"`
+	Bucket                string `json:"bucket"`
+	Key                   string `json:"key"` // the full key, not a prefix
+	Region                string `json:"region,omitempty"`
+	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the Backup's namespace
+	SizeBytes             int64  `json:"sizeBytes,omitempty"`   // 0 if unknown
+	Checksum              string `json:"checksum,omitempty"`    // sha256:<hex>, or empty if unknown
+}
+
+// Folder returns the destination that contains the object.
+func (o S3Object) Folder() Destination {
+	return Destination{
+		Endpoint: o.Endpoint, Bucket: o.Bucket, Prefix: strings.TrimSuffix(o.Key, path.Base(o.Key)), Region: o.Region,
+		ForcePathStyle: o.ForcePathStyle, CredentialsSecretName: o.CredentialsSecretName,
+	}
 }
 
 // URI returns s3://bucket/key.

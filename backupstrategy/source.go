@@ -31,10 +31,7 @@ func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 	if err != nil {
 		return S3Object{}, err
 	}
-	o := S3Object{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretName: d.CredentialsSecretName,
-	}
+	o := d.Object(key)
 	if a := b.Status.Artifact; a != nil {
 		o.SizeBytes, o.Checksum = a.SizeBytes, a.Checksum
 	}

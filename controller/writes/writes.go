@@ -36,10 +36,7 @@ type Safety struct {
 func (s Safety) checkpoint(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
 	return &checkpoint.Checkpoint{
 		Application: s.Application, Strategy: s.Strategy, Parameters: s.Parameters,
-		Source: location.Source{
-			Endpoint: s.Beside.Endpoint, Bucket: s.Beside.Bucket, Key: s.Key, Region: s.Beside.Region, ForcePathStyle: s.Beside.ForcePathStyle,
-			CredentialsSecretName: s.Beside.CredentialsSecretName,
-		},
+		Source: location.Source{S3Object: s.Beside.Object(s.Key)},
 		Safety: &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
 	}
 }

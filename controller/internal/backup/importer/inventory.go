@@ -80,12 +80,10 @@ func (i *Item) ClusterSpec() string { return i.request.Facts.ClusterSpec }
 
 // Object returns where the item's Backup expects the snapshot.
 func (i *Item) Object() backupstrategy.S3Object {
-	r := i.request
-	d := r.Destination
-	return backupstrategy.S3Object{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.ObjectKey(r.Snapshot), Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretName: d.CredentialsSecretName, SizeBytes: i.SizeBytes, Checksum: r.Artifact.Checksum,
-	}
+	d := i.request.Destination
+	o := d.Object(d.ObjectKey(i.request.Snapshot))
+	o.SizeBytes, o.Checksum = i.SizeBytes, i.request.Artifact.Checksum
+	return o
 }
 
 // StoreIn makes the item's Backup one of a class. Restores read the snapshot from that class's destination, and stage it there.

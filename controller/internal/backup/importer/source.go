@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 )
@@ -108,11 +109,9 @@ func (s *Source) openMirror(ctx context.Context, c client.Reader) (*Mirror, erro
 
 // Store opens the bucket of a class's destination. An empty endpoint means the destination's.
 func (s *Source) Store(d backupstrategy.Destination, endpoint string, keys Credentials) *s3.Store {
-	return s3.New(s3.Config{
-		Endpoint: cmp.Or(endpoint, d.Endpoint), Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle, Roots: s.roots,
-		AccessKeyID: string(keys.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(keys.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: keys.From, TrustAdvice: "pass its CA with --ca-bundle",
-	})
+	config := location.StoreConfig(d, keys.Data, keys.From)
+	config.Endpoint, config.Roots, config.TrustAdvice = cmp.Or(endpoint, d.Endpoint), s.roots, "pass its CA with --ca-bundle"
+	return s3.New(config)
 }
 
 // Explain suggests --endpoint if the store cannot be reached: a strategy often names a Service that resolves only inside the cluster.

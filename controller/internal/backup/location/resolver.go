@@ -86,15 +86,7 @@ func (s Resolver) find(
 	if err != nil {
 		return Source{}, err
 	}
-	return SourceOf(object), nil
-}
-
-// SourceOf returns an object as a Source without copies.
-func SourceOf(object backupstrategy.S3Object) Source {
-	return Source{
-		Endpoint: object.Endpoint, Bucket: object.Bucket, Key: object.Key, Region: object.Region, ForcePathStyle: object.ForcePathStyle,
-		CredentialsSecretName: object.CredentialsSecretName, SizeBytes: object.SizeBytes, Checksum: object.Checksum,
-	}
+	return Source{S3Object: object}, nil
 }
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
@@ -138,16 +130,9 @@ func (s Resolver) releaseValues(ctx context.Context, name types.NamespacedName) 
 	return values, nil
 }
 
-// Source is an object in S3.
+// Source is an object in S3, with what a restore may read instead of it or on top of it.
 type Source struct {
-	Endpoint              string `json:"endpoint"`
-	Bucket                string `json:"bucket"`
-	Key                   string `json:"key"`
-	Region                string `json:"region,omitempty"`
-	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
-	CredentialsSecretName string `json:"credentialsSecretName"`
-	SizeBytes             int64  `json:"sizeBytes,omitempty"` // as recorded in the Backup, or 0
-	Checksum              string `json:"checksum,omitempty"`  // sha256:<hex> as recorded in the Backup, or empty
+	backupstrategy.S3Object // size and checksum are as recorded in the Backup
 
 	// Copies can stand in for the object in a restore. FromMirror says which one does and why, once the restore has turned to one.
 	Copies     []Copy `json:"copies,omitempty"`

@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
@@ -58,30 +59,12 @@ type State struct {
 	rawLogs string
 }
 
-// Destination is backupstrategy.Destination as a stored format.
-type Destination struct {
-	Endpoint              string `json:"endpoint"`
-	Bucket                string `json:"bucket"`
-	Prefix                string `json:"prefix,omitempty"`
-	Region                string `json:"region,omitempty"`
-	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
-	CredentialsSecretName string `json:"credentialsSecretName"` // in the application's namespace
-}
-
-// Source returns the location of an imaginary snapshot in the destination, for functions that open the store or the log beside a snapshot.
-func (d Destination) Source() location.Source {
-	return location.Source{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.Prefix + "x.db", Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretName: d.CredentialsSecretName,
-	}
-}
-
 // Assignment tells the writer to record an etcd.
 type Assignment struct {
-	ClusterUID    string          `json:"clusterUID"`
-	Lineage       string          `json:"lineage"`
-	Destination   Destination     `json:"destination"`
-	FlushInterval metav1.Duration `json:"flushInterval"`
+	ClusterUID    string                     `json:"clusterUID"`
+	Lineage       string                     `json:"lineage"`
+	Destination   backupstrategy.Destination `json:"destination"`
+	FlushInterval metav1.Duration            `json:"flushInterval"`
 }
 
 // Logs are the heads of one etcd's logs.
@@ -94,9 +77,9 @@ type Logs struct {
 
 // Log is one unbroken run of revisions.
 type Log struct {
-	Head        changelog.Head `json:"head"`
-	ClusterUID  string         `json:"clusterUID"`
-	Destination Destination    `json:"destination"`
+	Head        changelog.Head             `json:"head"`
+	ClusterUID  string                     `json:"clusterUID"`
+	Destination backupstrategy.Destination `json:"destination"`
 	// Filter is the one that the log started with.
 	Filter changelog.FilterVersion `json:"filter,omitempty"`
 	// Auth identifies the state of etcd's users and roles at the head. Only the writer interprets it.
@@ -106,6 +89,11 @@ type Log struct {
 	// Last identifies the head's revision, so that the writer recognizes another history that has reached the same number.
 	Last  Fingerprint `json:"last,omitzero"`
 	Cause string      `json:"cause,omitempty"` // empty while the log is open
+}
+
+// Source returns an imaginary snapshot in the log's destination, for functions that open the store or the log beside a snapshot.
+func (l Log) Source() location.Source {
+	return location.Source{S3Object: l.Destination.Object(l.Destination.Prefix + "x.db")}
 }
 
 // Period is a span of time.

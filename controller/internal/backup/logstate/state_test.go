@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 )
 
@@ -82,7 +83,7 @@ func TestOutdated(t *testing.T) {
 			{Assignment: &Assignment{ClusterUID: "other", Lineage: "l"}},
 			{Assignment: &Assignment{ClusterUID: "u", Lineage: "other"}},
 		},
-		CauseDestinationChanged: {{Assignment: &Assignment{ClusterUID: "u", Lineage: "l", Destination: Destination{Bucket: "other"}}}},
+		CauseDestinationChanged: {{Assignment: &Assignment{ClusterUID: "u", Lineage: "l", Destination: backupstrategy.Destination{Bucket: "other"}}}},
 	} {
 		for _, s := range states {
 			s.Logs.Open = logNamed("a")

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -146,12 +147,8 @@ func (t *tenant) Store(ctx context.Context, to logstate.Assignment) (store captu
 		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 	store.Uploads = t.uploadsTo(d.Endpoint)
-	store.Directory = changelog.In(t.bucket(s3.Config{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name),
-		TrustAdvice:     "add that CA to store.caBundle of the chart etcd-controller",
-		MaxAttempts:     2, // the watch waits meanwhile, and the capture retries
-	}), d.Prefix)
+	config := location.StoreConfig(d, secret.Data, fmt.Sprintf("Secret %q", secret.Name))
+	config.MaxAttempts = 2 // the watch waits meanwhile, and the capture retries
+	store.Directory = changelog.In(t.bucket(config), d.Prefix)
 	return store, nil
 }

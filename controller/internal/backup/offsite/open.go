@@ -22,6 +22,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
 // +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get
@@ -83,13 +84,10 @@ func (o Opener) OpenObject(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
 			"Secret %s with the credentials of BackupMirror %q: key %s %s", key, m.Name, field, problem)
 	}
-	bucket := s3.New(s3.Config{
-		Endpoint: to.Endpoint, Bucket: to.Bucket, Region: to.Region, ForcePathStyle: to.ForcePathStyle, Roots: settings.Roots,
-		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: "Secret " + key.String(),
-		TrustAdvice:     fmt.Sprintf("put the CA's certificate into spec.destination.s3.caBundle of BackupMirror %q", m.Name),
-	})
-	return &Mirror{Name: m.Name, Bucket: mirror.Bucket{Store: bucket, Prefix: to.Prefix}, Settings: settings, opener: o}, nil
+	config := location.StoreConfig(to, secret.Data, "Secret "+key.String())
+	config.Roots = settings.Roots
+	config.TrustAdvice = fmt.Sprintf("put the CA's certificate into spec.destination.s3.caBundle of BackupMirror %q", m.Name)
+	return &Mirror{Name: m.Name, Bucket: mirror.Bucket{Store: s3.New(config), Prefix: to.Prefix}, Settings: settings, opener: o}, nil
 }
 
 // CheckSeparate refuses a mirror in the bucket of a BackupClass. Tenants have that bucket's credentials, so they could delete copies, and

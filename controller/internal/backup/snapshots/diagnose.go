@@ -82,12 +82,8 @@ func (m Manager) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot)
 func (m Manager) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, d backupstrategy.Destination) string {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	key := d.ObjectKey(s.Name)
-	object := location.Source{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretName: d.CredentialsSecretName,
-	}
-	err := m.Store.CheckExists(ctx, s.Namespace, object, verifier.StagedSnapshot{Key: key})
+	object := location.Snapshot(d, s.Name)
+	err := m.Store.CheckExists(ctx, s.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
 	if errors.Is(err, store.ErrNotFound) && s.Status.Phase == etcdv1alpha2.SnapshotFailed { // a running Pod may be writing the object
 		err = m.Store.CheckWritable(ctx, s.Namespace, object)
 	}

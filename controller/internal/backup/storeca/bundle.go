@@ -26,10 +26,10 @@ import (
 	nss "golang.org/x/crypto/x509roots/fallback/bundle"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
 const (
@@ -117,7 +117,7 @@ func (b *Bundle) Roots() *x509.CertPool {
 
 // neededBy reports whether a store is trusted only through a private CA. It sends one request, without credentials, and trusts exactly what
 // a Pod with the bundle does. The error is terminal if such a Pod would reject the certificate.
-func (b *Bundle) neededBy(ctx context.Context, store location.Source) (bool, error) {
+func (b *Bundle) neededBy(ctx context.Context, store backupstrategy.Destination) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, bucketURL(store), nil)
@@ -141,7 +141,7 @@ func (b *Bundle) neededBy(ctx context.Context, store location.Source) (bool, err
 }
 
 // bucketURL returns the URL of the bucket with the host name that the AWS SDK uses, which selects the certificate.
-func bucketURL(store location.Source) string {
+func bucketURL(store backupstrategy.Destination) string {
 	u, err := url.Parse(store.Endpoint)
 	if err != nil {
 		return store.Endpoint // the request reports it

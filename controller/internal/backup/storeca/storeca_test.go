@@ -27,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -88,7 +89,7 @@ func TestInvalidBundlesAreRefused(t *testing.T) {
 }
 
 func TestTheProbeUsesTheHostOfTheSDK(t *testing.T) {
-	for want, store := range map[string]location.Source{
+	for want, store := range map[string]backupstrategy.Destination{
 		"https://b.s3.example:9000":  {Endpoint: "https://s3.example:9000", Bucket: "b"},
 		"https://s3.example/b":       {Endpoint: "https://s3.example", Bucket: "b", ForcePathStyle: true},
 		"https://s3.example/b.c":     {Endpoint: "https://s3.example", Bucket: "b.c"},
@@ -201,7 +202,7 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 			snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant"}}
 			snapshot.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: c.endpoint, Bucket: "b"}
 			backup := trust.PrepareSnapshot(t.Context(), snapshot)
-			restore := trust.PrepareRestore(t.Context(), "tenant", location.Source{Endpoint: c.endpoint, Bucket: "b"}, false)
+			restore := trust.PrepareRestore(t.Context(), "tenant", location.Source{S3Object: backupstrategy.S3Object{Endpoint: c.endpoint, Bucket: "b"}}, false)
 			switch {
 			case c.refusal != "":
 				for _, err := range []error{backup, restore} {
@@ -224,7 +225,7 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 	server, kube := startStore(t), fakeCluster{}.client(t)
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
 	require.NoError(t, err)
-	trust, from := &Trust{Client: kube, Reader: kube, Bundle: bundle}, location.Source{Endpoint: server.URL, Bucket: "b"}
+	trust, from := &Trust{Client: kube, Reader: kube, Bundle: bundle}, location.Source{S3Object: backupstrategy.S3Object{Endpoint: server.URL, Bucket: "b"}}
 	key, written := client.ObjectKey{Namespace: "tenant", Name: ConfigMapName}, &corev1.ConfigMap{}
 
 	require.NoError(t, trust.PrepareRestore(t.Context(), "tenant", from, true))
@@ -256,6 +257,6 @@ func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
 	require.NoError(t, err)
 	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
-	err = trust.PrepareRestore(t.Context(), "default", location.Source{Endpoint: server.URL, Bucket: "b"}, false)
+	err = trust.PrepareRestore(t.Context(), "default", location.Source{S3Object: backupstrategy.S3Object{Endpoint: server.URL, Bucket: "b"}}, false)
 	require.ErrorIs(t, err, ErrNoPolicyAPI)
 }

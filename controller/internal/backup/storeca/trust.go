@@ -42,8 +42,7 @@ func (t *Trust) PrepareSnapshot(ctx context.Context, snapshot *etcdv1alpha2.Etcd
 	if t == nil || !inS3 {
 		return nil
 	}
-	store := location.Source{Endpoint: to.Endpoint, Bucket: to.Bucket, ForcePathStyle: to.ForcePathStyle}
-	err := t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, store)
+	err := t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, to)
 	if err != nil && fault.ClassOf(err) != fault.Terminal {
 		log.FromContext(ctx).Info("cannot determine whether the snapshot's Pod will trust the store", "cause", err.Error())
 		return nil
@@ -61,11 +60,11 @@ func (t *Trust) PrepareRestore(ctx context.Context, namespace string, from locat
 	if dryRun {
 		options = append(options, client.DryRunAll)
 	}
-	return t.prepare(ctx, namespace, etcdoperator.RestoreAgent, from, options...)
+	return t.prepare(ctx, namespace, etcdoperator.RestoreAgent, from.Folder(), options...)
 }
 
 func (t *Trust) prepare(
-	ctx context.Context, namespace string, agent etcdoperator.Agent, store location.Source, options ...client.ApplyOption,
+	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination, options ...client.ApplyOption,
 ) error {
 	// The policy applies to every https endpoint, so a store with a public certificate needs the ConfigMap too.
 	var problem error

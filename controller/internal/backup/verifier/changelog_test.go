@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -54,10 +55,10 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	require.NoError(t, logstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
 	scratch, err := artifact.NewScratch(t.TempDir(), 0, 1)
 	require.NoError(t, err)
-	source := location.Source{
+	source := location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
 		Checksum: "sha256:" + strings.Repeat("5a", 32),
-	}
+	}}
 	name, err := mirror.NewName(mirror.Origin{
 		Namespace: "tenant", Application: "etcd", Lineage: "first", UID: "u", Checksum: source.Checksum, Created: time.Now(),
 	})

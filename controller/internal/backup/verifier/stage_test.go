@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -72,9 +73,9 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 		},
 	}
 	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(keys).Build(), Scratch: scratch, Tools: artifact.Tools{Dir: tools(t)}}
-	source := location.Source{
+	source := location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: store.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content)),
-	}
+	}}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a test that fails
 	defer cancel()
 	first, err := v.Verify(ctx, "tenant", source, Login{})

@@ -28,7 +28,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -51,10 +50,7 @@ type Verifier struct {
 }
 
 func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
-	if err := v.Credentials.Refresh(ctx, namespace, backupstrategy.Destination{
-		Endpoint: source.Endpoint, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
-		CredentialsSecretName: source.CredentialsSecretName,
-	}); err != nil {
+	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
 		return nil, err
 	}
 	return v.store(ctx, namespace, source)
@@ -70,12 +66,9 @@ func (v *Verifier) store(ctx context.Context, namespace string, source location.
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "Secret %q with the S3 credentials: key %s %s", secret.Name,
 			key, problem)
 	}
-	return s3.New(s3.Config{
-		Endpoint: source.Endpoint, Bucket: source.Bucket, Region: source.Region, ForcePathStyle: source.ForcePathStyle,
-		AccessKeyID: string(secret.Data[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: fmt.Sprintf("Secret %q", secret.Name), Roots: v.Roots,
-		TrustAdvice: "add that CA to store.caBundle of the chart etcd-controller",
-	}), nil
+	config := location.StoreConfig(source.Folder(), secret.Data, fmt.Sprintf("Secret %q", secret.Name))
+	config.Roots = v.Roots
+	return s3.New(config), nil
 }
 
 func (v *Verifier) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {

@@ -35,7 +35,7 @@ const (
 type planSettings struct {
 	backupstrategy.ChangeLog
 	plan        *backupsv1alpha1.Plan
-	destination logstate.Destination
+	destination backupstrategy.Destination
 	// problem says what is invalid. If the Plan is enabled nevertheless, its settings are those of the running log.
 	problem string
 }
@@ -44,7 +44,7 @@ func (p planSettings) concerned() bool { return p.Enabled || p.problem != "" }
 
 // rendered is the destination of a class, for one version of the class and its strategy.
 type rendered struct {
-	destination logstate.Destination
+	destination backupstrategy.Destination
 	version     string
 	at          time.Time
 }
@@ -106,10 +106,10 @@ func (r *Reconciler) settingsOf(ctx context.Context, e *etcd, plan *backupsv1alp
 // destinationOf keeps the previous result while the application cannot be read, so that the log is still reported and gets its bases.
 func (r *Reconciler) destinationOf(
 	ctx context.Context, e *etcd, plan *backupsv1alpha1.Plan, class *backupsv1alpha1.BackupClass, strategyName string,
-) (logstate.Destination, error) {
+) (backupstrategy.Destination, error) {
 	strategy := &strategyv1alpha1.Etcd{}
 	if err := r.getIfExists(ctx, strategyName, strategy); err != nil {
-		return logstate.Destination{}, err
+		return backupstrategy.Destination{}, err
 	}
 	known, version := e.memory.destinations[class.Name], class.ResourceVersion+"/"+strategy.ResourceVersion
 	if known.version == version && e.now.Sub(known.at) < renderInterval {
@@ -117,9 +117,9 @@ func (r *Reconciler) destinationOf(
 	}
 	request, err := r.Sources.BackupRequest(ctx, class.Name, plan.Namespace, plan.Spec.ApplicationRef)
 	if err == nil {
-		known.destination = logstate.Destination(request.Destination)
+		known.destination = request.Destination
 	} else if known.version != version || fault.ClassOf(err) == fault.Terminal {
-		return logstate.Destination{}, err
+		return backupstrategy.Destination{}, err
 	}
 	e.memory.destinations[class.Name] = rendered{known.destination, version, e.now}
 	return known.destination, nil
@@ -193,7 +193,7 @@ func (r *Reconciler) assign(ctx context.Context, e *etcd) error {
 		}
 		stuck := e.openLog() == nil || e.lagging() || s.Logs.Problem != ""
 		if moved || stuck && e.now.Sub(e.memory.refreshed) >= refreshInterval {
-			if err := r.Credentials.Refresh(ctx, e.key.Namespace, backupstrategy.Destination(s.Assignment.Destination)); err != nil {
+			if err := r.Credentials.Refresh(ctx, e.key.Namespace, s.Assignment.Destination); err != nil {
 				return err
 			}
 			e.memory.refreshed = e.now

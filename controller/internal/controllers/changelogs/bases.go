@@ -96,7 +96,7 @@ func confirms(h changelog.Head, revision int64, taken time.Time) bool {
 // logOf returns the newest log that a snapshot can be the base of. An open log may not have reached the revision yet.
 func logOf(s logstate.State, b *backupsv1alpha1.Backup, source location.Source, revision int64) (logstate.Log, bool) {
 	for _, l := range slices.Backward(s.All()) {
-		stored := l.Destination.Source()
+		stored := l.Source()
 		beside := source.Endpoint == stored.Endpoint && source.Bucket == stored.Bucket && path.Dir(source.Key) == path.Dir(stored.Key)
 		// Users and roles change without a revision, so at the log's first revision only the time shows which side the snapshot is on.
 		// A higher revision from before the log's start is of a history that was rolled back.

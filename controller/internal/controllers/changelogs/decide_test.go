@@ -21,11 +21,11 @@ var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
 func TestSeveralPlansGiveOneLog(t *testing.T) {
 	plan := func(name, bucket string, flush time.Duration) planSettings {
 		return planSettings{
-			plan: &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}}, destination: logstate.Destination{Bucket: bucket},
+			plan: &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}}, destination: backupstrategy.Destination{Bucket: bucket},
 			ChangeLog: backupstrategy.ChangeLog{Enabled: flush > 0, FlushInterval: flush},
 		}
 	}
-	running := &logstate.Assignment{Destination: logstate.Destination{Bucket: "x"}}
+	running := &logstate.Assignment{Destination: backupstrategy.Destination{Bucket: "x"}}
 	e := &etcd{
 		cluster: &unstructured.Unstructured{}, state: logstate.State{Assignment: running},
 		plans: []planSettings{plan("a", "y", time.Second), plan("b", "x", 0), plan("c", "x", time.Hour), plan("d", "x", time.Minute)},
@@ -40,7 +40,7 @@ func TestSeveralPlansGiveOneLog(t *testing.T) {
 
 func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 	logAt := func(id string, start, revision int64, from, to time.Duration, cause string) logstate.Log {
-		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: logstate.Destination{Bucket: "b", Prefix: "p/"}, Head: changelog.Head{
+		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: backupstrategy.Destination{Bucket: "b", Prefix: "p/"}, Head: changelog.Head{
 			Identity: changelog.Identity{LogID: id, ClusterID: "a1"}, Start: start, Revision: revision,
 			Started: noon.Add(from), Through: noon.Add(to),
 		}}
@@ -72,7 +72,7 @@ func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 		b := &backupsv1alpha1.Backup{}
 		b.Spec.TakenAt = metav1.NewTime(noon.Add(c.taken))
 		b.CreationTimestamp, b.Spec.DriverMetadata = b.Spec.TakenAt, backupstrategy.Facts{ClusterID: c.id, ClusterUID: c.uid}.Metadata()
-		l, _ := logOf(s, b, location.Source{Bucket: "b", Key: c.key}, c.revision)
+		l, _ := logOf(s, b, location.Source{S3Object: backupstrategy.S3Object{Bucket: "b", Key: c.key}}, c.revision)
 		assert.Equal(t, c.want, l.ID(), name)
 	}
 }

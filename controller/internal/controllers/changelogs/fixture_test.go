@@ -166,7 +166,7 @@ func (f *fixture) revision() int64 {
 func (f *fixture) startLog() {
 	f.Helper()
 	s := f.state()
-	dir, err := f.verifier.LogDirectory(f.Context(), f.key.Namespace, s.Assignment.Destination.Source())
+	dir, err := f.verifier.LogDirectory(f.Context(), f.key.Namespace, logstate.Log{Destination: s.Assignment.Destination}.Source())
 	require.NoError(f, err)
 	id := changelog.Identity{Namespace: f.key.Namespace, Application: f.key.Name, Lineage: s.Assignment.Lineage, ClusterID: clusterID}
 	f.log = changelogtest.New(f.T, dir, id, f.revision(), time.Now())
@@ -204,7 +204,7 @@ func (f *fixture) flush() (segment string) {
 func (f *fixture) backUp(name string) {
 	f.Helper()
 	a, content := f.state().Assignment, snapshots.ReadFile(f, snapshots.Of(f, f.etcd))
-	d := backupstrategy.Destination(a.Destination)
+	d := a.Destination
 	require.NoError(f, f.env.S3.Put(f.Context(), d.ObjectKey(name), content, nil))
 	b, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
 		Name: name, Namespace: f.key.Namespace, ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"},

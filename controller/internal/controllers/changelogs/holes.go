@@ -75,7 +75,7 @@ func (r *Reconciler) holesOf(ctx context.Context, s logstate.State, l logstate.L
 	if err != nil {
 		return nil, err
 	}
-	dir, err := r.Store.LogDirectory(ctx, s.Namespace, l.Destination.Source())
+	dir, err := r.Store.LogDirectory(ctx, s.Namespace, l.Source())
 	if err != nil {
 		return nil, err
 	}

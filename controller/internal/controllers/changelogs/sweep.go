@@ -123,7 +123,7 @@ func (r *Reconciler) removeLogs(ctx context.Context, namespace string, logs []lo
 }
 
 func (r *Reconciler) removeLog(ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log) (removed bool, err error) {
-	dir, err := r.Store.LogDirectory(ctx, namespace, l.Destination.Source())
+	dir, err := r.Store.LogDirectory(ctx, namespace, l.Source())
 	if err != nil {
 		return false, err
 	}

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -101,9 +102,9 @@ func newFixtureIn(t *testing.T, namespace string) *fixture {
 	require.NoError(t, err)
 	f := &fixture{
 		t: t, admin: admin, reads: reads, ns: namespace, events: events.NewFakeRecorder(1000),
-		source: location.Source{
+		source: location.Source{S3Object: backupstrategy.S3Object{
 			Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds",
-		},
+		}},
 	}
 	f.ops = fakeOperator{f: f, members: -1}
 	f.background = NewBackground()

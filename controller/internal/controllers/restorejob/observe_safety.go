@@ -14,7 +14,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -112,7 +111,7 @@ func (rc *reconcileContext) observeSafetyObjects(ctx context.Context) error {
 		rc.Safety.Snapshot = snapshot
 		detail := ""
 		if snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
-			detail = rc.snapshots().Diagnose(ctx, snapshot, safetysnapshot.DestinationBeside(rc.Checkpoint.Safety.Source), rc.State.Now)
+			detail = rc.snapshots().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
 		}
 		safetyFromSnapshot(f, snapshot, rc.Job, detail)
 	case !apierrors.IsNotFound(err):

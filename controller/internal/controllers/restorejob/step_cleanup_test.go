@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -34,7 +35,7 @@ func newSweepFixture(t *testing.T, change func(*checkpoint.Checkpoint), objects 
 	f.create(append(objects, storeSecret("p"))...)
 	cp := &checkpoint.Checkpoint{
 		Job: checkpoint.Job{Namespace: f.ns, Name: "again", UID: "u"}, Application: "etcd",
-		Source:  location.Source{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"},
+		Source:  location.Source{S3Object: backupstrategy.S3Object{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"}},
 		Outcome: &checkpoint.Outcome{}, CleanupOnly: true, Staged: &verifier.StagedSnapshot{Key: "p/x.prepared-u.db", Revision: 5},
 	}
 	require.NoError(t, cp.SetCluster(map[string]any{"spec": map[string]any{}}))

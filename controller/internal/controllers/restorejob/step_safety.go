@@ -267,7 +267,7 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 	}
 	s.Source = rc.Checkpoint.Source
 	s.Source.SizeBytes, s.Source.Checksum, s.Source.Copies, s.Source.FromMirror, s.Source.Log = 0, "", nil, "", nil
-	s.Source.Key = safetysnapshot.DestinationBeside(rc.Checkpoint.Source).ObjectKey(s.Snapshot)
+	s.Source.Key = rc.Checkpoint.Source.Folder().ObjectKey(s.Snapshot)
 	if err := rc.checkCanStore(ctx, rc.Job.Namespace, s.Source); err != nil {
 		return err
 	}

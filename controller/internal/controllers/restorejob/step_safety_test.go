@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -89,7 +90,7 @@ func TestStagedSafetySnapshotIsFarAheadOfTheStagedSnapshot(t *testing.T) {
 
 func TestPlanSafetyStagingKeepsTheRevisionDistance(t *testing.T) {
 	cp := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
-		Source: location.Source{Key: "p/s.db"}, Verified: &verifier.Verified{Revision: 1500},
+		Source: location.Source{S3Object: backupstrategy.S3Object{Key: "p/s.db"}}, Verified: &verifier.Verified{Revision: 1500},
 		Staged: &verifier.StagedSnapshot{Key: "x", Bump: rollbackDistance, Revision: rollbackDistance + 1500},
 	}}
 	cp.Job.UID = "u"

@@ -42,7 +42,7 @@ type fixture struct {
 }
 
 func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
-	return location.Source{Key: "a/s.db", SizeBytes: 1}, nil
+	return location.Source{S3Object: backupstrategy.S3Object{Key: "a/s.db", SizeBytes: 1}}, nil
 }
 
 func (w *fixture) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {

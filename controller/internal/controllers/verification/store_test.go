@@ -51,10 +51,10 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	r := &Reconciler{
 		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: objects, Verifier: objects,
 		TestRestore: verifier.TestRestore{Tools: tools, Dialer: etcd.NetDialer{}},
-		Sources: fixedSource{
+		Sources: fixedSource{S3Object: backupstrategy.S3Object{
 			Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys",
 			SizeBytes: int64(len(content)),
-		},
+		}},
 		Events: events.NewFakeRecorder(10), Now: func() time.Time { return w.now },
 	}
 	w.r = r

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
@@ -28,7 +29,7 @@ func sample(t *testing.T, uid types.UID) *Checkpoint {
 	t.Helper()
 	cp := &Checkpoint{
 		Job: Job{Namespace: "tenant", Name: "again", UID: uid}, Application: "etcd", CreatedAt: metav1.NewTime(time.Unix(1000, 0)),
-		Source:  location.Source{Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds"},
+		Source:  location.Source{S3Object: backupstrategy.S3Object{Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds"}},
 		Options: Options{TimeoutSeconds: 60}, SpecFrom: FromLive,
 		Release: &Release{Name: "etcd", UID: "h", Suspend: new(false)},
 	}

@@ -35,7 +35,7 @@ func locate(ctx context.Context, c client.Client, b *backupsv1alpha1.Backup, end
 	case apierrors.IsForbidden(err) && endpoint == "":
 		return object, command.Errorf(command.ExitForbidden, "the location of Backup %q cannot be checked: %w "+remedy, b.Name, err, named)
 	case apierrors.IsForbidden(err):
-		object = location.SourceOf(claimed) // tenants cannot read strategies
+		object = location.Source{S3Object: claimed} // tenants cannot read strategies
 	case err != nil:
 		return object, err
 	case endpoint == "":

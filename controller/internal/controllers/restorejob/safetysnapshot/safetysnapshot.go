@@ -2,15 +2,11 @@
 package safetysnapshot
 
 import (
-	"path"
-	"strings"
-
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -19,7 +15,7 @@ func NewSnapshot(
 	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, facts backupstrategy.Facts,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
-		Job: job, Cluster: cp.Application, Strategy: cp.Strategy, Parameters: cp.Parameters, Destination: DestinationBeside(cp.Source),
+		Job: job, Cluster: cp.Application, Strategy: cp.Strategy, Parameters: cp.Parameters, Destination: cp.Source.Folder(),
 		Facts: facts,
 	})
 	if err != nil {
@@ -38,13 +34,4 @@ func NewBackupRequest(
 		Name: cp.Safety.Backup, Namespace: job.Namespace, Labels: backupstrategy.OwnerLabels(job),
 		ApplicationRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: cp.Application},
 	}, snapshot)
-}
-
-// DestinationBeside returns the S3 folder that contains an object.
-func DestinationBeside(s location.Source) backupstrategy.Destination {
-	return backupstrategy.Destination{
-		Endpoint: s.Endpoint, Bucket: s.Bucket, Prefix: strings.TrimSuffix(s.Key, path.Base(s.Key)), Region: s.Region,
-		ForcePathStyle:        s.ForcePathStyle,
-		CredentialsSecretName: s.CredentialsSecretName,
-	}
 }

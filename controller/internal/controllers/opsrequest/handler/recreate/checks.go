@@ -86,8 +86,7 @@ func limitScratchWait(ctx context.Context, limit time.Duration) (limited context
 }
 
 func objectIn(d backupstrategy.Destination, name string, size int64) location.Source {
-	return location.Source{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: d.ObjectKey(name), Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		CredentialsSecretName: d.CredentialsSecretName, SizeBytes: size,
-	}
+	object := location.Snapshot(d, name)
+	object.SizeBytes = size
+	return object
 }

@@ -1,0 +1,21 @@
+package location
+
+import (
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+)
+
+// Snapshot returns the object that the named snapshot has in a destination.
+func Snapshot(d backupstrategy.Destination, name string) Source {
+	return Source{S3Object: d.Object(d.ObjectKey(name))}
+}
+
+// StoreConfig returns the configuration for a destination's bucket. credentials is the data of a Secret, and from names it in messages.
+func StoreConfig(d backupstrategy.Destination, credentials map[string][]byte, from string) s3.Config {
+	return s3.Config{
+		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		AccessKeyID: string(credentials[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(credentials[etcdv1alpha2.SecretAccessKeyKey]),
+		CredentialsFrom: from, TrustAdvice: "add that CA to store.caBundle of the chart etcd-controller",
+	}
+}
