@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 // The backoff of new bases, which counts the requests of the last day.
@@ -194,7 +195,7 @@ func nextRequest(requests []logstate.Request, logID string, now time.Time) time.
 	last := requests[len(requests)-1]
 	switch {
 	case len(requests) >= freeRequests:
-		return last.At.Add(min(firstPause<<min(len(requests)-freeRequests, 10), longestPause))
+		return last.At.Add(backoff.Delay(firstPause, longestPause, len(requests)-freeRequests))
 	case last.LogID == logID:
 		return last.At.Add(retryPause)
 	}

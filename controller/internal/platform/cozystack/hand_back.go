@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 // LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the built-in driver. No
@@ -59,10 +60,8 @@ func (h HandBack) Wait(ctx context.Context) error {
 			h.Print(pending)
 			printed = pending
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, h.Interval) {
 			return fmt.Errorf("gave up: %s", printed)
-		case <-time.After(h.Interval):
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 const (
@@ -42,7 +43,7 @@ type connection struct {
 // retry calls do with a connection until it succeeds. It gives up after UnavailableTimeout, but only while mayGiveUp returns true.
 func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.KeySpace) error) error {
 	var failingSince time.Time
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for failures := 0; ; failures++ {
 		err := c.dial(ctx)
 		if err == nil {
 			err = do(c.space)
@@ -58,10 +59,8 @@ func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(e
 		if time.Since(failingSince) >= cmp.Or(c.runner.UnavailableTimeout, defaultUnavailableTimeout) && mayGiveUp() {
 			return c.health.explain(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(minPause, maxPause, failures)) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(pause):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 // NoData is the Problem of a volume on which etcd has not stored anything.
@@ -70,10 +71,7 @@ const (
 func (d dataDir) report(ctx context.Context) Report {
 	r, err := d.inspectUnchanged(ctx)
 	for attempt := 1; errors.Is(err, errChanged) && attempt < maxAttempts; attempt++ {
-		select {
-		case <-ctx.Done():
-		case <-time.After(attemptPause):
-		}
+		backoff.Sleep(ctx, attemptPause)
 		r, err = d.inspectUnchanged(ctx)
 	}
 	switch {

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 // Causes of a gap, in addition to those of package logstate.
@@ -127,15 +128,12 @@ func (c *Capture) Run(ctx context.Context) {
 		if failures+1 >= reportAfter && ctx.Err() == nil {
 			c.report(ctx, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.retryDelay(failures)):
-		}
+		backoff.Sleep(ctx, c.retryDelay(failures))
 	}
 }
 
 func (c *Capture) retryDelay(failures int) time.Duration {
-	delay := min(firstRetry<<min(failures, 8), lastRetry)
+	delay := backoff.Delay(firstRetry, lastRetry, failures)
 	if a := c.state.Assignment; a != nil {
 		delay = min(delay, 2*a.FlushInterval.Duration)
 	}
@@ -304,7 +302,7 @@ func nextStart(ended []logstate.Log, clusterUID string, delay time.Duration, now
 	if recent <= freeLogs {
 		return time.Time{}
 	}
-	return newest(ended).Head.Started.Add(min(delay<<min(recent-freeLogs-1, 8), maxLogDelay*delay))
+	return newest(ended).Head.Started.Add(backoff.Delay(delay, maxLogDelay*delay, recent-freeLogs-1))
 }
 
 func newest(logs []logstate.Log) (newest logstate.Log) {
