@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"errors"
 	"time"
 
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -18,7 +18,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // restoreTools returns the dependencies of restores and their prechecks.
@@ -59,28 +61,16 @@ func setupRestores(
 		Wrap:        wrap,
 		Concurrency: o.concurrency,
 	}
-	if err := add(mgr, "RestoreJobs", r); err != nil {
-		return err
-	}
-	releases := &uninstaller.Reconciler{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Wrap: wrap,
-		Finished: restorejob.Finished,
-	}
-	if err := add(mgr, "the uninstall of suspended HelmReleases", releases); err != nil {
-		return err
-	}
-	cleaner := &seeds.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Wrap: wrap}
-	if err := add(mgr, "the detachment of restored members from their snapshots", cleaner); err != nil {
-		return err
-	}
-	if err := mgr.Add(&checkpoint.Sweeper{Store: r.Checkpoints, Jobs: mgr.GetAPIReader()}); err != nil {
-		return fmt.Errorf("set up the cleanup of orphaned checkpoints: %w", err)
-	}
-	if err := mgr.Add(r.Staging()); err != nil {
-		return fmt.Errorf("set up the cleanup of staged snapshots: %w", err)
-	}
-	if err := mgr.Add(&volumes.Sweeper{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: time.Now}); err != nil {
-		return fmt.Errorf("set up the release of retained volumes: %w", err)
-	}
-	return nil
+	c, live := mgr.GetClient(), mgr.GetAPIReader()
+	releases := &uninstaller.Reconciler{Client: c, Reader: live, Events: r.Events, Now: time.Now, Wrap: wrap, Finished: restorejob.Finished}
+	orphans := &checkpoint.Sweeper{Store: r.Checkpoints, Jobs: live}
+	retained := &volumes.Sweeper{Client: c, Reader: live, Now: time.Now}
+	return errors.Join(
+		add(mgr, "RestoreJobs", r),
+		add(mgr, "the uninstall of suspended HelmReleases", releases),
+		add(mgr, "the detachment of restored members from their snapshots", &seeds.Reconciler{Client: c, Reader: live, Wrap: wrap}),
+		mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob", orphans.Sweep)),
+		mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores", r.Staging().Sweep)),
+		mgr.Add(statemachine.Every(volumes.SweepInterval, "release retained volumes", retained.Sweep)),
+	)
 }

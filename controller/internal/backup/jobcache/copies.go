@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -39,11 +40,11 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	copied := predicate.NewTypedPredicateFuncs(func(o *metav1.PartialObjectMetadata) bool { return o.Labels != nil })
 	enqueue := &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("shelf-copies").
-		WatchesRawSource(source.Kind(c.GetCache(), metadataOf(jobs), enqueue, copied))
+		WatchesRawSource(source.Kind(c.GetCache(), apis.Metadata(jobs), enqueue, copied))
 	unlabel := reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		return reconcile.Result{}, label(ctx, r.Client, jobs, request.NamespacedName, "null")
 	})
-	return ratelimit.Complete(b, controller.Options{}, r.wrap(unlabel))
+	return ratelimit.Complete(b, controller.Options{}, unlabel, r.Wrap)
 }
 
 // identityOnly strips a job to its identity, plus its labels if it is a copy. There may be years of jobs.
@@ -52,7 +53,7 @@ func identityOnly(o any) (any, error) {
 	if !ok {
 		return o, nil
 	}
-	kept := metadataOf(jobs)
+	kept := apis.Metadata(jobs)
 	kept.Namespace, kept.Name, kept.UID, kept.ResourceVersion = job.Namespace, job.Name, job.UID, job.ResourceVersion
 	if job.Labels[backupsv1alpha1.LabelFinished] != string(job.UID) {
 		kept.Labels = job.Labels

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=get;list;watch;patch
@@ -71,7 +72,7 @@ func markFinished(ctx context.Context, c client.Client, job *backupsv1alpha1.Bac
 
 // label patches the label to a JSON value; null removes it.
 func label(ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, value string) error {
-	o := metadataOf(kind)
+	o := apis.Metadata(kind)
 	o.Namespace, o.Name = key.Namespace, key.Name
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"`+backupsv1alpha1.LabelFinished+`":`+value+`}}}`))
 	if err := c.Patch(ctx, o, patch); client.IgnoreNotFound(err) != nil {
@@ -86,12 +87,6 @@ func selector(how selection.Operator) labels.Selector {
 		panic(err) // the label is a constant
 	}
 	return labels.NewSelector().Add(*requirement)
-}
-
-func metadataOf(kind schema.GroupVersionKind) *metav1.PartialObjectMetadata {
-	o := &metav1.PartialObjectMetadata{}
-	o.SetGroupVersionKind(kind)
-	return o
 }
 
 func snapshotOf(job *backupsv1alpha1.BackupJob) types.NamespacedName {

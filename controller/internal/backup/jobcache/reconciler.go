@@ -43,7 +43,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}})
 	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").
 		For(&backupsv1alpha1.BackupJob{}, finished).Owns(&etcdv1alpha2.EtcdSnapshot{}, blocking)
-	return errors.Join(ratelimit.Complete(b, controller.Options{}, r.wrap(r)), r.setupCopies(mgr))
+	return errors.Join(ratelimit.Complete(b, controller.Options{}, r, r.Wrap), r.setupCopies(mgr))
 }
 
 // Reconcile labels one job and its snapshot. A failed job stays cached while its snapshot is unfinished, as it has to delete it.
@@ -75,11 +75,4 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 
 func ended(s *etcdv1alpha2.EtcdSnapshot) bool {
 	return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
-}
-
-func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	if r.Wrap == nil {
-		return inner
-	}
-	return r.Wrap(inner)
 }

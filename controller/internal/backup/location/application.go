@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // ApplicationKind is what Cozystack's aggregated API serves.
@@ -33,8 +34,7 @@ type Applications struct {
 // Get returns the application, or nil if neither it nor a HelmRelease exists.
 func (a Applications) Get(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
 	if a.Apps {
-		u := &unstructured.Unstructured{}
-		u.SetGroupVersionKind(ApplicationKind)
+		u := apis.Unstructured(ApplicationKind)
 		err := a.Reader.Get(ctx, key, u)
 		if err == nil {
 			return u.Object, nil

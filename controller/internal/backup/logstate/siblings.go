@@ -11,12 +11,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Backups lists the metadata of an application's Backups. From a cache, their maps must not be modified.
 func Backups(ctx context.Context, from client.Reader, application client.ObjectKey) ([]metav1.PartialObjectMetadata, error) {
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
+	list := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	if len(validation.IsValidLabelValue(application.Name)) > 0 { // no etcd has such a name
 		return nil, nil
 	}

@@ -17,6 +17,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get
@@ -66,8 +67,7 @@ func (x *builder) installedObject(ctx context.Context, etcd client.ObjectKey) (m
 	for _, kind := range []schema.GroupVersionKind{
 		etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"), gitopsv1alpha1.GroupVersion.WithKind("Etcd"),
 	} {
-		object := &metav1.PartialObjectMetadata{}
-		object.SetGroupVersionKind(kind)
+		object := apis.Metadata(kind)
 		err := ignoreUnavailable(x.get(ctx, kind.Kind, etcd.Namespace, etcd.Name, object))
 		if err != nil || object.Annotations[helm.AnnotationReleaseName] != "" {
 			return object.ObjectMeta, err

@@ -21,6 +21,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -73,8 +74,7 @@ var errOtherSecret = errors.New("it is for another Secret")
 
 // addName adds a DNS name to a Certificate. If the name is already there, it returns cert-manager's progress.
 func (m Manager) addName(ctx context.Context, key client.ObjectKey, secret, name string) (issuing string, err error) {
-	certificate := &unstructured.Unstructured{}
-	certificate.SetGroupVersionKind(certificateKind)
+	certificate := apis.Unstructured(certificateKind)
 	if err := m.Reader.Get(ctx, key, certificate); err != nil {
 		return "", err
 	}

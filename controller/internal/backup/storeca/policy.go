@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=admissionregistration.k8s.io,resources=mutatingadmissionpolicies,resourceNames=etcd-store-ca.cozy-etcd.io,verbs=get
@@ -44,8 +45,7 @@ func FindPolicy(ctx context.Context, reader client.Reader) (*metav1.PartialObjec
 	missing := ErrNoPolicyAPI
 	for _, version := range []string{"v1", "v1beta1", "v1alpha1"} {
 		kind := schema.GroupVersionKind{Group: admissionv1.GroupName, Version: version, Kind: policyKind}
-		policy := &metav1.PartialObjectMetadata{}
-		policy.SetGroupVersionKind(kind)
+		policy := apis.Metadata(kind)
 		switch err := reader.Get(ctx, client.ObjectKey{Name: PolicyName}, policy); {
 		case meta.IsNoMatchError(err):
 		case apierrors.IsNotFound(err), err == nil && !policy.DeletionTimestamp.IsZero():

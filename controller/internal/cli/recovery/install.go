@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // installer is how an etcd gets its release. The zero value means that it has one.
@@ -98,8 +99,7 @@ func (s *session) installed(ctx context.Context, t *tenant) (bool, error) {
 
 // helmStatuses returns the status of each revision of the etcd's Helm release.
 func (s *session) helmStatuses(ctx context.Context, t *tenant) (statuses []string, err error) {
-	secrets := &metav1.PartialObjectMetadataList{}
-	secrets.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("SecretList"))
+	secrets := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("Secret"))
 	err = s.client.List(ctx, secrets, client.InNamespace(t.name.Namespace), client.MatchingLabels{"owner": "helm", "name": t.name.Name})
 	if err != nil {
 		return nil, fmt.Errorf("list Helm's releases: %w", err)

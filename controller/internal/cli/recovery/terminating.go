@@ -9,11 +9,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it has cleaned up in
@@ -25,8 +25,7 @@ func (s *session) errTerminating(ctx context.Context, t *tenant) error {
 	for _, kind := range []schema.GroupVersionKind{
 		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"), corev1.SchemeGroupVersion.WithKind("Secret"),
 	} {
-		list := &metav1.PartialObjectMetadataList{}
-		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		list := apis.MetadataList(kind)
 		if err := s.client.List(ctx, list, client.InNamespace(t.name.Namespace)); err != nil && !meta.IsNoMatchError(err) {
 			return fmt.Errorf("%s, and what it waits for cannot be read: %w", deleting, err)
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -130,16 +131,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // autoscalersOf enqueues the autoscalers of the Etcd that an object belongs to.
 func (r *Reconciler) autoscalersOf(etcd func(client.Object) string) handler.EventHandler {
-	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) (requests []reconcile.Request) {
-		list := &autoscalingv1alpha1.EtcdAutoscalerList{}
-		if r.Client.List(ctx, list, client.InNamespace(o.GetNamespace()), client.UnsafeDisableDeepCopy) != nil { // they are only read
-			return nil
-		}
-		for i := range list.Items {
-			if a := &list.Items[i]; a.Spec.EtcdRef.Name == etcd(o) {
-				requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(a)})
-			}
-		}
-		return requests
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
+		ofEtcd := func(a *autoscalingv1alpha1.EtcdAutoscaler) bool { return a.Spec.EtcdRef.Name == etcd(o) }
+		return enqueue.Matching(ctx, r.Client, &autoscalingv1alpha1.EtcdAutoscalerList{}, ofEtcd, client.InNamespace(o.GetNamespace()))
 	})
 }

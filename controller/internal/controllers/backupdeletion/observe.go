@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups;backupjobs,verbs=get;list;watch;delete
@@ -128,14 +129,13 @@ func (p *reconcileContext) exempt(ctx context.Context, newer *backupsv1alpha1.Ba
 // sharedWith returns another unmarked Backup of the same object, such as one created manually. Two Backups that are named after their jobs
 // never share an object, because the key contains the job's UID, so those are not read.
 func (p *reconcileContext) sharedWith(ctx context.Context) (string, error) {
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-	if err := p.Metadata.List(ctx, list, client.InNamespace(p.backup.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return "", fmt.Errorf("list Backups: %w", err)
+	backups, err := apis.CachedMetadata(ctx, p.Metadata, backupsv1alpha1.GroupVersion.WithKind("Backup"), client.InNamespace(p.backup.Namespace))
+	if err != nil {
+		return "", err
 	}
 	ownObject := func(o metav1.Object) bool { return o.GetLabels()[backupsv1alpha1.LabelBackupJobName] == o.GetName() }
-	for i := range list.Items {
-		o := &list.Items[i]
+	for i := range backups {
+		o := &backups[i]
 		if o.Name == p.backup.Name || backupsv1alpha1.ToRemove(o) || ownObject(o) && ownObject(p.backup) {
 			continue
 		}

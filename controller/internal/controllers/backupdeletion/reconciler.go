@@ -115,11 +115,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return backupsv1alpha1.ToRemove(o) && o.GetDeletionTimestamp().IsZero()
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("removal").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, marked)
-	var wrapped reconcile.Reconciler = r
-	if r.Wrap != nil {
-		wrapped = r.Wrap(r)
-	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, wrapped)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, r.Wrap)
 }
 
 // concurrency is low, because deletions are not urgent and an unresponsive store must not use many resources.

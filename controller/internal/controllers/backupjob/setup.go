@@ -11,7 +11,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -22,6 +21,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -56,14 +56,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := r.lastBackups.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r))
-}
-
-func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	if r.Wrap == nil {
-		return inner
-	}
-	return r.Wrap(inner)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap)
 }
 
 func isEtcdJob() predicate.Predicate {
@@ -101,21 +94,10 @@ func slotFreed() predicate.Predicate {
 
 // waitingJobs returns the cached jobs that have no snapshot yet.
 func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOption) []reconcile.Request {
-	var jobs backupsv1alpha1.BackupJobList
-	if err := r.List(ctx, &jobs, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // read-only
-		log.FromContext(ctx).Error(err, "list BackupJobs")
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range jobs.Items {
-		st := jobs.Items[i].Status
-		if !backupstrategy.IsEtcdApplication(jobs.Items[i].Spec.ApplicationRef) || st.Phase.Terminal() ||
-			meta.FindStatusCondition(st.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil {
-			continue
-		}
-		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&jobs.Items[i])})
-	}
-	return requests
+	return enqueue.Matching(ctx, r, &backupsv1alpha1.BackupJobList{}, func(job *backupsv1alpha1.BackupJob) bool {
+		return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) && !job.Status.Phase.Terminal() &&
+			meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) == nil
+	}, options...)
 }
 
 // served reports whether the API server serves the kind. A discovery error counts as yes, so that no watch is skipped by mistake.

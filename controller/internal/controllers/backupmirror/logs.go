@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 const (
@@ -165,7 +166,7 @@ func (r *Reconciler) observeLogs(ctx context.Context, request reconcile.Request)
 	if !covered {
 		return nil, nil, err
 	}
-	backups, err := r.backupMetadata(ctx, client.InNamespace(request.Namespace))
+	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.InNamespace(request.Namespace))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -230,7 +231,7 @@ func (r *Reconciler) reportListing(
 func (r *Reconciler) correctRecords(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry,
 ) error {
-	backups, err := r.backupMetadata(ctx, client.HasLabels{mirrorv1alpha1.LabelMirror})
+	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.HasLabels{mirrorv1alpha1.LabelMirror})
 	if err != nil || open.ReadOnly {
 		return err
 	}

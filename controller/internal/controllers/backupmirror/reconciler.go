@@ -26,6 +26,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -59,7 +60,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 		}
 		l.probed(err, r.Now())
 	}
-	backups, err := r.backupMetadata(ctx)
+	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -162,16 +163,6 @@ func (r *Reconciler) mirrors(ctx context.Context) ([]mirrorv1alpha1.BackupMirror
 	list := &mirrorv1alpha1.BackupMirrorList{}
 	if err := r.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("list BackupMirrors: %w", err)
-	}
-	return list.Items, nil
-}
-
-// backupMetadata returns the cache's own objects, which must not be modified.
-func (r *Reconciler) backupMetadata(ctx context.Context, options ...client.ListOption) ([]metav1.PartialObjectMetadata, error) {
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-	if err := r.Metadata.List(ctx, list, append(options, client.UnsafeDisableDeepCopy)...); err != nil {
-		return nil, fmt.Errorf("list Backups: %w", err)
 	}
 	return list.Items, nil
 }

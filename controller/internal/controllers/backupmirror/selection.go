@@ -17,6 +17,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -27,7 +28,7 @@ import (
 
 // Select records on a Backup which mirrors it waits for. It reads only the cache for one whose copies are settled.
 func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
-	b := backupMeta()
+	b := apis.Metadata(backupKind)
 	err := r.Metadata.Get(ctx, key, b)
 	if err != nil || backupsv1alpha1.IsImported(b) {
 		return client.IgnoreNotFound(err)
@@ -232,7 +233,7 @@ func (r *Reconciler) covers(ctx context.Context, m *mirrorv1alpha1.BackupMirror,
 	if selection.Namespaces.Empty() {
 		return selection, true, nil
 	}
-	namespace := namespaceMeta()
+	namespace := apis.Metadata(namespaceKind)
 	if err := r.Metadata.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
 		return selection, false, client.IgnoreNotFound(err) // the watch of namespaces catches up
 	}

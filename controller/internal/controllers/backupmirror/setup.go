@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -15,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -25,6 +23,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -105,27 +105,19 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
 	options := controller.Options{MaxConcurrentReconciles: concurrency}
 	return errors.Join(
-		ratelimit.Complete(selection, options, r.Wrap(reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
+		ratelimit.Complete(selection, options, reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
 			return ctrl.Result{}, r.Select(ctx, request.NamespacedName)
-		}))),
-		ratelimit.Complete(copying, options, r.Wrap(r)),
-		ratelimit.Complete(maintenance, options, r.Wrap(reconcile.Func(r.maintain))),
-		ratelimit.Complete(logs, controller.Options{MaxConcurrentReconciles: logWorkers}, r.Wrap(reconcile.Func(r.copyLogs))),
+		}), r.Wrap),
+		ratelimit.Complete(copying, options, r, r.Wrap),
+		ratelimit.Complete(maintenance, options, reconcile.Func(r.maintain), r.Wrap),
+		ratelimit.Complete(logs, controller.Options{MaxConcurrentReconciles: logWorkers}, reconcile.Func(r.copyLogs), r.Wrap),
 	)
 }
 
 // backupsIn enqueues the Backups of a namespace, or of all if it is empty.
 func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		backups, err := r.backupMetadata(ctx, client.InNamespace(namespace(o)))
-		if err != nil && ctx.Err() == nil {
-			log.FromContext(ctx).Error(err, "cannot apply a change to the mirrors' selection of Backups")
-		}
-		requests := make([]reconcile.Request, 0, len(backups))
-		for i := range backups {
-			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&backups[i])})
-		}
-		return requests
+		return enqueue.All(ctx, r.Metadata, apis.MetadataList(backupKind), client.InNamespace(namespace(o)))
 	})
 }
 
@@ -160,14 +152,7 @@ func logsOfBackup() handler.EventHandler {
 	}
 }
 
-func backupMeta() *metav1.PartialObjectMetadata {
-	o := &metav1.PartialObjectMetadata{}
-	o.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	return o
-}
-
-func namespaceMeta() *metav1.PartialObjectMetadata {
-	o := &metav1.PartialObjectMetadata{}
-	o.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Namespace"))
-	return o
-}
+var (
+	backupKind    = backupsv1alpha1.GroupVersion.WithKind("Backup")
+	namespaceKind = corev1.SchemeGroupVersion.WithKind("Namespace")
+)

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -235,8 +236,7 @@ func (a *audit) postpone(ctx context.Context) error {
 // update changes the annotation of the previous base, if it still has one.
 func (a *audit) update(ctx context.Context, change func(*logstate.Base)) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		o := &metav1.PartialObjectMetadata{}
-		o.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+		o := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 		if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: a.previous.Backup}, o); err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -122,16 +121,4 @@ func restoreEnded(e event.UpdateEvent) bool {
 	before, _ := e.ObjectOld.(*backupsv1alpha1.RestoreJob)
 	after, _ := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
 	return before != nil && after != nil && !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
-}
-
-// plannedIn returns the etcds that have a Plan in an object's namespace.
-func (r *Reconciler) plannedIn(ctx context.Context, o client.Object) (requests []reconcile.Request) {
-	var plans backupsv1alpha1.PlanList
-	if err := r.List(ctx, &plans, client.InNamespace(o.GetNamespace())); err != nil {
-		log.FromContext(ctx).Error(err, "list Plans")
-	}
-	for i := range plans.Items {
-		requests = append(requests, requestFor(ctx, &plans.Items[i])...)
-	}
-	return requests
 }

@@ -28,7 +28,7 @@ import (
 
 // SetupWithManager adds the controllers of this package. The manager's cache must select the state ConfigMaps.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	enqueue, all := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.allApplications)
+	enqueue, planned := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.planned)
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
 	jobEnded := builder.WithPredicates(predicate.Funcs{
 		CreateFunc: func(event.CreateEvent) bool { return false },
@@ -45,35 +45,28 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue).
 		Watches(&backupsv1alpha1.BackupJob{}, enqueue, jobEnded).
 		Watches(etcdv1alpha2.WholeCluster(), enqueue, replaced).
-		Watches(&backupsv1alpha1.BackupClass{}, all, edited).
-		Watches(&strategyv1alpha1.Etcd{}, all, edited)
+		Watches(&backupsv1alpha1.BackupClass{}, planned, edited).
+		Watches(&strategyv1alpha1.Etcd{}, planned, edited)
 	worker := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
 		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
 	holes := ctrl.NewControllerManagedBy(mgr).Named("change-log-segments").
 		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
-		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.plannedIn), builder.WithPredicates(predicate.Funcs{
+		Watches(&backupsv1alpha1.RestoreJob{}, planned, builder.WithPredicates(predicate.Funcs{
 			CreateFunc: func(event.CreateEvent) bool { return false }, UpdateFunc: restoreEnded,
 		}))
 	if r.Kamaji {
 		keys := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
 			For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: keysChanged}))
-		if err := ratelimit.Complete(keys, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.noteKeys))); err != nil {
+		if err := ratelimit.Complete(keys, controller.Options{MaxConcurrentReconciles: 1}, reconcile.Func(r.noteKeys), r.Wrap); err != nil {
 			return err
 		}
 	}
 	return errors.Join(
-		ratelimit.Complete(holes, controller.Options{MaxConcurrentReconciles: 2}, r.wrap(reconcile.Func(r.findHoles))),
-		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r)),
-		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.work))),
+		ratelimit.Complete(holes, controller.Options{MaxConcurrentReconciles: 2}, reconcile.Func(r.findHoles), r.Wrap),
+		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
+		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, reconcile.Func(r.work), r.Wrap),
 	)
-}
-
-func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	if r.Wrap == nil {
-		return inner
-	}
-	return r.Wrap(inner)
 }
 
 // work does what is slow and not urgent for one etcd.
@@ -112,9 +105,10 @@ func requestFor(_ context.Context, o client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: key}}
 }
 
-func (r *Reconciler) allApplications(ctx context.Context, _ client.Object) (requests []reconcile.Request) {
+// planned enqueues the etcds that have a Plan in an object's namespace. For a cluster-scoped object, that is in any namespace.
+func (r *Reconciler) planned(ctx context.Context, o client.Object) (requests []reconcile.Request) {
 	var plans backupsv1alpha1.PlanList
-	if err := r.List(ctx, &plans, client.UnsafeDisableDeepCopy); err != nil { // read-only
+	if err := r.List(ctx, &plans, client.InNamespace(o.GetNamespace()), client.UnsafeDisableDeepCopy); err != nil { // read-only
 		log.FromContext(ctx).Error(err, "list Plans")
 	}
 	for i := range plans.Items {

@@ -19,6 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // queue holds the clusters that wait for a slot. The newest edit comes first, because a user is probably waiting for it. The queue is
@@ -85,8 +86,7 @@ func (q *queue) hasSynced(ctx context.Context, cached client.Reader) (bool, erro
 	if q.synced {
 		return true, nil
 	}
-	all := &unstructured.UnstructuredList{}
-	all.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	all := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	if err := cached.List(ctx, all, client.UnsafeDisableDeepCopy); err != nil { // they are only read
 		return false, fmt.Errorf("list EtcdClusters: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/util/workqueue"
@@ -25,6 +24,8 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -89,25 +90,16 @@ func (r *Reconciler) affectedClusters(_ context.Context, o client.Object) []reco
 // autoscalerSource defers the watch on VerticalPodAutoscalers until the first one is found, because their CRD may never be installed.
 func (r *Reconciler) autoscalerSource(mgr ctrl.Manager) source.Source {
 	return source.Func(func(ctx context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-		kind := &metav1.PartialObjectMetadata{}
-		kind.SetGroupVersionKind(specdiff.AutoscalerKind)
+		kind := apis.Metadata(specdiff.AutoscalerKind)
 		r.watchAutoscalers = sync.OnceValue(func() error {
-			enqueue := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
-			return source.Kind[client.Object](mgr.GetCache(), kind, enqueue, predicate.GenerationChangedPredicate{}).Start(ctx, queue)
+			inNamespace := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
+			return source.Kind[client.Object](mgr.GetCache(), kind, inNamespace, predicate.GenerationChangedPredicate{}).Start(ctx, queue)
 		})
 		return nil
 	})
 }
 
 // clustersInNamespace returns the clusters in the namespace of an object.
-func (r *Reconciler) clustersInNamespace(ctx context.Context, o client.Object) (requests []reconcile.Request) {
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
-	if r.Client.List(ctx, list, client.InNamespace(o.GetNamespace())) != nil {
-		return nil
-	}
-	for i := range list.Items {
-		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&list.Items[i])})
-	}
-	return requests
+func (r *Reconciler) clustersInNamespace(ctx context.Context, o client.Object) []reconcile.Request {
+	return enqueue.All(ctx, r.Client, apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster")), client.InNamespace(o.GetNamespace()))
 }

@@ -42,18 +42,11 @@ func isCozystackFinalizer(f string) bool {
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	deleted := builder.WithPredicates(predicate.NewPredicateFuncs(isBlocked))
 	backups := ctrl.NewControllerManagedBy(mgr).Named("backup").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, deleted)
-	if err := ratelimit.Complete(backups, controller.Options{}, r.wrap(r.reconcileBackup)); err != nil {
+	if err := ratelimit.Complete(backups, controller.Options{}, reconcile.Func(r.reconcileBackup), r.Wrap); err != nil {
 		return err
 	}
 	restores := ctrl.NewControllerManagedBy(mgr).Named("restorejob-finalizers").For(&backupsv1alpha1.RestoreJob{}, deleted)
-	return ratelimit.Complete(restores, controller.Options{}, r.wrap(r.reconcileRestoreJob))
-}
-
-func (r *Reconciler) wrap(f reconcile.Func) reconcile.Reconciler {
-	if r.Wrap != nil {
-		return r.Wrap(f)
-	}
-	return f
+	return ratelimit.Complete(restores, controller.Options{}, reconcile.Func(r.reconcileRestoreJob), r.Wrap)
 }
 
 func (r *Reconciler) reconcileBackup(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // reconcileContext holds the objects that one reconcile has read, for its action and its status.
@@ -146,8 +147,7 @@ func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
 	if p.state.Refused = speccheck.Invalid(p.spec, p.cluster); p.state.Refused != "" || p.state.Shrinks != "" {
 		return nil
 	}
-	raw := &unstructured.Unstructured{}
-	raw.SetGroupVersionKind(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
+	raw := apis.Unstructured(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
 	if err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.etcd), raw); err != nil {
 		return fmt.Errorf("read Etcd %q: %w", p.etcd.Name, err)
 	}

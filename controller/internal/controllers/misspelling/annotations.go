@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,6 +22,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -33,8 +33,7 @@ const repeatEvery = 30 * time.Minute
 // watchAnnotations watches the kinds that users annotate, each in the form in which it is already cached. Strategies and BackupClasses
 // are not among them, because the strategy's Ready condition reports their mistakes.
 func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
-	backup := &metav1.PartialObjectMetadata{}
-	backup.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	backup := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool { return len(spelling.Annotations(o.GetAnnotations())) > 0 })
 	misspelled.UpdateFunc = func(e event.UpdateEvent) bool {
 		return !maps.Equal(e.ObjectOld.GetAnnotations(), e.ObjectNew.GetAnnotations())

@@ -12,6 +12,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
@@ -92,8 +93,7 @@ func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error
 
 // operatorDefrag finds a running EtcdDefrag of the cluster. Only newer operators have that kind.
 func (rc *reconcileContext) operatorDefrag() (*Refusal, error) {
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdDefragList"))
+	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag"))
 	err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return nil, nil

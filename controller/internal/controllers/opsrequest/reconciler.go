@@ -28,6 +28,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -162,15 +163,6 @@ const concurrency = 10
 
 // activeRequests returns the unfinished requests in an object's namespace.
 func (r *Reconciler) activeRequests(ctx context.Context, o client.Object) []reconcile.Request {
-	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if r.Client.List(ctx, list, client.InNamespace(o.GetNamespace())) != nil {
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range list.Items {
-		if request := &list.Items[i]; !finished(request) {
-			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(request)})
-		}
-	}
-	return requests
+	active := func(request *opsv1alpha1.EtcdOpsRequest) bool { return !finished(request) }
+	return enqueue.Matching(ctx, r.Client, &opsv1alpha1.EtcdOpsRequestList{}, active, client.InNamespace(o.GetNamespace()))
 }

@@ -10,13 +10,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -32,25 +32,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if r.flux {
 		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
 	}
-	var wrapped reconcile.Reconciler = r
-	if r.Wrap != nil {
-		wrapped = r.Wrap(r)
-	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, wrapped)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap)
 }
 
 // plansOf returns the Plans of the application that has the object's name.
 func (r *Reconciler) plansOf(ctx context.Context, o client.Object) []reconcile.Request {
-	var plans backupsv1alpha1.PlanList
-	if err := r.List(ctx, &plans, client.InNamespace(o.GetNamespace())); err != nil {
-		log.FromContext(ctx).Error(err, "list Plans")
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range plans.Items {
-		if plans.Items[i].Spec.ApplicationRef.Name == o.GetName() {
-			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&plans.Items[i])})
-		}
-	}
-	return requests
+	ofObject := func(p *backupsv1alpha1.Plan) bool { return p.Spec.ApplicationRef.Name == o.GetName() }
+	return enqueue.Matching(ctx, r, &backupsv1alpha1.PlanList{}, ofObject, client.InNamespace(o.GetNamespace()))
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -138,8 +139,7 @@ func hasCozystackFinalizer(o client.Object) bool {
 }
 
 func (rc *reconcileContext) observeNamespace(ctx context.Context) error {
-	ns := &metav1.PartialObjectMetadata{}
-	ns.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Namespace"))
+	ns := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Namespace"))
 	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: rc.Job.Namespace}, ns); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
 	}
@@ -231,8 +231,7 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 }
 
 func (rc *reconcileContext) observeCluster(ctx context.Context) error {
-	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(clusterspec.Kind)
+	u := etcdv1alpha2.WholeCluster()
 	err := rc.Reader.Get(ctx, rc.key(rc.application()), u)
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -25,6 +24,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -65,20 +65,20 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		For(&backupsv1alpha1.RestoreJob{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn),
 			builder.WithPredicates(restoreJobEnded()))
-	enqueue := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
+	inNamespace := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
 	for _, o := range watched {
 		served, err := apis.Served(mgr.GetClient(), o)
 		if err != nil {
 			return err
 		}
 		if served {
-			b = b.Watches(o, enqueue)
+			b = b.Watches(o, inNamespace)
 		}
 	}
 	for _, o := range watchedMetadata {
-		b = b.WatchesMetadata(o, enqueue)
+		b = b.WatchesMetadata(o, inNamespace)
 	}
-	b = b.Watches(&backupsv1alpha1.BackupJob{}, enqueue, builder.WithPredicates(backupJobEnded()))
+	b = b.Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(backupJobEnded()))
 	if r.Leases != nil {
 		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
 			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
@@ -92,11 +92,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := mgr.Add(manager.RunnableFunc(r.recordShutdown)); err != nil {
 		return err
 	}
-	var inner reconcile.Reconciler = r
-	if r.Wrap != nil {
-		inner = r.Wrap(r)
-	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, inner)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, r, r.Wrap)
 }
 
 // restoreJobEnded selects the events that unblock the next RestoreJob.
@@ -124,15 +120,6 @@ func backupJobEnded() predicate.Predicate {
 
 // unfinishedJobsIn returns the unfinished jobs in an object's namespace.
 func (r *Reconciler) unfinishedJobsIn(ctx context.Context, o client.Object) []reconcile.Request {
-	jobs := &backupsv1alpha1.RestoreJobList{}
-	if err := r.Client.List(ctx, jobs, client.InNamespace(o.GetNamespace())); err != nil {
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range jobs.Items {
-		if job := &jobs.Items[i]; !Finished(job) {
-			requests = append(requests, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: job.Namespace, Name: job.Name}})
-		}
-	}
-	return requests
+	unfinished := func(job *backupsv1alpha1.RestoreJob) bool { return !Finished(job) }
+	return enqueue.Matching(ctx, r.Client, &backupsv1alpha1.RestoreJobList{}, unfinished, client.InNamespace(o.GetNamespace()))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -56,8 +57,7 @@ func (rc *reconcileContext) observeReport(ctx context.Context) error {
 	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && !restartsAPIServers(rc.State)) {
 		return nil
 	}
-	cm := &metav1.PartialObjectMetadata{}
-	cm.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	cm := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm)
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch;create;delete
@@ -254,8 +255,7 @@ func retakeName(job metav1.Object, retakes int) string {
 // snapshot's if that is taken.
 func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoint.SafetySnapshot) error {
 	s.ClusterUID, s.Backup = rc.liveUID(), rc.Job.Name
-	taken := &metav1.PartialObjectMetadata{}
-	taken.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	taken := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	switch err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), taken); {
 	case err == nil, rc.Checkpoint.ScalesDown() && !s.Final: // the job's name is for the snapshot that has every write
 		s.Backup = s.Snapshot
@@ -277,8 +277,7 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 
 // checkSnapshotNameFree refuses a snapshot of an earlier attempt whose checkpoint was deleted, since it may lack writes.
 func (rc *reconcileContext) checkSnapshotNameFree(ctx context.Context, name string) error {
-	old := &metav1.PartialObjectMetadata{}
-	old.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	old := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	err := rc.Reader.Get(ctx, rc.key(name), old)
 	switch {
 	case apierrors.IsNotFound(err):

@@ -26,9 +26,9 @@ func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	watchScope(b, true, func(_ context.Context, o client.Object) []reconcile.Request {
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
 	})
-	return ratelimit.Complete(b, controller.Options{}, r.wrap(reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, r.census(ctx, req.Namespace)
-	})))
+	}), r.Wrap)
 }
 
 // census records the lineage of Backups that were created without one, and updates the metric of unmanaged Backups.

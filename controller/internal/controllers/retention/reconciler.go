@@ -15,11 +15,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -98,28 +98,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	watchScope(b, false, func(ctx context.Context, o client.Object) []reconcile.Request {
 		return r.plans(ctx, client.InNamespace(o.GetNamespace()))
 	})
-	if err := ratelimit.Complete(b, controller.Options{}, r.wrap(r)); err != nil {
+	if err := ratelimit.Complete(b, controller.Options{}, r, r.Wrap); err != nil {
 		return err
 	}
 	return r.setupCensus(mgr)
 }
 
-func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	if r.Wrap == nil {
-		return inner
-	}
-	return r.Wrap(inner)
-}
-
 func (r *Reconciler) plans(ctx context.Context, options ...client.ListOption) []reconcile.Request {
-	var plans backupsv1alpha1.PlanList
-	if err := r.List(ctx, &plans, append(options, client.UnsafeDisableDeepCopy)...); err != nil { // read-only
-		log.FromContext(ctx).Error(err, "list Plans")
-		return nil
-	}
-	requests := make([]reconcile.Request, 0, len(plans.Items))
-	for i := range plans.Items {
-		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&plans.Items[i])})
-	}
-	return requests
+	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{}, options...)
 }

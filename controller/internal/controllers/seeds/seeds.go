@@ -46,16 +46,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err != nil || !served {
 		return err
 	}
-	var inner reconcile.Reconciler = r
-	if r.Wrap != nil {
-		inner = r.Wrap(r)
-	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 			m, ok := o.(*etcdv1alpha2.EtcdMember)
 			return ok && bootstrappedSeed(m)
 		})))
-	return ratelimit.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }
 
 // bootstrappedSeed reports whether a member that started from a snapshot is a ready voter. Until then it may need the snapshot again.

@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -92,24 +92,11 @@ func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions
 // SetupWithManager watches strategies and classes.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	everyStrategy := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
-		var list strategyv1alpha1.EtcdList
-		if err := r.List(ctx, &list); err != nil {
-			log.FromContext(ctx).Error(err, "list Etcd strategies")
-			return nil
-		}
-		requests := make([]reconcile.Request, 0, len(list.Items))
-		for i := range list.Items {
-			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&list.Items[i])})
-		}
-		return requests
+		return enqueue.All(ctx, r, &strategyv1alpha1.EtcdList{})
 	})
 	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
-	var wrapped reconcile.Reconciler = r
-	if r.Wrap != nil {
-		wrapped = r.Wrap(r)
-	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
-	return ratelimit.Complete(b, controller.Options{}, wrapped)
+	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }

@@ -54,13 +54,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err != nil || !served {
 		return err
 	}
-	var inner reconcile.Reconciler = r
-	if r.Wrap != nil {
-		inner = r.Wrap(r)
-	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("departure").
 		For(fluxv2.WholeRelease(), builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhileHeld)))
-	return ratelimit.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }
 
 // deletedWhileHeld reports whether a release is being deleted and has the finalizer of a current or past restore.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // backfillInterval limits the backfill, which is not urgent and downloads each snapshot.
@@ -29,7 +30,7 @@ func (r *Reconciler) backfillNext(ctx context.Context) (time.Duration, error) {
 	if wait := r.backfill.next.Sub(now); wait > 0 {
 		return wait, nil
 	}
-	all, err := r.listMetadata(ctx)
+	all, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	if err != nil {
 		return 0, err
 	}

@@ -2,7 +2,6 @@ package verification
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // entry summarizes the metadata of a Backup. Only metadata is cached, because there may be years of Backups.
@@ -42,19 +42,9 @@ func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
 	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o) && !offsite.OnlyInMirror(o)
 }
 
-// listMetadata returns the cache's own objects, which must not be modified.
-func (r *Reconciler) listMetadata(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-	if err := r.Backups.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
-		return nil, fmt.Errorf("list Backups: %w", err)
-	}
-	return list.Items, nil
-}
-
 // entries returns the Backups that are subject to verification.
 func (r *Reconciler) entries(ctx context.Context) ([]entry, error) {
-	items, err := r.listMetadata(ctx)
+	items, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	if err != nil {
 		return nil, err
 	}

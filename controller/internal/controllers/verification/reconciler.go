@@ -125,13 +125,6 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return o.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && o.GetDeletionTimestamp().IsZero()
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("verify").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, pending)
-	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r.wrap(r)),
+	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
 		r.setupWorker(mgr))
-}
-
-func (r *Reconciler) wrap(inner reconcile.Reconciler) reconcile.Reconciler {
-	if r.Wrap == nil {
-		return inner
-	}
-	return r.Wrap(inner)
 }

@@ -53,7 +53,7 @@ func (r *Reconciler) setupWorker(mgr ctrl.Manager) error {
 	if r.Mirrors != nil {
 		b = b.WatchesRawSource(r.Mirrors.Requests())
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r.wrap(reconcile.Func(r.verifyNext)))
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, reconcile.Func(r.verifyNext), r.Wrap)
 }
 
 // verifyNext verifies the next Backup in the queue, or else one that a mirror requests. One that returns an error is postponed, so that it

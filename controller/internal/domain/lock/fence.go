@@ -8,8 +8,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -23,6 +21,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -42,32 +42,20 @@ type FenceReconciler struct {
 func (k *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("fence").
 		WatchesRawSource(source.Kind(k.Leases, &coordinationv1.Lease{}, &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}))
-	_, err := mgr.GetRESTMapper().RESTMapping(fluxv2.GroupVersion.WithKind("HelmRelease").GroupKind(), fluxv2.GroupVersion.Version)
-	if err != nil && !meta.IsNoMatchError(err) {
-		return fmt.Errorf("look up kind HelmRelease: %w", err)
+	flux, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
+	if err != nil {
+		return err
 	}
-	if err == nil {
+	if flux {
 		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(k.fencesOf))
 	}
-	var inner reconcile.Reconciler = k
-	if k.Wrap != nil {
-		inner = k.Wrap(k)
-	}
-	return ratelimit.Complete(b, controller.Options{}, inner)
+	return ratelimit.Complete(b, controller.Options{}, k, k.Wrap)
 }
 
 // fencesOf returns the fenced locks in a release's namespace.
 func (k *FenceReconciler) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
-	leases := &coordinationv1.LeaseList{}
 	fenced := client.MatchingLabels{LabelFence: LabelFenceValue}
-	if err := k.Leases.List(ctx, leases, client.InNamespace(release.GetNamespace()), fenced); err != nil {
-		return nil
-	}
-	var requests []reconcile.Request
-	for i := range leases.Items {
-		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&leases.Items[i])})
-	}
-	return requests
+	return enqueue.All(ctx, k.Leases, &coordinationv1.LeaseList{}, client.InNamespace(release.GetNamespace()), fenced)
 }
 
 // Reconcile checks one lock. It makes no API call for a lock without a fence.
@@ -108,8 +96,7 @@ func (k *FenceReconciler) removeFence(ctx context.Context, namespace, applicatio
 			return "", err
 		}
 	}
-	release := &metav1.PartialObjectMetadata{}
-	release.SetGroupVersionKind(fluxv2.GroupVersion.WithKind("HelmRelease"))
+	release := apis.Metadata(fluxv2.GroupVersion.WithKind("HelmRelease"))
 	err = k.Store.Live.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, release)
 	switch {
 	case err == nil && release.UID == uid:

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // AutoscalerKind is the kind of VerticalPodAutoscalers.
@@ -20,8 +21,7 @@ var AutoscalerKind = schema.GroupVersionKind{Group: "autoscaling.k8s.io", Versio
 // Autoscaler describes the VerticalPodAutoscaler that manages the cluster's resources, or returns "" if there is none. The values that
 // it sets would otherwise look like a permanent difference from the spec.
 func Autoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(AutoscalerKind.GroupVersion().WithKind(AutoscalerKind.Kind + "List"))
+	list := apis.UnstructuredList(AutoscalerKind)
 	err := reader.List(ctx, list, client.InNamespace(cluster.Namespace))
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
 		return "", nil

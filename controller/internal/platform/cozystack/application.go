@@ -13,6 +13,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // State is the state of an etcd application.
@@ -59,8 +60,7 @@ var leftoverKinds = []struct {
 // Leftovers lists the remaining objects of a deleted cluster.
 func Leftovers(ctx context.Context, r client.Reader, key client.ObjectKey) (left []*metav1.PartialObjectMetadata, err error) {
 	for _, k := range leftoverKinds {
-		list := &metav1.PartialObjectMetadataList{}
-		list.SetGroupVersionKind(k.kind.GroupVersion().WithKind(k.kind.Kind + "List"))
+		list := apis.MetadataList(k.kind)
 		labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}
 		if err := r.List(ctx, list, client.InNamespace(key.Namespace), labels); err != nil {
 			return nil, fmt.Errorf("list leftover objects of kind %s: %w", k.kind.Kind, err)

@@ -9,12 +9,12 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -86,8 +86,7 @@ const maxListed = 10
 // unfinishedChanges lists the EtcdOpsRequest work that must not be abandoned: restarted members that may need a rollback,
 // half-rotated passwords and scaled-down control planes. The next controller can continue all other requests.
 func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
-	members := &metav1.PartialObjectMetadataList{}
-	members.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdMemberList"))
+	members := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
 	if err := h.Reader.List(ctx, members); err != nil && !meta.IsNoMatchError(err) {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}

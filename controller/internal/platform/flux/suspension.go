@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -66,8 +67,7 @@ func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Un
 	if err != nil {
 		return err
 	}
-	target := &unstructured.Unstructured{}
-	target.SetGroupVersionKind(release.GroupVersionKind())
+	target := apis.Unstructured(release.GroupVersionKind())
 	target.SetNamespace(release.GetNamespace())
 	target.SetName(release.GetName())
 	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))

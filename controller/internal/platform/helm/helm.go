@@ -12,8 +12,9 @@ import (
 	"io"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // AnnotationReleaseName is set by Helm on the objects of a release.
@@ -117,8 +118,7 @@ func deployedAround(ctx context.Context, r client.Reader, release client.ObjectK
 }
 
 func statusOf(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
-	secret := &metav1.PartialObjectMetadata{}
-	secret.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
+	secret := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Secret"))
 	name := SecretName(release.Name, revision)
 	if err := r.Get(ctx, client.ObjectKey{Namespace: release.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
 		return "", fmt.Errorf("read the Helm release Secret %s: %w", name, err)

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Finder finds the control planes that use an etcd, and their API servers.
@@ -74,8 +75,7 @@ func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner t
 
 // controls reports whether a Deployment controls the referenced ReplicaSet.
 func (f *Finder) controls(ctx context.Context, namespace string, deployment types.UID, set *metav1.OwnerReference) (bool, error) {
-	rs := &metav1.PartialObjectMetadata{}
-	rs.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+	rs := apis.Metadata(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 	err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: set.Name}, rs)
 	if err != nil {
 		return false, client.IgnoreNotFound(err)

@@ -8,12 +8,12 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // WholeControlPlane returns an empty unstructured TenantControlPlane. The Go type has only some of the fields.
 func WholeControlPlane() *unstructured.Unstructured {
-	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
+	u := apis.Unstructured(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
 	return u
 }
 

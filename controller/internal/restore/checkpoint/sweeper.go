@@ -6,7 +6,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -14,23 +13,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 )
 
-// sweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
-const sweepInterval = time.Hour
+// SweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
+const SweepInterval = time.Hour
 
 // Sweeper reports checkpoints whose RestoreJob is gone. It deletes none, because one may hold the only copy of a cluster's spec.
 type Sweeper struct {
 	Store *Store
 	Jobs  client.Reader // uncached
-}
-
-// Start implements manager.Runnable.
-func (s *Sweeper) Start(ctx context.Context) error {
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
-		if err := s.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "look for checkpoints without a RestoreJob")
-		}
-	}, sweepInterval)
-	return nil
 }
 
 // Sweep logs and counts the orphaned checkpoints.

@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
@@ -131,8 +132,7 @@ func (c *Checks) CheckDefaultClass(ctx context.Context, cluster *etcdv1alpha2.Et
 
 // defaultClass returns the newest default StorageClass, or previous if listing classes is forbidden.
 func (c *Checks) defaultClass(ctx context.Context, previous string) (string, error) {
-	classes := &metav1.PartialObjectMetadataList{}
-	classes.SetGroupVersionKind(storagev1.SchemeGroupVersion.WithKind("StorageClassList"))
+	classes := apis.MetadataList(storagev1.SchemeGroupVersion.WithKind("StorageClass"))
 	if err := c.Reader.List(ctx, classes); apierrors.IsForbidden(err) {
 		return previous, nil
 	} else if err != nil {

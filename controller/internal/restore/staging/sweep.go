@@ -9,13 +9,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -26,17 +25,8 @@ import (
 // metric remain.
 const RetryPeriod = 7 * 24 * time.Hour
 
-const sweepInterval = 5 * time.Minute
-
-// Start implements manager.Runnable.
-func (c *Cleaner) Start(ctx context.Context) error {
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
-		if err := c.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "delete the staged snapshots of finished restores")
-		}
-	}, sweepInterval)
-	return nil
-}
+// SweepInterval is how often failed deletions are retried.
+const SweepInterval = 5 * time.Minute
 
 // Sweep processes all checkpoints once. An error in one does not stop the others.
 func (c *Cleaner) Sweep(ctx context.Context) error {
@@ -135,8 +125,7 @@ func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *v
 
 // keyInUse returns the S3 key that the application's cluster may still read, or "".
 func (c *Cleaner) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
-	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(clusterspec.Kind)
+	u := etcdv1alpha2.WholeCluster()
 	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Application}, u)
 	if apierrors.IsNotFound(err) {
 		return "", nil

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -16,24 +15,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// sweepInterval is short compared with the retention, which lasts hours or days.
-const sweepInterval = 5 * time.Minute
+// SweepInterval is short compared with the retention, which lasts hours or days.
+const SweepInterval = 5 * time.Minute
 
 // Sweeper releases volumes whose retention has expired. It reads only the volume's metadata, so it needs neither job nor checkpoint.
 type Sweeper struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Now    func() time.Time
-}
-
-// Start implements manager.Runnable.
-func (s *Sweeper) Start(ctx context.Context) error {
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
-		if err := s.Sweep(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "release retained volumes")
-		}
-	}, sweepInterval)
-	return nil
 }
 
 // Sweep processes all retained volumes once. An error in one does not stop the others.

@@ -1,4 +1,4 @@
-// Package apis finds out whether the API server serves a kind, for controllers that work with and without an optional CRD.
+// Package apis reads kinds without their Go types, and finds out whether the API server serves an optional kind.
 package apis
 
 import (

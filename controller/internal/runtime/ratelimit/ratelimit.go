@@ -24,8 +24,16 @@ func NewLimiter[T comparable]() workqueue.TypedRateLimiter[T] {
 	return workqueue.NewTypedItemExponentialFailureRateLimiter[T](minDelay, maxDelay)
 }
 
-// Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile.
-func Complete(b *builder.Builder, options controller.Options, inner reconcile.Reconciler) error {
+// Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile. Middleware
+// that is not nil wraps the reconciler.
+func Complete(
+	b *builder.Builder, options controller.Options, inner reconcile.Reconciler, middleware ...func(reconcile.Reconciler) reconcile.Reconciler,
+) error {
+	for _, wrap := range middleware {
+		if wrap != nil {
+			inner = wrap(inner)
+		}
+	}
 	p := newBackoff(time.Now)
 	options.RateLimiter = p
 	return b.WithOptions(options).Complete(p.enforce(inner))
