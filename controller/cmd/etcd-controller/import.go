@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 
@@ -17,18 +16,13 @@ import (
 // importCommand is the subcommand that imports Backups from a bucket.
 const importCommand = "import"
 
-// importOptions are the flags of the import subcommand.
-type importOptions struct{ shared importer.Options }
-
-func (i *importOptions) register(fs *flag.FlagSet) { i.shared.Register(fs) }
-
-// run searches the bucket, creates Backups for its snapshots, and prints the report.
-func (i *importOptions) run(ctx context.Context, out io.Writer) error {
-	report, err := i.shared.Run(ctx, importClient)
+// importBackups searches the bucket, creates Backups for its snapshots, and prints the report.
+func importBackups(ctx context.Context, o *importer.Options, out io.Writer) error {
+	report, err := o.Run(ctx, importClient)
 	switch {
 	case report == nil:
 		return err
-	case i.shared.JSON:
+	case o.JSON:
 		return errors.Join(err, report.JSON(out))
 	}
 	return errors.Join(err, report.Table(out))

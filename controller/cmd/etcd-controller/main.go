@@ -16,6 +16,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
@@ -101,8 +102,8 @@ func bypassProxyInCluster(config *rest.Config) {
 }
 
 func runImport(args []string) error {
-	var i importOptions
-	i.register(flag.CommandLine) // which has --kubeconfig already
+	var o importer.Options
+	o.Register(flag.CommandLine) // which has --kubeconfig already
 	flag.Usage = usage("etcd-controller import --class NAME [flags]",
 		"Creates Backups for the snapshots in a bucket. Reads the S3 credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.")
 	if err := flag.CommandLine.Parse(args); err != nil {
@@ -112,5 +113,5 @@ func runImport(args []string) error {
 		return err
 	}
 	ctrl.SetLogger(logr.Discard()) // the report has all output
-	return i.run(ctrl.SetupSignalHandler(), os.Stdout)
+	return importBackups(ctrl.SetupSignalHandler(), &o, os.Stdout)
 }

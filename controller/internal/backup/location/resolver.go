@@ -2,6 +2,7 @@
 package location
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -97,10 +99,7 @@ func (s Resolver) application(
 	if NeedsOnlyNames(strategy) {
 		return backupstrategy.Application(ref, namespace, nil), nil
 	}
-	group := backupsv1alpha1.DefaultApplicationGroup
-	if ref.APIGroup != nil && *ref.APIGroup != "" {
-		group = *ref.APIGroup
-	}
+	group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
 	u := apis.Unstructured(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
 	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, u)
 	switch {

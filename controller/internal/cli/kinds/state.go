@@ -9,6 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // State summarizes the status of an operation.
@@ -69,8 +70,5 @@ func Ready(conditions []metav1.Condition) metav1.Condition {
 
 // Condition returns the condition of a type, or an empty one.
 func Condition(conditions []metav1.Condition, conditionType string) metav1.Condition {
-	if c := meta.FindStatusCondition(conditions, conditionType); c != nil {
-		return *c
-	}
-	return metav1.Condition{}
+	return status.Find(conditions, conditionType)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 // Commands returns the commands of this package.
@@ -75,7 +76,7 @@ func (s *selection) addObjectFlags(cmd *cobra.Command, sources int) {
 			return completeSource(s.env)(cmd, args, prefix)
 		}
 		unwanted := func(resource string) bool { return len(args) > expected || !strings.HasPrefix(resource, prefix) }
-		return slices.DeleteFunc(catalog.BuiltInResources(), unwanted), cobra.ShellCompDirectiveNoFileComp
+		return slices.DeleteFunc(resources.BuiltInNames(), unwanted), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 

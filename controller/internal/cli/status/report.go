@@ -177,7 +177,7 @@ func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
 	case !podsKnown:
 	case m.Pod == nil:
 		found.setDown("it has no Pod")
-	case !specdiff.PodEnded(m.Pod) && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, running):
+	case !pods.Ended(m.Pod) && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, running):
 		found.pod = m.Pod.Name
 	default:
 		found.setDown(cmp.Or(pods.Diagnose(m.Pod, now), "etcd is not running; its Pod is "+string(m.Pod.Status.Phase)))

@@ -12,6 +12,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 const (
@@ -73,7 +74,7 @@ func (rc *reconcileContext) observeDefragments() {
 // killedByDefragment returns the name of the latest request if it had a member OOM-killed that still has the same Pod, or "".
 func (rc *reconcileContext) killedByDefragment(pods []podDetails) string {
 	r := rc.latest
-	if r != nil && specdiff.ReasonOf(r) == opsv1alpha1.ReasonOutOfMemory && r.Status.StartedAt != nil &&
+	if r != nil && status.ReadyReason(r.Status.Conditions) == opsv1alpha1.ReasonOutOfMemory && r.Status.StartedAt != nil &&
 		slices.ContainsFunc(pods, func(pod podDetails) bool { return !pod.killedAt.Before(r.Status.StartedAt.Time) }) {
 		return r.Name
 	}

@@ -117,10 +117,8 @@ func (rc *reconcileContext) suspension(restoring bool) string {
 
 // rollout returns the reason and the message of the Etcd's Ready condition.
 func (rc *reconcileContext) rollout() (reason, message string) {
-	if c := meta.FindStatusCondition(rc.etcd.Status.Conditions, status.Ready); c != nil {
-		return c.Reason, c.Message
-	}
-	return "", ""
+	ready := status.Find(rc.etcd.Status.Conditions, status.Ready)
+	return ready.Reason, ready.Message
 }
 
 // recordedValue returns the autoscaler's value of a field, which is never below the cluster's. It starts from the committed value, so that

@@ -22,6 +22,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // calls records requests to the API server, except watches.
@@ -138,7 +139,7 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	s.now = s.now.Add(10 * time.Second)
 	s.converge(first)
 	s.converge(next)
-	require.Equal(t, backupsv1alpha1.ReasonWaitingForLock, readyReason(next))
+	require.Equal(t, backupsv1alpha1.ReasonWaitingForLock, status.ReadyReason(next.Status.Conditions))
 	finish(first)
 	require.Equal(t, map[string]int{
 		"PATCH backupjobs/status": 3 + 1, // start, snapshot and end; and the next job's wait

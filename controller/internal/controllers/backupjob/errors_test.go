@@ -18,6 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // reconcileWithError reconciles once and expects an error.
@@ -68,7 +69,7 @@ func TestAJobThatCannotBeObservedBeforeItStartsEndsAtTheQueueLimit(t *testing.T)
 	}))
 	j := s.job("nightly")
 	s.reconcileWithError(j)
-	require.Equal(t, backupsv1alpha1.ReasonRetrying, readyReason(j))
+	require.Equal(t, backupsv1alpha1.ReasonRetrying, status.ReadyReason(j.Status.Conditions))
 	s.now = j.CreationTimestamp.Add(s.r.limits().Queue)
 	s.reconcile(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonQueueLimitExceeded, "no route")

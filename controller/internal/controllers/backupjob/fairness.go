@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // nextForSlot returns the jobs that may take a freed slot. It returns several, because some may be blocked by now, but not all, because
@@ -33,7 +34,7 @@ func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconci
 	}
 	var waiting []*backupsv1alpha1.BackupJob
 	for i := range jobs.Items {
-		if job := &jobs.Items[i]; !job.Status.Phase.Terminal() && readyReason(job) == backupsv1alpha1.ReasonWaitingForSlot {
+		if job := &jobs.Items[i]; !job.Status.Phase.Terminal() && status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWaitingForSlot {
 			waiting = append(waiting, job)
 		}
 	}

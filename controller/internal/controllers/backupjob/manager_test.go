@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // withoutTimers drops every requeue except the one after a conflict.
@@ -127,6 +128,6 @@ func (s *fixture) await(j *backupsv1alpha1.BackupJob, reason string) {
 	s.Helper()
 	require.Eventually(s, func() bool {
 		require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(j), j))
-		return readyReason(j) == reason
+		return status.ReadyReason(j.Status.Conditions) == reason
 	}, time.Minute, 20*time.Millisecond, "waiting for %s", reason)
 }

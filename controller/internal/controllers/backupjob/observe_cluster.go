@@ -94,7 +94,6 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 	for i := range list.Items {
 		m := &list.Items[i]
 		members = append(members, quorum.Member{
-			Name:    m.Name,
 			Ready:   meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
 			Voter:   m.Status.IsVoter,
 			Current: metav1.IsControlledBy(m, o.cluster) && m.DeletionTimestamp.IsZero(),

@@ -106,7 +106,7 @@ func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, p *reconci
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Failed).Inc()
 		r.event(after, corev1.EventTypeWarning, d)
 	default:
-		if d.Verb == statemachine.Wait && isBlocked(d) && readyReason(before) != d.Reason {
+		if d.Verb == statemachine.Wait && isBlocked(d) && status.ReadyReason(before.Status.Conditions) != d.Reason {
 			r.event(after, corev1.EventTypeWarning, d)
 		}
 	}
@@ -116,13 +116,6 @@ func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, p *reconci
 func isBlocked(d Decision) bool {
 	return d.Detail != StageInProgress && d.Reason != backupsv1alpha1.ReasonWaitingForWindow &&
 		d.Reason != backupsv1alpha1.ReasonWaitingForLock && d.Reason != backupsv1alpha1.ReasonWaitingForSlot
-}
-
-func readyReason(job *backupsv1alpha1.BackupJob) string {
-	if c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil {
-		return c.Reason
-	}
-	return ""
 }
 
 func (r *Reconciler) event(job *backupsv1alpha1.BackupJob, kind string, d Decision) {

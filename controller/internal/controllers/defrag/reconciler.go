@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // Reconciler creates a Defragment request at each tick for a cluster that needs one.
@@ -120,7 +121,7 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 // memory. The schedule resumes when the member is restarted or that request is deleted.
 func wouldRunOutOfMemory(earlier []opsv1alpha1.EtcdOpsRequest, found []specdiff.Member) bool {
 	return slices.ContainsFunc(earlier, func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return specdiff.ReasonOf(&o) == opsv1alpha1.ReasonOutOfMemory && o.Status.StartedAt != nil &&
+		return status.ReadyReason(o.Status.Conditions) == opsv1alpha1.ReasonOutOfMemory && o.Status.StartedAt != nil &&
 			slices.ContainsFunc(found, func(m specdiff.Member) bool { return m.OOMKilledSince(o.Status.StartedAt.Time) })
 	})
 }

@@ -248,12 +248,12 @@ func (r *Reconciler) slots(ctx context.Context, cluster client.Object) (busy set
 // onlyWaits reports whether a request waits for its own cluster, for example for a member on a dead node. It must not block other tenants.
 // A carried request waits for its carrier, which holds the slot.
 func (r *Reconciler) onlyWaits(o *opsv1alpha1.EtcdOpsRequest) bool {
-	if specdiff.ReasonOf(o) == opsv1alpha1.ReasonCarried {
+	if status.ReadyReason(o.Status.Conditions) == opsv1alpha1.ReasonCarried {
 		return true
 	}
 	since := o.Status.WaitingSince
 	if o.Status.StartedAt == nil {
-		return since != nil || specdiff.ReasonOf(o) == opsv1alpha1.ReasonWaitingForLock
+		return since != nil || status.ReadyReason(o.Status.Conditions) == opsv1alpha1.ReasonWaitingForLock
 	}
 	return since != nil && r.Now().Sub(since.Time) >= stalledAfter
 }

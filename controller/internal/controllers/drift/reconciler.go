@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups=ops.cozy-etcd.io,resources=etcdopsrequests,verbs=create;delete
@@ -238,7 +239,7 @@ func (r *Reconciler) untilRetry(cluster *etcdv1alpha2.EtcdCluster, members []spe
 	if o.Status.CompletedAt == nil {
 		return deniedRetry
 	}
-	if specdiff.DenialLifted(cluster, members, specdiff.ReasonOf(o), o.Status.CompletedAt) {
+	if specdiff.DenialLifted(cluster, members, status.ReadyReason(o.Status.Conditions), o.Status.CompletedAt) {
 		return o.Status.CompletedAt.Add(liftedRetry).Sub(r.Now())
 	}
 	return o.Status.CompletedAt.Add(deniedRetry).Sub(r.Now())

@@ -12,6 +12,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -86,7 +87,7 @@ func sentences(all ...string) string {
 func endedPods(members []specdiff.Member) string {
 	var names []string
 	for _, m := range members {
-		if specdiff.PodEnded(m.Pod) {
+		if pods.Ended(m.Pod) {
 			names = append(names, m.Pod.Name)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
@@ -64,7 +65,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	name := pod.Labels[etcdv1alpha2.LabelCluster]
-	if !specdiff.PodEnded(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
+	if !pods.Ended(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
 		return ctrl.Result{}, nil
 	}
 	if left := pod.CreationTimestamp.Add(minAge).Sub(r.Now()); left > 0 {

@@ -9,7 +9,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -93,7 +92,7 @@ func historyStart(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, reque
 func summarize(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
 	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
 	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
-		now.Reason, now.Message = specdiff.ReasonOf(r), status.Brief(r.Status.Message)
+		now.Reason, now.Message = status.ReadyReason(r.Status.Conditions), status.Brief(r.Status.Message)
 	}
 	if now.Phase == "" {
 		now.Phase = opsv1alpha1.Pending

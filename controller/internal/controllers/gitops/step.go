@@ -174,7 +174,7 @@ func (p *reconcileContext) observeEdit(step *Step, edit specdiff.Edit) error {
 	case request.UID == "":
 		step.Request = p.recentDenial(request.Name)
 	case request.Status.Phase == opsv1alpha1.Denied &&
-		specdiff.DenialLifted(p.cluster, p.members, specdiff.ReasonOf(request), request.Status.CompletedAt):
+		specdiff.DenialLifted(p.cluster, p.members, status.ReadyReason(request.Status.Conditions), request.Status.CompletedAt):
 		// It is about to be recreated.
 	default:
 		step.Request = requestOf(request)

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -75,7 +76,7 @@ func (rc *reconcileContext) observeCarrier() error {
 	}
 	rc.carrier = c
 	rc.state.Carrier = &Carrier{
-		Name: c.Name, Reason: specdiff.ReasonOf(c), Message: c.Status.Message, Done: c.Status.Done,
+		Name: c.Name, Reason: status.ReadyReason(c.Status.Conditions), Message: c.Status.Message, Done: c.Status.Done,
 		Failed: c.Status.Phase.Terminal() && c.Status.Phase != opsv1alpha1.Successful,
 	}
 	return nil

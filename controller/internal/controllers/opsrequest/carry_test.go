@@ -14,7 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 const (
@@ -122,7 +122,7 @@ func TestVolumesGrowFirstAndStayWhenTheRestartFails(t *testing.T) {
 	const grown = "3.6.11 512Mi [etcd] 8Gi"
 	f.requireValues(grown, grown, grown)
 	for _, name := range []string{"a-version", "b-quota", "c-memory"} {
-		require.Equal(t, opsv1alpha1.ReasonMemberNotBack, specdiff.ReasonOf(f.get(name)))
+		require.Equal(t, opsv1alpha1.ReasonMemberNotBack, status.ReadyReason(f.get(name).Status.Conditions))
 		require.Contains(t, f.get(name).Status.Message,
 			"member etcd-01 did not come back with spec.resources, spec.options and spec.version 3.6.16, and was rolled back")
 	}
@@ -291,7 +291,7 @@ func TestChangesDuringASharedRestart(t *testing.T) {
 			f.once(f.evicted, func(string) { c.meanwhile(f) })
 			var reasons []string
 			for _, r := range f.await() {
-				reasons = append(reasons, specdiff.ReasonOf(&r))
+				reasons = append(reasons, status.ReadyReason(r.Status.Conditions))
 			}
 			require.Equal(t, c.reasons, reasons)
 			f.requireValues(c.values...)

@@ -28,6 +28,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // An unrelated job with the run's name does not count as the run.
@@ -82,7 +83,7 @@ func TestStalePlanIsRequeued(t *testing.T) {
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"}}
 	require.NoError(t, s.Delete(t.Context(), cluster))
 	s.reconcile()
-	require.Equal(t, backupsv1alpha1.ReasonApplicationNotFound, readyReason(s.plan))
+	require.Equal(t, backupsv1alpha1.ReasonApplicationNotFound, status.ReadyReason(s.plan.Status.Conditions))
 	cluster.ResourceVersion, cluster.Spec.Version = "", "3.6.11"
 	require.NoError(t, s.Create(t.Context(), cluster))
 
@@ -100,7 +101,7 @@ func TestStalePlanIsRequeued(t *testing.T) {
 	require.Equal(t, statemachine.AfterConflict, s.reconcile().RequeueAfter)
 	stale = false
 	s.reconcile()
-	require.Equal(t, backupsv1alpha1.ReasonScheduled, readyReason(s.plan))
+	require.Equal(t, backupsv1alpha1.ReasonScheduled, status.ReadyReason(s.plan.Status.Conditions))
 }
 
 // A job that the API server rejects is reported and counted, and later runs continue.

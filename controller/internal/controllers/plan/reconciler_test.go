@@ -25,6 +25,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // fixture is a namespace with an etcd, a Plan that runs every 15 minutes, and a reconciler with a fake clock.
@@ -358,6 +359,6 @@ func (s *fixture) await(reason string) {
 	s.Helper()
 	require.Eventually(s, func() bool {
 		require.NoError(s, s.Get(s.Context(), client.ObjectKeyFromObject(s.plan), s.plan))
-		return readyReason(s.plan) == reason
+		return status.ReadyReason(s.plan.Status.Conditions) == reason
 	}, time.Minute, 20*time.Millisecond, reason)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -58,14 +57,7 @@ func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext
 		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
 		r.Events.Eventf(before, nil, corev1.EventTypeWarning, run.Reason, "Plan", "%s",
 			statemachine.EventNote(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
-	case d.Verb == statemachine.Fail && readyReason(before) != d.Reason:
+	case d.Verb == statemachine.Fail && status.ReadyReason(before.Status.Conditions) != d.Reason:
 		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.EventNote(d.Message))
 	}
-}
-
-func readyReason(plan *backupsv1alpha1.Plan) string {
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil {
-		return c.Reason
-	}
-	return ""
 }

@@ -14,8 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -23,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -66,7 +69,7 @@ func (rc *reconcileContext) observeRequest(ctx context.Context) error {
 	rc.Request.Backup = backup
 	f.Backup = &state.Backup{
 		Deleting: !backup.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(backup), Phase: backup.Status.Phase,
-		Application: applicationName(backup.Spec.ApplicationRef), Etcd: isEtcd(backup.Spec.ApplicationRef),
+		Application: applicationName(backup.Spec.ApplicationRef), Etcd: backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef),
 		Verification: backup.Labels[backupsv1alpha1.LabelProof], Retryable: retryable(backup),
 	}
 	if revision, err := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64); err == nil && revision > 0 {
@@ -120,18 +123,7 @@ func (rc *reconcileContext) observeSource(ctx context.Context) error {
 }
 
 func applicationName(ref corev1.TypedLocalObjectReference) string {
-	return applicationGroup(ref) + "/" + ref.Kind + "/" + ref.Name
-}
-
-func applicationGroup(ref corev1.TypedLocalObjectReference) string {
-	if ref.APIGroup == nil || *ref.APIGroup == "" {
-		return backupsv1alpha1.DefaultApplicationGroup
-	}
-	return *ref.APIGroup
-}
-
-func isEtcd(ref corev1.TypedLocalObjectReference) bool {
-	return applicationGroup(ref) == backupsv1alpha1.DefaultApplicationGroup && ref.Kind == backupsv1alpha1.EtcdApplicationKind
+	return cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup) + "/" + ref.Kind + "/" + ref.Name
 }
 
 // observeSpec finds the EtcdCluster to recreate, until the checkpoint holds it.
@@ -262,7 +254,7 @@ func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, err
 		return nil, nil
 	}
 	secret := &corev1.Secret{}
-	name := fmt.Sprintf("sh.helm.release.v1.%s.v%d", release.Name, release.Version)
+	name := helm.SecretName(release.Name, release.Version)
 	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
 	if apierrors.IsNotFound(err) {
 		return nil, nil

@@ -91,13 +91,11 @@ func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
 	members := make([]quorum.Member, 0, len(list.Items))
 	for i := range list.Items {
 		m := &list.Items[i]
-		member := quorum.Member{
-			Name: m.Name, Voter: m.Status.IsVoter, Current: metav1.IsControlledBy(m, rc.Cluster) && m.DeletionTimestamp.IsZero(),
-		}
-		if c := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady); c != nil {
-			member.Ready, member.Since = c.Status == metav1.ConditionTrue, c.LastTransitionTime.Time
-		}
-		members = append(members, member)
+		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+		members = append(members, quorum.Member{
+			Ready: ready.Status == metav1.ConditionTrue, Since: ready.LastTransitionTime.Time, Voter: m.Status.IsVoter,
+			Current: metav1.IsControlledBy(m, rc.Cluster) && m.DeletionTimestamp.IsZero(),
+		})
 	}
 	rc.State.Quorum = quorum.Count(members)
 	return nil

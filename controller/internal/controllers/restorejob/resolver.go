@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -79,7 +80,7 @@ func (r resolver) backups(ctx context.Context) ([]backupsv1alpha1.Backup, error)
 	}
 	return slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
 		ref := b.Spec.ApplicationRef
-		return !isEtcd(ref) || ref.Name != r.cp.Application || lineage.OfBackup(&b, r.cluster) != r.cp.Lineage
+		return !backupstrategy.IsEtcdApplication(ref) || ref.Name != r.cp.Application || lineage.OfBackup(&b, r.cluster) != r.cp.Lineage
 	}), nil
 }
 

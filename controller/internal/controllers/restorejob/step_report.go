@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -225,7 +226,7 @@ func (rc *reconcileContext) restoredApplication(ctx context.Context, job *backup
 	if err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
-	return isEtcd(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == application, nil
+	return backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == application, nil
 }
 
 // updateReport changes a part of the report. The restore has succeeded regardless, so a permanent error is only noted in the checkpoint,

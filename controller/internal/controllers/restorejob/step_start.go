@@ -2,7 +2,6 @@ package restorejob
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -198,7 +198,7 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 			BackupUID: rc.Request.Backup.UID, Source: rc.Request.Source, Revision: rc.Request.Revision, Options: rc.Request.Options,
 			SpecFrom: rc.State.Request.SpecFrom, EtcdVersion: rc.Request.Version,
 			TakenAt:  rc.Request.Backup.Spec.TakenAt,
-			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(rc.Request.Backup),
+			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: proving.ParametersOf(rc.Request.Backup),
 			Lineage: lineage.OfBackup(rc.Request.Backup, rc.Cluster), Origin: originOf(rc.Request.Backup, rc.Cluster),
 		}
 		controlPlanes, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup)
@@ -270,13 +270,4 @@ func (rc *reconcileContext) highWater(older *checkpoint.Checkpoint) int64 {
 		highest = max(highest, older.HighestRevision())
 	}
 	return highest
-}
-
-// parametersOf returns the BackupClass parameters that a Backup was taken with.
-func parametersOf(b *backupsv1alpha1.Backup) map[string]string {
-	var doc backupsv1alpha1.UnderlyingSnapshot
-	if raw := b.Status.UnderlyingResources; raw == nil || json.Unmarshal(raw.Raw, &doc) != nil {
-		return nil
-	}
-	return doc.Parameters
 }

@@ -21,7 +21,7 @@ func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod
 	if at := pod.DeletionTimestamp; at != nil && now.Sub(at.Time) > TerminationSlack {
 		return fmt.Sprintf("it should have terminated at %s on node %q", at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
 	}
-	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed // deleted without involving the node
+	ended := Ended(pod) // deleted without involving the node
 	if pod.Spec.NodeName == "" || ended {
 		return "", nil
 	}
@@ -38,4 +38,9 @@ func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod
 		return "", nil
 	}
 	return fmt.Sprintf("node %q is not ready", node.Name), nil
+}
+
+// Ended reports whether a Pod is in a final phase. The kubelet never restarts such a Pod, and the etcd operator does not replace it.
+func Ended(pod *corev1.Pod) bool {
+	return pod != nil && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed)
 }

@@ -8,7 +8,6 @@ import (
 
 // Member is the state of one EtcdMember.
 type Member struct {
-	Name  string
 	Ready bool // condition Ready is True
 	Voter bool // status.isVoter; false for a learner
 	// Since is when Ready last changed, or zero if unknown.

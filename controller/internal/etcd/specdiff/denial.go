@@ -9,21 +9,12 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // MayRestart reports whether a cluster keeps its quorum during a rolling restart, or is annotated to allow the downtime.
 func MayRestart(cluster *etcdv1alpha2.EtcdCluster) bool {
 	n := Replicas(cluster.Spec)
 	return n-1 >= quorum.Of(n) || opsv1alpha1.DowntimeAllowed(cluster.Annotations)
-}
-
-// ReasonOf returns the reason of a request's Ready condition.
-func ReasonOf(request *opsv1alpha1.EtcdOpsRequest) string {
-	if c := meta.FindStatusCondition(request.Status.Conditions, status.Ready); c != nil {
-		return c.Reason
-	}
-	return ""
 }
 
 // DenialLifted reports whether a denied request is worth retrying immediately: the downtime that it needs is allowed now, or the members

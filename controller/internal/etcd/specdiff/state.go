@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // Replicas returns the number of members that a spec asks for.
@@ -18,15 +18,10 @@ func Replicas(spec etcdv1alpha2.EtcdClusterSpec) int {
 	return int(ptr.Deref(spec.Replicas, int32(etcdv1alpha2.DefaultReplicas)))
 }
 
-// PodEnded reports whether a Pod is in a final phase. The kubelet never restarts such a Pod, and the operator does not replace it.
-func PodEnded(pod *corev1.Pod) bool {
-	return pod != nil && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed)
-}
-
 // Serving reports whether the member is a ready voter. The Pod is checked too, because the member's status lags behind it.
 func (m Member) Serving() bool {
 	return m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) &&
-		m.DeletionTimestamp.IsZero() && m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !PodEnded(m.Pod)
+		m.DeletionTimestamp.IsZero() && m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !pods.Ended(m.Pod)
 }
 
 // RunningVersion returns the etcd version that the member last ran. It is empty for a member that has never started.

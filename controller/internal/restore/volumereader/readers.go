@@ -117,7 +117,7 @@ func (r *Readers) connect(ctx context.Context, request *opsv1alpha1.EtcdOpsReque
 		return nil, endpoint{}, r.waiting(pod, startLimit, "it is terminating")
 	case !slices.Contains(pod.Spec.Containers[0].Args, r.clientKeyFlag()): // the controller has restarted
 		return nil, endpoint{}, cmp.Or(r.Delete(ctx, pod), starting)
-	case specdiff.PodEnded(pod):
+	case pods.Ended(pod):
 		return nil, endpoint{}, unreadable("Pod %s has ended: %s", name, cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase)))
 	case slices.ContainsFunc(pod.Status.Conditions, unschedulable):
 		return nil, endpoint{}, r.waiting(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))

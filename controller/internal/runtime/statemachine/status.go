@@ -8,7 +8,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -133,7 +132,7 @@ func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) 
 	case d.Err != nil:
 		d.Message = d.Err.Error()
 	}
-	keep := d.KeepMessage && d.Reason == readyReason(*st.Conditions)
+	keep := d.KeepMessage && d.Reason == status.ReadyReason(*st.Conditions)
 	if st.Message != nil && (keep || d.Reason == reasonRetrying && sameExceptNumbers(d.Message, *st.Message)) {
 		d.Message = *st.Message
 	}
@@ -163,13 +162,6 @@ func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) 
 	if st.Message != nil {
 		*st.Message = status.Truncate(d.Message)
 	}
-}
-
-func readyReason(conditions []metav1.Condition) string {
-	if ready := meta.FindStatusCondition(conditions, status.Ready); ready != nil {
-		return ready.Reason
-	}
-	return ""
 }
 
 // numbers matches what varies between occurrences of the same error: ports, times and IDs. Saving each variant would trigger a reconcile

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	ctrl "sigs.k8s.io/controller-runtime"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // Unreadable describes an operation whose state cannot be read.
@@ -43,7 +45,7 @@ func (o *Operation[O, S, P, X]) abandon(object O, s S, p P, err error) (Decision
 	}
 	st := o.Status(object)
 	u := Unreadable{Err: err, Deleting: !object.GetDeletionTimestamp().IsZero(), Ended: st.final()}
-	if o.ObserveDeadline != nil && readyReason(*st.Conditions) == reasonRetrying {
+	if o.ObserveDeadline != nil && status.ReadyReason(*st.Conditions) == reasonRetrying {
 		deadline := o.ObserveDeadline(object, s)
 		u.Expired = !deadline.IsZero() && !o.Now().Before(deadline)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/manifest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 const (
@@ -90,7 +91,7 @@ func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane)
 		resources[string(prefix)][keyspace.PlaceOf(rest).Resource] = true
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(resources)) {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(resources[prefix])), isBuiltIn) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(resources[prefix])), resources.IsBuiltIn) {
 			continue
 		}
 		p := ControlPlane{Prefix: prefix, keys: c.keys, resources: resources[prefix], definitions: map[string]*manifest.Definition{}}
@@ -152,7 +153,7 @@ func (p ControlPlane) Decode(e keyspace.Entry) (*manifest.Object, *manifest.Defi
 }
 
 func (p ControlPlane) definition(resource string) (*manifest.Definition, error) {
-	if d, cached := p.definitions[resource]; cached || isBuiltIn(resource) {
+	if d, cached := p.definitions[resource]; cached || resources.IsBuiltIn(resource) {
 		return d, nil
 	}
 	p.definitions[resource] = nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 // Ref identifies an object within a control plane.
@@ -79,7 +80,7 @@ func ParseQuery(args []string, namespaces []string) (Query, error) {
 }
 
 func (q *Query) add(word, name string) {
-	q.Terms = append(q.Terms, Term{Type: word, Resource: builtInResource(word), Name: name})
+	q.Terms = append(q.Terms, Term{Type: word, Resource: resources.BuiltIn(word), Name: name})
 }
 
 // Named reports whether the query asks for objects by name.
@@ -101,6 +102,6 @@ func (q Query) matches(key []byte) bool {
 		}
 		p := keyspace.PlaceOf(key)
 		inNamespace := len(q.Namespaces) == 0 || p.Namespace == "" || slices.Contains(q.Namespaces, p.Namespace)
-		return inNamespace && (t.Resource == p.Resource || t.Resource == "" && !isBuiltIn(p.Resource))
+		return inNamespace && (t.Resource == p.Resource || t.Resource == "" && !resources.IsBuiltIn(p.Resource))
 	})
 }

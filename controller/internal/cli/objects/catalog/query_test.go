@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 func TestBuiltInSpellings(t *testing.T) {
@@ -20,7 +22,7 @@ func TestBuiltInSpellings(t *testing.T) {
 		"": "services.serving.knative.dev deployments.app deployments.v1.batch workloads widgets all scale .",
 	} {
 		for _, word := range strings.Fields(words) {
-			assert.Equal(t, want, builtInResource(word), word)
+			assert.Equal(t, want, resources.BuiltIn(word), word)
 		}
 	}
 }

@@ -10,13 +10,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-func isBuiltIn(resource string) bool { return resources.IsBuiltIn(resource) }
-
-func builtInResource(word string) string { return resources.BuiltIn(word) }
-
-// BuiltInResources returns the names of the built-in resources, sorted.
-func BuiltInResources() []string { return resources.BuiltInNames() }
-
 // Resolve finds the types that are not built in among the CRDs and keys of the control planes.
 func (q Query) Resolve(controlPlanes ...ControlPlane) (Query, error) {
 	q.Terms = slices.Clone(q.Terms)

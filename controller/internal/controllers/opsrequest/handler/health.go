@@ -15,7 +15,6 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // maxLag is how many revisions a member may be behind. It exceeds what clients write while the members are queried.
@@ -69,7 +68,7 @@ func (m *Member) Ready() bool {
 }
 
 // PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
-func (m *Member) PodEnded() bool { return specdiff.PodEnded(m.Pod) }
+func (m *Member) PodEnded() bool { return pods.Ended(m.Pod) }
 
 // Down reports whether the member's Pod shows that its etcd is not running. A call that timed out does not show that.
 func (m *Member) Down() bool {

@@ -3,8 +3,6 @@ package state
 import (
 	"cmp"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -38,7 +36,7 @@ func (o *objects) collectClusters(emit emitFunc) {
 func (o *objects) collectGitOps(emit emitFunc) {
 	for i := range o.etcds.Items {
 		e := &o.etcds.Items[i]
-		rollout, reason := cmp.Or(e.Status.GitOps.ChangeRequestStatus, gitopsv1alpha1.Pending), readyReason(e.Status.Conditions)
+		rollout, reason := cmp.Or(e.Status.GitOps.ChangeRequestStatus, gitopsv1alpha1.Pending), status.ReadyReason(e.Status.Conditions)
 		if e.Status.ObservedGeneration != e.Generation { // the status is that of an earlier commit
 			rollout, reason = gitopsv1alpha1.Pending, ""
 		}
@@ -58,11 +56,4 @@ func (o *objects) collectAutoscalers(emit emitFunc) {
 			}
 		}
 	}
-}
-
-func readyReason(conditions []metav1.Condition) string {
-	if c := meta.FindStatusCondition(conditions, status.Ready); c != nil {
-		return c.Reason
-	}
-	return ""
 }

@@ -12,6 +12,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 var (
@@ -83,7 +84,7 @@ func collectFailures(emit emitFunc, key client.ObjectKey, oldestFirst []*request
 		current = new(membersCurrent(cluster))
 	}
 	for _, r := range requests.Failures(oldestFirst, current) {
-		emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, readyReason(r.Status.Conditions))
+		emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, status.ReadyReason(r.Status.Conditions))
 	}
 }
 
