@@ -48,6 +48,8 @@ func Failed(what string, sentinel error, detail string) error {
 
 // CheckListBucket checks that the credentials can detect a missing key. Without s3:ListBucket, S3 returns 403 instead of 404, which fails
 // the operator's snapshot Job, because that checks the key before it writes. The key should not exist, but it is no error if it does.
+//
+// Deprecated: The controller no longer calls it. It checks a store with a test write instead.
 func CheckListBucket(ctx context.Context, r Reader, absent string) error {
 	_, err := r.Head(ctx, absent)
 	switch {

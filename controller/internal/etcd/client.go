@@ -102,24 +102,12 @@ func (r *conn) Status(ctx context.Context) (Status, error) {
 	}, nil
 }
 
-func (r *conn) Members(ctx context.Context) ([]Member, error) {
-	l, err := r.c.MemberList(ctx)
-	if err != nil {
-		return nil, r.wrap("member list", err)
-	}
-	members := make([]Member, 0, len(l.Members))
-	for _, m := range l.Members {
-		members = append(members, Member{ID: m.ID, Name: m.Name, Learner: m.IsLearner})
-	}
-	return members, nil
-}
-
 func (r *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	h, err := r.c.HashKV(ctx, r.endpoint, revision)
 	if err != nil {
 		return Hash{}, r.wrap("hash", err)
 	}
-	return Hash{Hash: h.Hash, HashRevision: h.HashRevision, CompactRevision: h.CompactRevision}, nil
+	return Hash{Hash: h.Hash, CompactRevision: h.CompactRevision}, nil
 }
 
 func (r *conn) CountKeys(ctx context.Context, revision int64) (int64, error) {

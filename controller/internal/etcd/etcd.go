@@ -38,8 +38,6 @@ type Dialer interface {
 	DialPasswords(ctx context.Context, target Target) (Passwords, error)
 	// DialSnapshot opens a connection to copy a member's database.
 	DialSnapshot(target Target) (Snapshots, error)
-	// DialKeySpace opens a connection to read and write keys.
-	DialKeySpace(target Target) (KeySpace, error)
 	// RejectsCA reports whether a member rejects the CA of the target's client certificate. It is false for any other failure.
 	RejectsCA(ctx context.Context, target Target) bool
 	// DialBackend opens a connection to maintain a member's database file.
@@ -50,8 +48,6 @@ type Dialer interface {
 type Reader interface {
 	// Status is answered by the member itself, without quorum.
 	Status(ctx context.Context) (Status, error)
-	// Members is a linearizable list: it fails without quorum.
-	Members(ctx context.Context) ([]Member, error)
 	// HashKV hashes the member's key space up to revision; 0 means its current one.
 	HashKV(ctx context.Context, revision int64) (Hash, error)
 	// CountKeys counts the keys at a revision; 0 means the current one. It omits the empty key that a restore with a revision bump
@@ -75,16 +71,8 @@ type Status struct {
 	Errors []string
 }
 
-// Member is an entry of the member list.
-type Member struct {
-	ID      uint64
-	Name    string // empty until the member has started once
-	Learner bool
-}
-
 // Hash is a member's hash of its key space.
 type Hash struct {
 	Hash            uint32
-	HashRevision    int64
 	CompactRevision int64
 }

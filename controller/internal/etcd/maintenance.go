@@ -47,11 +47,11 @@ func (r *conn) DisarmNoSpace(ctx context.Context) error {
 }
 
 func (r *conn) DisarmRemoved(ctx context.Context, member uint64) error {
-	members, err := r.Members(ctx)
+	list, err := r.c.MemberList(ctx) // linearizable: it fails without quorum
 	if err != nil {
-		return err
+		return r.wrap("member list", err)
 	}
-	if member == 0 || slices.ContainsFunc(members, func(m Member) bool { return m.ID == member }) {
+	if member == 0 || slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == member }) {
 		return fmt.Errorf("the CORRUPT alarm was not cleared: member %x has not been removed from etcd", member)
 	}
 	return r.disarm(ctx, member, pb.AlarmType_CORRUPT)

@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // logFixture has a fake API server, both stores in memory, and a clock that the test moves. The log starts after revision 10.
@@ -169,7 +170,7 @@ func (f *logFixture) after(d time.Duration) string {
 }
 
 func (f *logFixture) laggingSince() time.Time {
-	backups, err := f.backupMetadata(f.t.Context())
+	backups, err := apis.CachedMetadata(f.t.Context(), f.Metadata, backupKind)
 	require.NoError(f.t, err)
 	return queueOf(backups, "m").laggingSince()
 }

@@ -61,12 +61,8 @@ func (m *fakeMember) Status(ctx context.Context) (etcd.Status, error) {
 	return s, nil
 }
 
-func (m *fakeMember) Members(context.Context) ([]etcd.Member, error) {
-	return nil, errors.New("not implemented by the fake")
-}
-
 func (m *fakeMember) HashKV(_ context.Context, revision int64) (etcd.Hash, error) {
-	return etcd.Hash{Hash: uint32(revision), HashRevision: revision}, nil
+	return etcd.Hash{Hash: uint32(revision)}, nil
 }
 
 func (m *fakeMember) CountKeys(ctx context.Context, revision int64) (int64, error) {

@@ -69,9 +69,6 @@ type Verdict struct {
 	BlockedBy string // describes the holder, or the claim that is first in the queue
 }
 
-// Free reports whether the claim may acquire the lock now.
-func (v Verdict) Free() bool { return !v.Held && v.BlockedBy == "" }
-
 // Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before it has ended.
 func Evaluate(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
 	if holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind {

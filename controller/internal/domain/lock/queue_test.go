@@ -52,7 +52,6 @@ func TestQueueOrder(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			require.Equal(t, c.want, Evaluate(c.claimant, c.holder, c.ended, c.waiters))
-			require.Equal(t, c.want == Verdict{}, c.want.Free())
 		})
 	}
 }

@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	definitionsPath = "apiextensions.k8s.io/customresourcedefinitions/"
 	// defaultNamespaceKey reveals a control plane whatever the query is: every API server creates this object, and refuses to delete it.
 	defaultNamespaceKey = "namespaces/default"
 )
@@ -39,7 +38,7 @@ type Catalog struct {
 func Open(ctx context.Context, f *os.File, q Query, known []backupstrategy.ManifestControlPlane) (*Catalog, error) {
 	keys, err := keyspace.Read(ctx, f, keyspace.Options{SpillDir: os.TempDir(), Keep: func(key []byte) bool {
 		prefix, rest := split(key)
-		return prefix != nil && (q.matches(rest) || string(rest) == defaultNamespaceKey || hasPrefix(rest, definitionsPath))
+		return prefix != nil && (q.matches(rest) || string(rest) == defaultNamespaceKey || hasPrefix(rest, resources.DefinitionsPath))
 	}})
 	if err != nil {
 		return nil, err
@@ -76,7 +75,7 @@ func isObject(key []byte) bool {
 
 // findControlPlanes finds the prefixes that have objects of a built-in type. The etcd may hold the keys of other applications too.
 func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane) error {
-	resources := map[string]map[string]bool{}
+	stored := map[string]map[string]bool{}
 	for e, err := range c.keys.Range(nil, nil) {
 		if err != nil {
 			return err
@@ -85,16 +84,16 @@ func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane)
 		if !isObject(rest) {
 			continue
 		}
-		if resources[string(prefix)] == nil {
-			resources[string(prefix)] = map[string]bool{}
+		if stored[string(prefix)] == nil {
+			stored[string(prefix)] = map[string]bool{}
 		}
-		resources[string(prefix)][keyspace.PlaceOf(rest).Resource] = true
+		stored[string(prefix)][keyspace.PlaceOf(rest).Resource] = true
 	}
-	for _, prefix := range slices.Sorted(maps.Keys(resources)) {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(resources[prefix])), resources.IsBuiltIn) {
+	for _, prefix := range slices.Sorted(maps.Keys(stored)) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(stored[prefix])), resources.IsBuiltIn) {
 			continue
 		}
-		p := ControlPlane{Prefix: prefix, keys: c.keys, resources: resources[prefix], definitions: map[string]*manifest.Definition{}}
+		p := ControlPlane{Prefix: prefix, keys: c.keys, resources: stored[prefix], definitions: map[string]*manifest.Definition{}}
 		for _, k := range known {
 			if "/"+k.DataStoreSchema+"/" == prefix {
 				p.Name, p.HalfRestored = k.Namespace+"/"+k.Name, k.HalfRestored
@@ -157,8 +156,8 @@ func (p ControlPlane) definition(resource string) (*manifest.Definition, error) 
 		return d, nil
 	}
 	p.definitions[resource] = nil
-	for e, err := range p.keysUnder(definitionsPath + resource) {
-		if err != nil || string(e.Key) != definitionsPath+resource {
+	for e, err := range p.keysUnder(resources.DefinitionsPath + resource) {
+		if err != nil || string(e.Key) != resources.DefinitionsPath+resource {
 			return nil, err
 		}
 		value, err := e.Value()

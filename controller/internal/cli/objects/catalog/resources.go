@@ -33,7 +33,7 @@ func (q Query) Resolve(controlPlanes ...ControlPlane) (Query, error) {
 func resolve(word string, controlPlanes []ControlPlane) (string, error) {
 	var found []string
 	for _, p := range controlPlanes {
-		more, err := resources.Matching(word, maps.Keys(p.resources), p.keysUnder(definitionsPath))
+		more, err := resources.Matching(word, maps.Keys(p.resources), p.keysUnder(resources.DefinitionsPath))
 		if err != nil {
 			return "", err
 		}

@@ -12,13 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// Definition is the part of a stored CustomResourceDefinition that is needed to find and print its objects. It fits v1 and v1beta1.
+// Definition is the part of a stored CustomResourceDefinition that is needed to print its objects. It fits v1 and v1beta1.
 type Definition struct {
-	Group string
-	Names struct {
-		Plural, Singular, Kind string
-		ShortNames             []string
-	}
 	Conversion   struct{ Strategy string }
 	Subresources subresources
 	Versions     []definedVersion

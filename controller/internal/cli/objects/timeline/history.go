@@ -60,8 +60,8 @@ type History struct {
 	Entries []Entry
 	// Deletion is nil unless the object got a deletionTimestamp or was removed.
 	Deletion *Deletion
-	// Exists and Terminating are its last known state.
-	Exists, Terminating bool
+	// Exists is its last known state.
+	Exists bool
 	// Opaque means that a value was encrypted or could not be decoded, so that a deletionTimestamp may have gone unnoticed.
 	Opaque bool
 }
@@ -69,7 +69,7 @@ type History struct {
 // History returns the history of an object.
 func (r *Recorder) History(o catalog.Object) History {
 	b := r.build(o)
-	h := History{Entries: b.entries, Exists: b.now.exists, Terminating: !b.now.deletion.IsZero(), Opaque: r.track(o).opaque}
+	h := History{Entries: b.entries, Exists: b.now.exists, Opaque: r.track(o).opaque}
 	began, found := lastDeletion(b.entries)
 	if !found {
 		return h
