@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -52,7 +53,7 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 	}
 	o.destination, err = backupstrategy.Render(o.strategy.Spec.Template, application, o.entry.Parameters)
 	if err != nil {
-		o.state.Destination = &Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonTemplateInvalid), Message: err.Error()}
+		o.state.Destination = &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonTemplateInvalid), Message: err.Error()}
 	}
 	return nil
 }

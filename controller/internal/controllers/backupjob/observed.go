@@ -5,6 +5,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -15,7 +16,7 @@ type Observed struct {
 	Job         JobFacts
 	Resolution  ResolutionFacts
 	Application ApplicationFacts
-	Destination *Problem // nil: rendered and valid
+	Destination *observed.Problem // nil: rendered and valid
 	Cluster     ClusterFacts
 	Credentials CredentialsFacts
 	Queue       QueueFacts
@@ -75,9 +76,6 @@ type ApplicationFacts struct {
 	Supported bool // it is an Etcd of apps.cozystack.io; jobs of other kinds are ignored
 	Gone      bool // it has no application object, HelmRelease or EtcdCluster
 }
-
-// Problem is a reason with its message.
-type Problem struct{ Reason, Message string }
 
 // ClusterFacts describe the EtcdCluster and its members.
 type ClusterFacts struct {

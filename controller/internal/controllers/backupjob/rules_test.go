@@ -9,6 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
@@ -192,9 +193,13 @@ var examples = []example{
 		"StrategyNotFound", statemachine.Fail, "", backupsv1alpha1.ReasonStrategyNotFound, "s3"},
 	{"the application is gone", with(ready, func(s *Observed) { s.Application.Gone = true }),
 		"ApplicationGone", statemachine.Fail, "", backupsv1alpha1.ReasonApplicationNotFound, "etcd"},
-	{"bad template", with(ready, func(s *Observed) { s.Destination = &Problem{backupsv1alpha1.ReasonTemplateInvalid, "no key x"} }),
+	{"bad template", with(ready, func(s *Observed) {
+		s.Destination = &observed.Problem{Reason: backupsv1alpha1.ReasonTemplateInvalid, Message: "no key x"}
+	}),
 		"DestinationInvalid", statemachine.Fail, "", backupsv1alpha1.ReasonTemplateInvalid, "no key x"},
-	{"bad destination", with(ready, func(s *Observed) { s.Destination = &Problem{backupsv1alpha1.ReasonDestinationInvalid, "no scheme"} }),
+	{"bad destination", with(ready, func(s *Observed) {
+		s.Destination = &observed.Problem{Reason: backupsv1alpha1.ReasonDestinationInvalid, Message: "no scheme"}
+	}),
 		"DestinationInvalid", statemachine.Fail, "", backupsv1alpha1.ReasonDestinationInvalid, "no scheme"},
 
 	{"the cluster is awaited", with(ready, func(s *Observed) { s.Cluster = ClusterFacts{} }),

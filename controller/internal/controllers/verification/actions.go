@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 const storedMessage = "the object exists and has the recorded size"
@@ -24,7 +25,7 @@ type reconcileContext struct {
 	*Reconciler
 	backup          *backupsv1alpha1.Backup
 	source          location.Source
-	locationProblem *Problem
+	locationProblem *observed.Problem
 	policy          proving.Policy
 	newest          bool
 	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.

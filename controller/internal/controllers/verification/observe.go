@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 // Observed is the state of one Backup that the rules decide on.
@@ -27,7 +28,7 @@ type Observed struct {
 	// AwaitsRevision means that it may become the base of a change log, and its snapshot has not been read yet.
 	AwaitsRevision bool
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
-	LocationProblem *Problem
+	LocationProblem *observed.Problem
 
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
 	Dequeued  bool
@@ -44,8 +45,6 @@ type Observed struct {
 	Interrupted int
 }
 
-// Problem is a reason with its message.
-type Problem struct{ Reason, Message string }
 
 // retryInterval is short for a new Backup and long for an old one.
 func (s Observed) retryInterval() time.Duration {
@@ -130,10 +129,10 @@ func awaitsRevision(b *backupsv1alpha1.Backup) bool {
 }
 
 // findSource locates the object through the strategy. A terminal error is returned as a Problem.
-func (p *reconcileContext) findSource(ctx context.Context) (*Problem, error) {
+func (p *reconcileContext) findSource(ctx context.Context) (*observed.Problem, error) {
 	source, err := p.Sources.Source(ctx, p.backup)
 	if fault.ClassOf(err) == fault.Terminal {
-		p.locationProblem = &Problem{fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), err.Error()}
+		p.locationProblem = &observed.Problem{Reason: fault.ReasonOf(err, Message: backupsv1alpha1.ReasonBackupUnreadable), err.Error()}
 		return p.locationProblem, nil
 	}
 	p.source = source

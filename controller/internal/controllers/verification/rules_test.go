@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 )
 
@@ -32,10 +33,10 @@ func TestDecide(t *testing.T) {
 		"deleting":       {"Deleting", "", due(), func(s *Observed) { s.Deleting = true }},
 		"incomplete":     {"Incomplete", "", fresh(), func(s *Observed) { s.Ready = false }},
 		"location unknown": {
-			"LocationUnknown", "ReportLocation", fresh(), func(s *Observed) { s.LocationProblem = &Problem{"DestinationMismatch", "x"} },
+			"LocationUnknown", "ReportLocation", fresh(), func(s *Observed) { s.LocationProblem = &observed.Problem{Reason: "DestinationMismatch", Message: "x"} },
 		},
 		"location unknown, damaged": {"LocationUnknown", "", due(), func(s *Observed) {
-			s.LocationProblem, s.Level = &Problem{"DestinationMismatch", "x"}, backupsv1alpha1.ProofFailed
+			s.LocationProblem, s.Level = &observed.Problem{Reason: "DestinationMismatch", Message: "x"}, backupsv1alpha1.ProofFailed
 		}},
 		"new":                 {"CheckStored", "CheckStored", fresh(), func(*Observed) {}},
 		"up to date":          {"UpToDate", "", fresh(), func(s *Observed) { s.Level = backupsv1alpha1.ProofStored }},

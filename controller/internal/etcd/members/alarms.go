@@ -12,25 +12,18 @@ import (
 func (a *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...etcd.Target) error {
 	var failures error
 	for _, target := range targets {
-		disarmed, err := a.disarmThrough(ctx, target, probe)
+		disarmed := false
+		err := Call(ctx, a.Dialer.DialMaintenance, target, func(ctx context.Context, c etcd.Maintenance) error {
+			err := c.DisarmNoSpace(ctx)
+			if disarmed = err == nil; disarmed && probe {
+				return c.ProbeWrite(ctx)
+			}
+			return err
+		})
 		if disarmed {
 			return err
 		}
 		failures = errors.Join(failures, err)
 	}
 	return failures
-}
-
-func (a *Connector) disarmThrough(ctx context.Context, target etcd.Target, probe bool) (disarmed bool, err error) {
-	c, err := a.Dialer.DialMaintenance(target)
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = c.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	if err := c.DisarmNoSpace(ctx); err != nil || !probe {
-		return err == nil, err
-	}
-	return true, c.ProbeWrite(ctx)
 }

@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 	"fmt"
+	"io"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -11,16 +12,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// ReadOne reads a key as any client would.
-func (a *Connector) ReadOne(ctx context.Context, target etcd.Target) error {
-	login, err := a.Dialer.DialLogin(target)
+// Call connects to a member with one of a Dialer's methods, and calls do within RequestTimeout.
+func Call[C io.Closer](
+	ctx context.Context, dial func(etcd.Target) (C, error), member etcd.Target, do func(context.Context, C) error,
+) error {
+	c, err := dial(member)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = login.Close() }()
+	defer func() { _ = c.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	return login.ReadOne(ctx)
+	return do(ctx, c)
+}
+
+// ReadOne reads a key as any client would.
+func (a *Connector) ReadOne(ctx context.Context, target etcd.Target) error {
+	return Call(ctx, a.Dialer.DialLogin, target, func(ctx context.Context, login etcd.Login) error { return login.ReadOne(ctx) })
 }
 
 // AsRoot returns the target with root's password from spec.auth. It returns the target unchanged if auth is disabled.
@@ -67,12 +75,5 @@ func RootSecret(cluster map[string]any) string {
 
 // WithBackend connects to a member's backend and calls do, within RequestTimeout.
 func (a *Connector) WithBackend(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Backend) error) error {
-	u, err := a.Dialer.DialBackend(member)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = u.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	return do(ctx, u)
+	return Call(ctx, a.Dialer.DialBackend, member, do)
 }

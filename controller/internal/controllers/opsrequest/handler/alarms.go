@@ -171,12 +171,5 @@ func (h *Context) Maintain(ctx context.Context, m *Member, do func(context.Conte
 	if err != nil {
 		return err
 	}
-	c, err := h.Dialer.DialMaintenance(target)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
-	defer cancel()
-	return do(ctx, c)
+	return members.Call(ctx, h.Dialer.DialMaintenance, target, do)
 }
