@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -162,4 +165,32 @@ func retryNote(s state.Observed) string {
 		return ""
 	}
 	return "; retrying after: " + s.Live.LastError
+}
+
+// checkLive returns why the verified snapshot cannot be written into the running etcd.
+func checkLive(cp *checkpoint.Checkpoint) *observed.Problem {
+	if f := cp.Findings; f != nil && f.Scope != nil && f.Scope.Reason != "" {
+		return &observed.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}
+	}
+	return nil
+}
+
+// verifySnapshotLive also compares the values below the prefix.
+func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
+	req, version, reviewer := rc.syncRequest(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
+	req.Skip = reviewer.skip
+	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		e, err := rc.KeySync.Preview(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		if e.Verified.Minor == "" {
+			e.Verified.Minor = database.MinorOf(version)
+		}
+		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
+		found.Scope = &e.Scope
+		err = reviewer.review(ctx, e.Facts, found)
+		found.Warnings = append(found.Warnings, e.Warnings...)
+		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
+	})
 }

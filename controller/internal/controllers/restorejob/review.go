@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -194,4 +195,34 @@ func (l *liveValues) close() {
 	if l.space != nil {
 		_ = l.space.Close()
 	}
+}
+
+// checkReview returns why the review of the snapshot refuses the restore, or nil. A live restore repeats the review until its first write,
+// because a control plane may be recreated or start to migrate while the safety snapshot is taken.
+func (rc *reconcileContext) checkReview(ctx context.Context) (*observed.Problem, error) {
+	found := rc.Checkpoint.Findings
+	switch {
+	case found == nil:
+		return nil, nil
+	case found.Refusal != nil:
+		return &observed.Problem{Reason: found.Refusal.Reason, Message: found.Refusal.Message}, nil
+	case !rc.Checkpoint.Live():
+		return nil, nil
+	}
+	survey, err := report.ReadSurvey(ctx, rc.finder(), rc.Checkpoint, found)
+	if err != nil {
+		return nil, err
+	}
+	if r := survey.Refusal(); r != nil {
+		return &observed.Problem{Reason: r.Reason, Message: r.Message}, nil
+	}
+	uid := survey.NamedUID()
+	recreated := uid != "" && found.ControlPlaneUID != "" && uid != found.ControlPlaneUID
+	if recreated || slices.ContainsFunc(survey.Skipped(), func(prefix string) bool { return !found.Skips(prefix) }) {
+		return &observed.Problem{
+			Reason:  backupsv1alpha1.ReasonAborted,
+			Message: "a control plane was deleted, recreated or moved after the restore had checked it. Create another RestoreJob",
+		}, nil
+	}
+	return nil, nil
 }

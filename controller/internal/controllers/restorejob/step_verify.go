@@ -103,26 +103,6 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 	})
 }
 
-// verifySnapshotLive also compares the values below the prefix.
-func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
-	req, version, reviewer := rc.syncRequest(), rc.Checkpoint.EtcdVersion, rc.newReviewer()
-	req.Skip = reviewer.skip
-	return rc.runUntilDeadline(ctx, stepVerify, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		e, err := rc.KeySync.Preview(ctx, req)
-		if err != nil {
-			return nil, err
-		}
-		if e.Verified.Minor == "" {
-			e.Verified.Minor = database.MinorOf(version)
-		}
-		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
-		found.Scope = &e.Scope
-		err = reviewer.review(ctx, e.Facts, found)
-		found.Warnings = append(found.Warnings, e.Warnings...)
-		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
-	})
-}
-
 // loginOf returns how the operator logs in to an EtcdCluster.
 func loginOf(cluster map[string]any) verifier.Login {
 	certificate, _, _ := unstructured.NestedString(cluster, "spec", "tls", "client", "operatorClientSecretRef", "name")

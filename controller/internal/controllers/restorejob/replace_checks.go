@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +24,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=create
@@ -56,44 +54,6 @@ func (rc *reconcileContext) checkReplace(ctx context.Context) (*observed.Problem
 		return blockerAsRefusal(rc.dryRunRecreate(ctx))
 	case rc.State.Now.Sub(rc.State.Job.StartedAt) >= stuckPodGrace:
 		return blockerAsRefusal(rc.checkPodsCanTerminate(ctx))
-	}
-	return nil, nil
-}
-
-// checkLive returns why the verified snapshot cannot be written into the running etcd.
-func checkLive(cp *checkpoint.Checkpoint) *observed.Problem {
-	if f := cp.Findings; f != nil && f.Scope != nil && f.Scope.Reason != "" {
-		return &observed.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}
-	}
-	return nil
-}
-
-// checkReview returns why the review of the snapshot refuses the restore, or nil. A live restore repeats the review until its first write,
-// because a control plane may be recreated or start to migrate while the safety snapshot is taken.
-func (rc *reconcileContext) checkReview(ctx context.Context) (*observed.Problem, error) {
-	found := rc.Checkpoint.Findings
-	switch {
-	case found == nil:
-		return nil, nil
-	case found.Refusal != nil:
-		return &observed.Problem{Reason: found.Refusal.Reason, Message: found.Refusal.Message}, nil
-	case !rc.Checkpoint.Live():
-		return nil, nil
-	}
-	survey, err := report.ReadSurvey(ctx, rc.finder(), rc.Checkpoint, found)
-	if err != nil {
-		return nil, err
-	}
-	if r := survey.Refusal(); r != nil {
-		return &observed.Problem{Reason: r.Reason, Message: r.Message}, nil
-	}
-	uid := survey.NamedUID()
-	recreated := uid != "" && found.ControlPlaneUID != "" && uid != found.ControlPlaneUID
-	if recreated || slices.ContainsFunc(survey.Skipped(), func(prefix string) bool { return !found.Skips(prefix) }) {
-		return &observed.Problem{
-			Reason:  backupsv1alpha1.ReasonAborted,
-			Message: "a control plane was deleted, recreated or moved after the restore had checked it. Create another RestoreJob",
-		}, nil
 	}
 	return nil, nil
 }
