@@ -36,7 +36,7 @@ type (
 // AlarmCorrupt is the type of the alarm that etcd raises when members' data differ.
 const AlarmCorrupt = database.AlarmCorrupt
 
-// NewScratch initializes a scratch folder; see scratch.New.
+// NewScratch initializes a scratch directory; see scratch.New.
 func NewScratch(dir string, limit int64, parallel int) (*Scratch, error) {
 	return scratch.New(dir, limit, parallel)
 }

@@ -60,7 +60,7 @@ func RemoveBase(ctx context.Context, d Directory, keys Keys, namespace, snapshot
 	return nil
 }
 
-// prune deletes the segments that only a base needs whose records start with a prefix.
+// prune deletes the segments that no other base needs. The names of the removed base's records start with prefix.
 func prune(ctx context.Context, d Directory, keys Keys, b baseName, prefix string, use Use) error {
 	if use.Pending {
 		return nil

@@ -11,7 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Grace is how long an etcd must go on serving other control planes before the deletion of one counts as intended.
+// Grace is how long an etcd must continue to serve other control planes before the deletion of one counts as intended.
 const Grace = 7 * 24 * time.Hour
 
 // Flaw is why an intact snapshot is not a good state. Its values are stored in mirrors.

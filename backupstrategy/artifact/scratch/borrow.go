@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	errPreempted   = errors.New("a restore needs the scratch folder")
+	errPreempted   = errors.New("a restore needs the scratch directory")
 	errSpaceNeeded = errors.New("other work needs the scratch space")
 )
 
@@ -30,7 +30,7 @@ func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Work
 	l := &loan{cancel: end, released: make(chan struct{})}
 	if !s.startLoan(l) {
 		end(nil)
-		return nil, nil, fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch folder is in use")
+		return nil, nil, fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch directory is in use")
 	}
 	w, err := s.newWorkspace(ctx, need, l)
 	if err != nil {

@@ -14,7 +14,7 @@ const timeSlice = 30 * time.Second
 
 var errSliceEnded = errors.New("the time slice has ended and others are waiting")
 
-// slotQueue hands out the slots of a scratch folder in FIFO order.
+// slotQueue hands out the slots of a scratch directory in FIFO order.
 type slotQueue struct {
 	mu        sync.Mutex
 	free      int

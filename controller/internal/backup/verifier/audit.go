@@ -22,7 +22,7 @@ func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source lo
 }
 
 // Audit downloads two bases, and compares the first plus the log with the second. It calls start for the log once it has
-// scratch space. Verifications and copies to mirrors go on meanwhile. It returns context.Canceled if other work needs the space.
+// scratch space. Verifications and copies to mirrors continue meanwhile. It returns context.Canceled if other work needs the space.
 func (v *Verifier) Audit(
 	ctx context.Context, namespace string, previous, next location.Source,
 	start func(context.Context) (overlay.Log, changelog.FilterVersion, error),

@@ -74,7 +74,7 @@ type Stream interface {
 	io.Closer
 }
 
-// TestRestoreFrom verifies and test-restores the snapshot that open streams. However slow that is, other verifications go on meanwhile.
+// TestRestoreFrom verifies and test-restores the snapshot that open streams. However slow that is, other verifications continue meanwhile.
 func (v *Verifier) TestRestoreFrom(
 	ctx context.Context, name string, wanted artifact.Record, test TestRestore, open func(context.Context) Stream,
 ) (err error) {

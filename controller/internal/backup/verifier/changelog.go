@@ -126,7 +126,7 @@ func noLog(primaryErr error, failures []error) error {
 	if errors.Is(primaryErr, changelog.ErrUnreachable) {
 		return primaryErr
 	}
-	err := nowhere(primaryErr, failures)
+	err := noUsableCopy(primaryErr, failures)
 	absent := errors.Is(primaryErr, changelog.ErrNoLog) || errors.Is(primaryErr, changelog.ErrUntrusted)
 	if absent && errors.Is(errors.Join(failures...), changelog.ErrUnreachable) {
 		return fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "%s", err)

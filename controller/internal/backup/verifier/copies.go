@@ -54,11 +54,11 @@ func (v *Verifier) fetchAnywhere(
 		return file, primaryErr
 	}
 	if failures != nil {
-		return artifact.File{}, nowhere(primaryErr, failures)
+		return artifact.File{}, noUsableCopy(primaryErr, failures)
 	}
 	file, used, failures := v.fetchFirstCopy(ctx, namespace, source, w)
 	if failures != nil {
-		return artifact.File{}, nowhere(primaryErr, failures)
+		return artifact.File{}, noUsableCopy(primaryErr, failures)
 	}
 	if notify, ok := ctx.Value(fallbackKey{}).(func(string)); ok {
 		notify(fmt.Sprintf("the snapshot comes from BackupMirror %q, because the primary object %s (%s)", used, primaryFailures[reason], reason))
@@ -133,9 +133,9 @@ func (v *Verifier) fetchCopy(
 	return artifact.Fetch(ctx, snapshot, c.Name.String(), artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
 }
 
-// nowhere reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is closest to
+// noUsableCopy reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is closest to
 // a remedy: an outage is retried, and a missing key can be supplied.
-func nowhere(primaryErr error, failures []error) error {
+func noUsableCopy(primaryErr error, failures []error) error {
 	all := append([]error{primaryErr}, failures...)
 	decisive := slices.IndexFunc(all, func(err error) bool { return fault.ClassOf(err) != fault.Terminal })
 	if decisive < 0 {

@@ -33,7 +33,7 @@ func TestTheFailureClosestToARemedyDecides(t *testing.T) {
 		{missing, []error{errors.New("the API server is down")}, fault.Transient, backupsv1alpha1.ReasonStoreUnavailable},
 		{outage, []error{noKey}, fault.Transient, backupsv1alpha1.ReasonStoreUnavailable},
 	} {
-		err := nowhere(c.primary, c.copies)
+		err := noUsableCopy(c.primary, c.copies)
 		require.Equal(t, c.class, fault.ClassOf(err), err)
 		require.Equal(t, c.reason, fault.ReasonOf(err, ""), err)
 		for _, cause := range append(c.copies, c.primary) {

@@ -79,7 +79,7 @@ func requestCommand(env *command.Env, requestType opsv1alpha1.Type, cmd *cobra.C
 	cmd.Long += "\n\nCtrl-C only detaches. The exit code is 3 if the request is denied or fails."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("revision") && f.spec.Revision < 1 { // 0 would mean all history
-			return command.Errorf(command.ExitUsage, "--revision is %d: give 1 or more, or leave it out for the current revision", f.spec.Revision)
+			return command.Errorf(command.ExitUsage, "--revision is %d: must be at least 1, or unset for the current revision", f.spec.Revision)
 		}
 		spec, err := f.complete(args)
 		if err != nil {
@@ -117,7 +117,7 @@ func (f requestFlags) complete(args []string) (opsv1alpha1.EtcdOpsRequestSpec, e
 	case spec.Apply == "":
 		return spec, command.Errorf(command.ExitUsage, "--apply is %q: use IfReady or Always", f.apply)
 	case f.memberTimeout != 0 && f.memberTimeout < time.Second:
-		return spec, command.Errorf(command.ExitUsage, "--member-timeout is %s: give a duration of at least 1s, such as 15m", f.memberTimeout)
+		return spec, command.Errorf(command.ExitUsage, "--member-timeout is %s: must be a duration of at least 1s, such as 15m", f.memberTimeout)
 	case f.memberTimeout != 0:
 		spec.Timeout = &metav1.Duration{Duration: f.memberTimeout}
 	}

@@ -94,7 +94,7 @@ func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (r
 	}
 	switch {
 	case r.skipDryRun && r.jobOptions[restoreflags.DryRun] == true:
-		return ref, command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: give one of them")
+		return ref, command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: use only one of them")
 	case len(args) == 1:
 		return kinds.Parse(args, kinds.Backup)
 	case len(args) == 0 && !r.target.IsZero():

@@ -24,10 +24,10 @@ func resolveTarget(options restoreflags.Options, now time.Time) (target changelo
 	revision, hasRevision := options[restoreflags.RecoveryRevision].(string)
 	switch {
 	case hasTime && hasRevision:
-		return target, command.Errorf(command.ExitUsage, "--to and --to-revision contradict each other: give one of them")
+		return target, command.Errorf(command.ExitUsage, "--to and --to-revision contradict each other: use only one of them")
 	case hasRevision:
 		if target.Revision, err = strconv.ParseInt(revision, 10, 64); err != nil || target.Revision <= 0 {
-			return target, command.Errorf(command.ExitUsage, "--to-revision %q is not a revision: give a positive integer", revision)
+			return target, command.Errorf(command.ExitUsage, "--to-revision %q is not a revision: must be a positive integer", revision)
 		}
 	case hasTime:
 		if target, err = moment.Parse(to, now); err != nil {

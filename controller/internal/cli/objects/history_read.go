@@ -222,7 +222,7 @@ func (h *history) candidates(q catalog.Query) (found []catalog.Object) {
 	}
 	t, selected := q.Terms[0], h.controlPlanes().Matching(h.controlPlane)
 	for _, o := range slices.Collect(maps.Keys(kinds)) {
-		isType := o.Resource == t.Resource || t.Resource == "" && spells(t.Type, o.Resource, kinds[o])
+		isType := o.Resource == t.Resource || t.Resource == "" && namesResource(t.Type, o.Resource, kinds[o])
 		if isType && o.Name == t.Name && slices.ContainsFunc(selected, func(p catalog.ControlPlane) bool { return p.Prefix == o.Prefix }) {
 			found = append(found, o)
 		}
@@ -230,8 +230,8 @@ func (h *history) candidates(q catalog.Query) (found []catalog.Object) {
 	return found
 }
 
-// spells reports whether a word is the plural or the kind of a custom resource. Short names need the CRD, which is in the base.
-func spells(word, resource, kind string) bool {
+// namesResource reports whether a word is the plural or the kind of a custom resource. Short names need the CRD, which is in the base.
+func namesResource(word, resource, kind string) bool {
 	name, qualifier, _ := strings.Cut(strings.ToLower(word), ".")
 	plural, group, custom := strings.Cut(resource, ".")
 	return custom && (name == plural || strings.EqualFold(name, kind)) && (qualifier == "" || strings.HasPrefix(group+".", qualifier+"."))

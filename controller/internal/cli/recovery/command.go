@@ -79,7 +79,7 @@ func Command(env *command.Env) *cobra.Command {
 				return command.Errorf(command.ExitUsage, "%w", err)
 			}
 			if cmd.Flags().Changed("to") && o.to == "" {
-				return command.Errorf(command.ExitUsage, "--to is empty: give a value, or leave the flag out")
+				return command.Errorf(command.ExitUsage, "--to is empty: set a value, or remove the flag")
 			}
 			return o.run(cmd.Context(), env)
 		},

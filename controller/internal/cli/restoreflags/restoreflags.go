@@ -106,7 +106,7 @@ func FromFlags(flags *pflag.FlagSet) (Options, error) {
 		var err error
 		switch {
 		case strings.TrimSpace(value) == "":
-			return nil, fmt.Errorf("--%s is empty: give a value, or leave the flag out", o.flag)
+			return nil, fmt.Errorf("--%s is empty: set a value, or remove the flag", o.flag)
 		case o.value == offByDefault && value == "false": // the controller would refuse it for the other method
 		case o.value == text:
 			set[o.name] = value

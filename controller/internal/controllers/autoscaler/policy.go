@@ -22,7 +22,7 @@ const (
 	maxFactor = 4
 	// walReserve is the part of a volume for six segments of etcd's log, and for what bbolt preallocates.
 	walReserve = 384 * mebibyte
-	// maxRequest exceeds etcd's largest request. A quota must leave room for one.
+	// maxRequest exceeds etcd's largest request. A quota must leave space for one.
 	maxRequest = 2 * mebibyte
 
 	// As charts/etcd advises, members need an eighth of the quota as memory, and at least minMemory.
@@ -76,8 +76,8 @@ func (st *Storage) quotaPressure() *observed.Problem {
 	return nil
 }
 
-// cramped reports whether the volume is about to lose the room for a defragmentation.
-func (st *Storage) cramped() bool {
+// lacksDefragSpace reports whether the volume will soon have too little free space for a defragmentation.
+func (st *Storage) lacksDefragSpace() bool {
 	return st.volumeFills() || st.Volume < volumeFor(st.Quota) && (st.DB+st.InUse)/10*11+2*st.ahead()+walReserve > st.Volume
 }
 
@@ -117,7 +117,7 @@ func (st *Storage) largestQuota() int64 {
 	return min(st.MaxQuota, st.largestSize(), quotaFor(st.largestVolume()))
 }
 
-// nextQuota returns the quota after one step. Fast growth gets room for twice the lead time, which saves rolling restarts.
+// nextQuota returns the quota after one step. For fast growth it covers twice the lead time, which saves rolling restarts.
 func (st *Storage) nextQuota() int64 {
 	base := max(st.Quota, st.DB*100/st.Threshold)
 	next := min(max(base*(100+st.Step)/100, st.DB+2*st.ahead()), base*maxFactor)
@@ -221,7 +221,7 @@ func (s Observed) next() values {
 		if s.Down == "" && st.quotaPressure() != nil && st.exhausted() == nil && s.CannotRestart == "" {
 			v.quota = st.nextQuota()
 		}
-		if v.quota > st.Quota || st.cramped() && st.largestVolume() > st.Volume {
+		if v.quota > st.Quota || st.lacksDefragSpace() && st.largestVolume() > st.Volume {
 			v.size = st.sizeFor(v.quota)
 		}
 	}

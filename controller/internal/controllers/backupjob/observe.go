@@ -125,7 +125,7 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 		o.snapshot = snapshot
 		observeSnapshot(job, snapshot, f)
 		if f.Owned && !job.Status.Phase.Terminal() && snapshots.NeedsDiagnosis(snapshot, o.state.Now) {
-			f.Detail += r.maker(o).Diagnose(ctx, snapshot, r.currentDestination(ctx, job), o.state.Now)
+			f.Detail += r.snapshotManager(o).Diagnose(ctx, snapshot, r.currentDestination(ctx, job), o.state.Now)
 			f.Phase = snapshot.Status.Phase
 			if err := r.observeSnapshotSource(ctx, job, o); err != nil {
 				return err

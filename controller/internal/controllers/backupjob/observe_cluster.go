@@ -110,7 +110,7 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 
 // observeOutage finds out why a cluster has no quorum.
 func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
-	f, alarms := &o.state.Cluster, r.maker(o).Alarms(ctx, o.cluster, o.members)
+	f, alarms := &o.state.Cluster, r.snapshotManager(o).Alarms(ctx, o.cluster, o.members)
 	f.Full, f.Corrupt, f.CorruptMember = alarms.NoSpace, alarms.Corrupt, alarms.CorruptMember
 	var pods corev1.PodList
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}

@@ -123,7 +123,7 @@ func corruptMessage(member string) string {
 // until they accept the operator's Job.
 func (p *reconcileContext) createSnapshot(ctx context.Context) error {
 	r, job, o := p.Reconciler, p.job, &p.observation
-	facts, answer, err := r.maker(o).Inspect(ctx, o.rawCluster)
+	facts, answer, err := r.snapshotManager(o).Inspect(ctx, o.rawCluster)
 	if err != nil {
 		return err
 	}
@@ -178,10 +178,10 @@ func (r *Reconciler) submitSnapshot(ctx context.Context, job *backupsv1alpha1.Ba
 	if err != nil {
 		return err
 	}
-	return r.maker(o).Submit(ctx, job, snapshot)
+	return r.snapshotManager(o).Submit(ctx, job, snapshot)
 }
 
-func (r *Reconciler) maker(o *observation) snapshots.Manager {
+func (r *Reconciler) snapshotManager(o *observation) snapshots.Manager {
 	return snapshots.Manager{
 		Client: r.Client, Reader: o.secrets, Etcd: r.Etcd, Store: r.Store, StoreCA: r.StoreCA, RepairCertificates: r.RepairCertificates,
 	}

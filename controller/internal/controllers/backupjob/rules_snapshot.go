@@ -80,7 +80,7 @@ func (p *reconcileContext) storeBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	maker := p.maker(&p.observation)
-	request.TakenAt = maker.TakenAt(ctx, request)
-	return maker.CreateBackup(ctx, request)
+	manager := p.snapshotManager(&p.observation)
+	request.TakenAt = manager.TakenAt(ctx, request)
+	return manager.CreateBackup(ctx, request)
 }

@@ -106,7 +106,7 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 			return cmp.Or(cmp.Compare(b.revision, a.revision), b.backup.CreationTimestamp.Compare(a.backup.CreationTimestamp.Time),
 				cmp.Compare(b.backup.Name, a.backup.Name))
 		})
-		if newest := &bases[0]; !offsite.Waiting(newest.record.Log.State) && logGoesOn(newest.backup) {
+		if newest := &bases[0]; !offsite.Waiting(newest.record.Log.State) && isBaseOfOpenLog(newest.backup) {
 			newest.record.Log, newest.reopened = offsite.LogRecord{State: mirrorv1alpha1.StatePending}, true
 		}
 		return !slices.ContainsFunc(bases, func(b base) bool { return offsite.Waiting(b.record.Log.State) })
@@ -114,7 +114,8 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 	return logs
 }
 
-func logGoesOn(backup metav1.Object) bool {
+// isBaseOfOpenLog reports whether a Backup is the base of a log that may still get segments.
+func isBaseOfOpenLog(backup metav1.Object) bool {
 	hint, isBase := logstate.BaseOf(backup)
 	return isBase && (hint.Cause == "" || hint.Cause == logstate.CauseLagging)
 }

@@ -141,7 +141,7 @@ func mirrorsOfBackup() handler.EventHandler {
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
 		for _, record := range offsite.RecordsOf(b) {
-			if offsite.Waiting(record.Log.State) || record.Log.State != "" && logGoesOn(b) {
+			if offsite.Waiting(record.Log.State) || record.Log.State != "" && isBaseOfOpenLog(b) {
 				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: b.GetNamespace(), Name: record.Mirror}}, debounce)
 			}
 		}

@@ -102,7 +102,7 @@ func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (again tim
 	})
 }
 
-// removeLogs returns the logs of which nothing is left. It keeps those that a base record names.
+// removeLogs deletes ended logs from S3, except those that still have a base record. It returns the IDs of the logs that are gone.
 func (r *Reconciler) removeLogs(ctx context.Context, namespace string, logs []logstate.Log) (swept []string, failure error) {
 	if len(logs) == 0 {
 		return nil, nil

@@ -98,7 +98,7 @@ func (r *Reconciler) approve(
 	if err := r.setApproval(ctx, next, metav1.ConditionTrue, opsv1alpha1.ReasonSlotGranted, "Approved by the controller"); err != nil {
 		return 0, err
 	}
-	// So do those of the requests that it carries, or its first member could restart without their changes.
+	// The requests that it carries get their conditions first too. Otherwise its first member could restart without their changes.
 	if err := r.shareSlot(ctx, want); err != nil {
 		return 0, err
 	}

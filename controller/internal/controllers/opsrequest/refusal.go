@@ -27,7 +27,7 @@ func invalidSpec(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	if problem == "" {
 		return nil
 	}
-	return &Refusal{Reason: opsv1alpha1.ReasonSpecUnclear, Message: problem + ", in another request"}
+	return &Refusal{Reason: opsv1alpha1.ReasonSpecUnclear, Message: problem + ", and create another request"}
 }
 
 // invalidClusterRef refuses a name that the CRD of an earlier release accepted, and that no EtcdCluster can have.

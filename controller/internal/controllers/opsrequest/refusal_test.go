@@ -12,8 +12,8 @@ import (
 // A value that the CRD of an earlier release accepted is reported, and never replaced by the default.
 func TestAnInvalidTimeoutIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		`"soon"`: `spec.timeout "soon" cannot be read: write a duration such as 1h30m, in another request`,
-		`"-5m"`:  "spec.timeout -5m0s is not positive: use a duration such as 10m, in another request",
+		`"soon"`: `spec.timeout "soon" cannot be read: write a duration such as 1h30m, and create another request`,
+		`"-5m"`:  "spec.timeout -5m0s is not positive: use a duration such as 10m, and create another request",
 		`"5m"`:   "",
 	} {
 		r := &opsv1alpha1.EtcdOpsRequest{}

@@ -113,7 +113,7 @@ func (rc *reconcileContext) checkPlanned(
 // readyTimeout bounds each check of Ready, which runs inside a reconcile.
 const readyTimeout = 10 * time.Second
 
-// Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch folder has a
+// Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch directory has a
 // free slot and enough space.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
 	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)

@@ -207,8 +207,8 @@ func TestRecreatedClusterMayChangeImmutableFields(t *testing.T) {
 	require.Equal(t, was, back)
 
 	for in, wantMessage := range map[string]string{
-		`{"storageClassName":""}`: "spec.options.storageClassName is \"\": give the name",
-		`{"tls":{}}`:              "spec.options.tls is {}: give the new spec.tls",
+		`{"storageClassName":""}`: "spec.options.storageClassName is \"\": must be the name",
+		`{"tls":{}}`:              "spec.options.tls is {}: must be the new spec.tls",
 		`{"method":"Live","storageClassName":"fast"}`: "spec.options.storageClassName applies only to a cluster that is replaced",
 	} {
 		_, problem := state.ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")

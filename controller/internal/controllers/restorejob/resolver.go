@@ -112,7 +112,7 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	}
 	windows := r.windows(backups)
 	switch base, err := logstate.Pick(windows, r.target); {
-	case err == nil && base.Backup != r.backup && r.helps(base, refusal):
+	case err == nil && base.Backup != r.backup && r.avoidsRefusal(base, refusal):
 		return fault.Terminalf(reason, "%w. Backup %q reaches the target, so restore that one", refusal, base.Backup)
 	case err != nil && len(windows) > 0:
 		return fault.Terminalf(reason, "%w. No other Backup reaches it: %w", refusal, err)
@@ -120,8 +120,9 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	return refusal
 }
 
-// helps reports whether a base avoids a refusal. Its window does not tell: an open one has no end, and damage does not show in it.
-func (r resolver) helps(base logstate.Base, refusal error) bool {
+// avoidsRefusal reports whether a restore from another base would succeed where this one was refused. That the base's window covers the
+// target is not enough: an open window has no end, and a window does not show damaged segments.
+func (r resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
 	if head := r.head(base.LogID); head != nil && (r.target.Time.After(head.Through.Add(maxFlushWait)) || r.target.Revision > head.Revision) {
 		return false
 	}

@@ -139,7 +139,7 @@ func TestAttemptsThatEndAreNotCountedAsInterrupted(t *testing.T) {
 	w := newFixture(t)
 	b := w.stored("b")
 	for i := range 6 {
-		w.verifyErr, w.reading = context.Canceled, nil // a restore needs the scratch folder, or the controller shuts down
+		w.verifyErr, w.reading = context.Canceled, nil // a restore needs the scratch directory, or the controller shuts down
 		if i >= 3 {
 			w.verifyErr, w.reading = nil, func() { w.annotate(b, "example.org/edited", w.now.String()) }
 		}

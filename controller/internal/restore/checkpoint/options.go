@@ -11,7 +11,7 @@ type Options struct {
 	// RecoveryTime (RFC 3339 or RecoveryLatest) or RecoveryRevision is how far the Backup's change log is applied.
 	RecoveryTime     string `json:"recoveryTime,omitempty"`
 	RecoveryRevision int64  `json:"recoveryRevision,omitempty"`
-	// SkipAPIServerRestart leaves the tenant API servers running afterwards.
+	// SkipAPIServerRestart leaves the tenant API servers running afterwards. It is the RestoreJob option restartConsumers: false.
 	SkipAPIServerRestart bool `json:"keepConsumers,omitempty"`
 	// SkipSafetySnapshot disables the safety snapshot.
 	SkipSafetySnapshot bool `json:"noSafety,omitempty"`
@@ -21,7 +21,7 @@ type Options struct {
 	Prefix string `json:"prefix,omitempty"`
 	// ControlPlane is the control plane that uses Prefix, as namespace/name, if it is known.
 	ControlPlane string `json:"controlPlane,omitempty"`
-	// KeepRunning leaves the control plane running during a live restore.
+	// KeepRunning leaves the control plane running during a live restore. It is the RestoreJob option pauseControlPlane: false.
 	KeepRunning bool `json:"awake,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
 	RequireUnmodified bool `json:"unwritten,omitempty"`

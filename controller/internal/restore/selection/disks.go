@@ -74,7 +74,7 @@ func (in *inspection) exists(v *change) bool {
 	if was == nil || !was.destructive() || was.claimUID == "" {
 		return was != nil
 	}
-	return !in.reclaimed(v, before) && in.claimFate(in.claimOf(v, before), before) != deleted
+	return !in.reclaimed(v, before) && in.claimOutcome(in.claimOf(v, before), before) != deleted
 }
 
 // destructive reports whether a volume's disk is deleted or erased once it is released.
@@ -150,29 +150,29 @@ func (in *inspection) bindingProblem(v, c *change) (problem string, hidden bool)
 // collected returns why a claim is deleted after the restore, or "". Unless it is restored, only a change for the worse counts.
 func (in *inspection) collected(c *change, restored bool) (problem string, hidden bool) {
 	name := "its claim " + printable(c.path())
-	switch f := in.claimFate(c, after); {
-	case f == stays || (!restored && f <= in.claimFate(c, before)):
+	switch f := in.claimOutcome(c, after); {
+	case f == stays || (!restored && f <= in.claimOutcome(c, before)):
 		return "", false
 	case f == unknown:
 		return "whether " + name + " is deleted afterwards depends on objects that are encrypted at rest or unreadable", true
 	case c.on[after].terminating():
 		return name + " is being deleted", false
-	case in.scaleDownFate(c, after) == deleted:
+	case in.scaleDownOutcome(c, after) == deleted:
 		return "the restore scales down a StatefulSet whose whenScaled policy deletes " + name, false
 	}
 	return name + " would be garbage-collected, because it or its namespace is left without an owner", false
 }
 
-func (in *inspection) claimFate(c *change, s side) fate {
-	f := in.graph.fateOf(c, s)
+func (in *inspection) claimOutcome(c *change, s side) outcome {
+	f := in.graph.outcomeOf(c, s)
 	if namespace := in.objects[namespaces][c.Namespace]; namespace != nil && namespace.on[s] != nil {
-		f = max(f, in.graph.fateOf(namespace, s))
+		f = max(f, in.graph.outcomeOf(namespace, s))
 	}
-	return max(f, in.scaleDownFate(c, s))
+	return max(f, in.scaleDownOutcome(c, s))
 }
 
-// scaleDownFate is what a StatefulSet does to a claim with the name TEMPLATE-SET-ORDINAL, if it or its autoscaler is written.
-func (in *inspection) scaleDownFate(c *change, s side) fate {
+// scaleDownOutcome is what a StatefulSet does to a claim with the name TEMPLATE-SET-ORDINAL, if it or its autoscaler is written.
+func (in *inspection) scaleDownOutcome(c *change, s side) outcome {
 	last := strings.LastIndexByte(c.name, '-')
 	ordinal, err := strconv.ParseInt(c.name[last+1:], 10, 64)
 	if err != nil || last < 0 {

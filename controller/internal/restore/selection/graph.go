@@ -15,11 +15,11 @@ const (
 	after
 )
 
-// fate is what Kubernetes' garbage collector and finalizers do to an object. A higher value is worse.
-type fate uint8
+// outcome is what Kubernetes' garbage collector and finalizers do to an object. A higher value is worse.
+type outcome uint8
 
 const (
-	undecided fate = iota
+	undecided outcome = iota
 	stays
 	unknown // it depends on an object that cannot be read
 	deleted
@@ -52,8 +52,8 @@ type node struct {
 // presence is an object on one side.
 type presence struct {
 	firstOwner, owners int32
-	own                fate // without regard to its owners; undecided if the object does not exist
-	final              fate
+	own                outcome // without regard to its owners; undecided if the object does not exist
+	final              outcome
 }
 
 // edge has the IDs that an owner may have: by UID, and by name in the dependent's namespace or in none.
@@ -133,16 +133,16 @@ func (g *graph) staying(uid string) *node {
 	return nil
 }
 
-// fateOf returns the fate of an object that was added. Call it only when the graph is complete.
-func (g *graph) fateOf(c *change, s side) fate {
+// outcomeOf returns the outcome of an object that was added. Call it only when the graph is complete.
+func (g *graph) outcomeOf(c *change, s side) outcome {
 	if c.on[s] == nil {
 		return deleted
 	}
-	return g.fate(g.find(s, g.id(c.ref, c.on[s])), s, 0)
+	return g.outcome(g.find(s, g.id(c.ref, c.on[s])), s, 0)
 }
 
-// fate follows the garbage collector, which deletes an object once none of its owners is left.
-func (g *graph) fate(n *node, s side, depth int) fate {
+// outcome follows the garbage collector, which deletes an object once none of its owners is left.
+func (g *graph) outcome(n *node, s side, depth int) outcome {
 	switch {
 	case n == nil:
 		return deleted
@@ -160,7 +160,7 @@ func (g *graph) fate(n *node, s side, depth int) fate {
 	best := deleted
 	for _, e := range g.edges[p.firstOwner:][:p.owners] {
 		owner := g.find(s, e[:]...)
-		f := g.fate(owner, s, depth+1)
+		f := g.outcome(owner, s, depth+1)
 		if owner != nil && owner.opaque && n.written && s == after {
 			f = max(f, unknown) // it has the owner's name, but may have another UID
 		}
@@ -173,7 +173,7 @@ func (g *graph) fate(n *node, s side, depth int) fate {
 // orphaned counts the objects that the restore does not write, and that are collected because of it.
 func (g *graph) orphaned() (count int) {
 	for i := range g.nodes {
-		if n := &g.nodes[i]; !n.written && g.fate(n, after, 0) == deleted && g.fate(n, before, 0) != deleted {
+		if n := &g.nodes[i]; !n.written && g.outcome(n, after, 0) == deleted && g.outcome(n, before, 0) != deleted {
 			count++
 		}
 	}

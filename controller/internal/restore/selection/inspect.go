@@ -232,7 +232,7 @@ func (in *inspection) add(c *change) {
 		in.autoscaled[c.Namespace+"/"+is.target], in.memory = c, in.memory+entryBytes+2*is.size()
 	}
 	if strings.Contains(c.Resource, ".") {
-		in.mark(in.inhabited, c.Resource)
+		in.mark(in.nonEmpty, c.Resource)
 		in.noteVersion(c)
 		in.custom[c.Resource], in.memory = append(in.custom[c.Resource], in.graph.id(c.ref, is)), in.memory+16
 	}

@@ -35,15 +35,15 @@ type needs struct {
 	wanted map[wanted]*dependents
 	// holders are the Services that are not written, by address.
 	holders map[wanted]string
-	// inhabited are the namespaces and custom resources that have objects after the restore, as "namespaces NAME" and resource.
-	inhabited map[string]bool
+	// nonEmpty are the namespaces and custom resources that have objects after the restore, as "namespaces NAME" and resource.
+	nonEmpty map[string]bool
 	// unchecked are the resources whose unreadable objects hide a need.
 	unchecked      map[string]bool
 	opaqueServices bool
 }
 
 func newNeeds() needs {
-	return needs{wanted: map[wanted]*dependents{}, holders: map[wanted]string{}, inhabited: map[string]bool{}, unchecked: map[string]bool{}}
+	return needs{wanted: map[wanted]*dependents{}, holders: map[wanted]string{}, nonEmpty: map[string]bool{}, unchecked: map[string]bool{}}
 }
 
 func addressesOf(service *object) (all []wanted) {
@@ -59,7 +59,7 @@ func addressesOf(service *object) (all []wanted) {
 // collectNeeds notes an object that exists after the restore.
 func (in *inspection) collectNeeds(c *change) {
 	is, custom := c.on[after], strings.Contains(c.Resource, ".") && !resources.IsBuiltIn(c.Resource)
-	in.mark(in.inhabited, namespaces+" "+c.Namespace)
+	in.mark(in.nonEmpty, namespaces+" "+c.Namespace)
 	if !c.written {
 		in.opaqueServices = in.opaqueServices || (is.opaque && c.Resource == services)
 		for _, address := range addressesOf(is) {
@@ -162,7 +162,7 @@ func (in *inspection) ownerState(w wanted) string {
 		return checkpoint.NeedMissing
 	case n.opaque && !n.written && (!n.selected || in.addOnly):
 		return checkpoint.NeedUnknown
-	case !n.written && in.graph.fate(n, after, 0) == deleted:
+	case !n.written && in.graph.outcome(n, after, 0) == deleted:
 		return checkpoint.NeedTerminating
 	default:
 		return presentOutside(n.selected || n.written)
@@ -246,7 +246,7 @@ func (in *inspection) otherWarnings() (warnings []string) {
 		if c.isNamespace() {
 			name = namespaces + " " + name
 		}
-		if c.written && c.on[after] == nil && in.inhabited[name] {
+		if c.written && c.on[after] == nil && in.nonEmpty[name] {
 			emptied = append(emptied, c.name)
 		}
 	}

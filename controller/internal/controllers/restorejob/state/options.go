@@ -162,9 +162,9 @@ func (o *decoded) isLive(defaultMethod string) (bool, error) {
 	live, replace := strings.EqualFold(method, "Live"), strings.EqualFold(method, "Replace")
 	switch {
 	case method != "" && !live && !replace:
-		return false, fmt.Errorf("%s is %q: give Replace or Live", from, text.Truncate(method, maxQuoted))
+		return false, fmt.Errorf("%s is %q: must be Replace or Live", from, text.Truncate(method, maxQuoted))
 	case o.controlPlane != "" && o.prefix != "":
-		return false, errors.New("spec.options.controlPlane and spec.options.prefix are both set: give one of them")
+		return false, errors.New("spec.options.controlPlane and spec.options.prefix are both set: set only one of them")
 	case replace && partial:
 		return false, errors.New("spec.options.method is Replace, which restores all control planes on this etcd: " +
 			"leave it out to restore only one of them, or leave out spec.options.controlPlane and spec.options.prefix")
@@ -176,7 +176,7 @@ func (o *decoded) isLive(defaultMethod string) (bool, error) {
 func (o *decoded) setScope() error {
 	if o.controlPlane != "" {
 		if o.ControlPlane = controlPlaneName(o.controlPlane); o.ControlPlane == "" {
-			return fmt.Errorf("spec.options.controlPlane is %q: give namespace/name of a TenantControlPlane",
+			return fmt.Errorf("spec.options.controlPlane is %q: must be the namespace/name of a TenantControlPlane",
 				text.Truncate(o.controlPlane, maxQuoted))
 		}
 		return nil
@@ -208,7 +208,7 @@ func splitPath(s string) []string {
 const maxQuoted = 67
 
 func invalid(value json.RawMessage, want string) error {
-	return fmt.Errorf("is %s: give %s", text.Truncate(string(value), maxQuoted), want)
+	return fmt.Errorf("is %s: must be %s", text.Truncate(string(value), maxQuoted), want)
 }
 
 // boolean refuses null and empty values: an incomplete dryRun must not delete anything.
@@ -227,7 +227,7 @@ func nonEmpty(set func(*decoded, string)) func(*decoded, json.RawMessage) error 
 	return func(o *decoded, value json.RawMessage) error {
 		var v string
 		if json.Unmarshal(value, &v) != nil || strings.TrimSpace(v) == "" {
-			return invalid(value, "a string, or leave it out")
+			return invalid(value, "a string, or be unset")
 		}
 		set(o, strings.TrimSpace(v))
 		return nil
@@ -276,7 +276,7 @@ func decodeIncludeControlPlanes(o *decoded, value json.RawMessage) error {
 
 func decodeStorageClass(o *decoded, value json.RawMessage) error {
 	if o.StorageClassName = scalar(value); len(validation.IsDNS1123Subdomain(o.StorageClassName)) > 0 {
-		return invalid(value, "the name of a StorageClass, or leave it out")
+		return invalid(value, "the name of a StorageClass, or be unset")
 	}
 	return nil
 }
@@ -303,7 +303,7 @@ func validSize(s string) bool {
 func decodeTLS(o *decoded, value json.RawMessage) error {
 	var fields map[string]any
 	if json.Unmarshal(value, &fields) != nil || len(fields) == 0 {
-		return invalid(value, "the new spec.tls of the EtcdCluster, or leave it out")
+		return invalid(value, "the new spec.tls of the EtcdCluster, or be unset")
 	}
 	if err := json.Unmarshal(value, &etcdv1alpha2.TLSSpec{}); err != nil {
 		return fmt.Errorf("does not have the form of an EtcdCluster's spec.tls: %w", err)

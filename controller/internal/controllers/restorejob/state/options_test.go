@@ -23,16 +23,16 @@ func TestOptions(t *testing.T) {
 	}
 	for in, wantMessage := range map[string]string{
 		`{"restoreTimeoutSecond":60}`:                        "spec.options.restoreTimeoutSecond is unknown",
-		`{"restoreTimeoutSeconds":9}`:                        "is 9: give a whole number",
+		`{"restoreTimeoutSeconds":9}`:                        "is 9: must be a whole number",
 		`{"restoreTimeoutSeconds":604801}`:                   "is 604801",
 		`{"restoreTimeoutSeconds":"soon"}`:                   `is "soon"`,
 		`{"dryrun":true}`:                                    "dryrun is unknown: write dryRun",
 		`{"restoreTimeoutSeconds":1.5}`:                      "is 1.5",
 		`{"restoreTimeoutSeconds":99999999999999999999}`:     "is 9999",
 		`{"restoreTimeoutSeconds":60,"safetysnapshot":true}`: "safetysnapshot is unknown",
-		`{"dryRun":null}`:                                    "spec.options.dryRun is null: give true or false",
-		`{"dryRun":"maybe"}`:                                 `is "maybe": give true or false`,
-		`{"safetySnapshot":null}`:                            "is null: give true or false",
+		`{"dryRun":null}`:                                    "spec.options.dryRun is null: must be true or false",
+		`{"dryRun":"maybe"}`:                                 `is "maybe": must be true or false`,
+		`{"safetySnapshot":null}`:                            "is null: must be true or false",
 		`[]`:                                                 "not an object", `7`: "not an object",
 	} {
 		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")
@@ -44,7 +44,7 @@ func TestOptions(t *testing.T) {
 	require.Nil(t, problem)
 	require.True(t, allowed.AllowOtherMinor)
 	_, problem = ParseOptions(&runtime.RawExtension{Raw: []byte(`{"allowOtherMinor":"3.5"}`)}, "")
-	require.Contains(t, problem.Message, "give true or false")
+	require.Contains(t, problem.Message, "must be true or false")
 	o, problem := ParseOptions(nil, "")
 	require.Nil(t, problem)
 	require.Equal(t, DefaultTimeout, time.Duration(o.TimeoutSeconds)*time.Second)
@@ -123,18 +123,18 @@ func TestLiveRestoreOptions(t *testing.T) {
 		require.Equal(t, prefix, o.Prefix, "default method Live, options %s", in)
 	}
 	_, problem := ParseOptions(nil, "Lvie")
-	require.Contains(t, problem.Message, `that of the BackupClass is "Lvie": give Replace or Live`)
+	require.Contains(t, problem.Message, `that of the BackupClass is "Lvie": must be Replace or Live`)
 	for in, wantMessage := range map[string]string{
 		`{"method":"Live","pauseControlPlane":false}`:        "all control planes are restored: name one in spec.options.controlPlane",
-		`{"method":"Both"}`:                                  `is "Both": give Replace or Live`,
+		`{"method":"Both"}`:                                  `is "Both": must be Replace or Live`,
 		`{"method":null}`:                                    "spec.options.method is null",
-		`{"controlPlane":"a/b/c"}`:                           "give namespace/name",
-		`{"controlPlane":""}`:                                "give a string",
-		`{"controlPlane":"a/kube","prefix":"/a/"}`:           "give one of them",
+		`{"controlPlane":"a/b/c"}`:                           "must be the namespace/name",
+		`{"controlPlane":""}`:                                "must be a string",
+		`{"controlPlane":"a/kube","prefix":"/a/"}`:           "set only one of them",
 		`{"method":"Replace","controlPlane":"a/kube"}`:       "leave it out to restore only one of them",
 		`{"controlPlane":"a/kube","keepOldVolumes":"1h"}`:    "spec.options.keepOldVolumes applies only to a cluster that is replaced",
 		`{"controlPlane":"a/kube","restartConsumers":true}`:  "spec.options.restartConsumers applies only to a cluster that is replaced",
-		`{"controlPlane":"a/kube","pauseControlPlane":"na"}`: `is "na": give true or false`,
+		`{"controlPlane":"a/kube","pauseControlPlane":"na"}`: `is "na": must be true or false`,
 		`{"pauseControlPlane":false}`:                        "spec.options.pauseControlPlane applies only to a single control plane",
 	} {
 		_, problem := parse(in)
@@ -158,6 +158,6 @@ func TestSafetySnapshotAndKeepOldVolumesOptions(t *testing.T) {
 	} {
 		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(bad)}, "")
 		require.NotNil(t, problem, bad)
-		require.Contains(t, problem.Message, ": give ")
+		require.Contains(t, problem.Message, ": must be ")
 	}
 }

@@ -63,7 +63,7 @@ func decodeRecoveryRevision(o *decoded, value json.RawMessage) error {
 func (o *decoded) checkRecovery() error {
 	switch {
 	case o.RecoveryTime != "" && o.RecoveryRevision > 0:
-		return errors.New("spec.options.recoveryTime and spec.options.recoveryRevision are both set: give one of them")
+		return errors.New("spec.options.recoveryTime and spec.options.recoveryRevision are both set: set only one of them")
 	case o.HasRecoveryTarget() && o.RequireUnmodified:
 		return errors.New("spec.options.unwritten requires that nothing was written after the Backup, so there is no later state to recover: " +
 			"leave out either it or the recovery target")

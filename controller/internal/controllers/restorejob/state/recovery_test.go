@@ -42,8 +42,8 @@ func TestRecoveryTimeHasTheSpellingsOfThePlugin(t *testing.T) {
 func TestAnUnclearRecoveryTargetIsRefused(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"recoveryTime":"2026-12-24T14:02:00"}`:         "has no time zone",
-		`{"recoveryTime":"0001-01-01T00:00:00Z"}`:        "give a time after the Backup",
-		`{"recoveryTime":"1970-01-01T00:00:00Z"}`:        "give a time after the Backup",
+		`{"recoveryTime":"0001-01-01T00:00:00Z"}`:        "must be a time after the Backup",
+		`{"recoveryTime":"1970-01-01T00:00:00Z"}`:        "must be a time after the Backup",
 		`{"recoveryTime":"2026-12-24 14:02 local"}`:      `time zone "local". Use UTC, an offset`,
 		`{"recoveryTime":"10m ago"}`:                     "depends on when it is read",
 		`{"recoveryTime":"yesterday 14:02 UTC"}`:         "depends on when it is read",
@@ -51,7 +51,7 @@ func TestAnUnclearRecoveryTargetIsRefused(t *testing.T) {
 		`{"recoveryTime":null}`:                          "recoveryTime is null",
 		`{"recoveryRevision":0}`:                         "a positive whole number",
 		`{"recoveryRevision":1.5}`:                       "a positive whole number",
-		`{"recoveryTime":"latest","recoveryRevision":1}`: "give one of them",
+		`{"recoveryTime":"latest","recoveryRevision":1}`: "set only one of them",
 		`{"recoveryTime":"latest","unwritten":true}`:     "no later state to recover",
 	} {
 		_, problem := ParseOptions(&runtime.RawExtension{Raw: []byte(in)}, "")

@@ -30,7 +30,7 @@ func TestSelectionThatWouldBeIgnoredIsRefused(t *testing.T) {
 		`{"method":"Live","addOnly":true}`:                "addOnly applies only to a single control plane",
 		`{"method":"Live","onlyNamespaces":["a"]}`:        "onlyNamespaces applies only to a single control plane",
 		`{"prefix":"/","onlyResources":["cm"]}`:           "onlyResources applies only to a single control plane",
-		`{"controlPlane":"a","onlyNamespaces":[]}`:        "onlyNamespaces is []: give a list of 1 to 100",
+		`{"controlPlane":"a","onlyNamespaces":[]}`:        "onlyNamespaces is []: must be a list of 1 to 100",
 		`{"controlPlane":"a","onlyNamespaces":null}`:      "onlyNamespaces is null",
 		`{"controlPlane":"a","onlyNamespaces":""}`:        `onlyNamespaces is ""`,
 		`{"controlPlane":"a","onlyNamespaces":["a/b"]}`:   `onlyNamespaces is ["a/b"]`,
