@@ -1,4 +1,5 @@
-// Package api registers all kinds that the controller uses.
+// Package api registers all kinds that the controller uses. Each group has a package below it: this project's own, and mirrors of those
+// of Cozystack, the etcd operator, Flux and Kamaji. Packages readable and spelling define no kinds, but read what users write into them.
 package api
 
 import (
