@@ -83,7 +83,9 @@ func TestOutdated(t *testing.T) {
 			{Assignment: &Assignment{ClusterUID: "other", Lineage: "l"}},
 			{Assignment: &Assignment{ClusterUID: "u", Lineage: "other"}},
 		},
-		CauseDestinationChanged: {{Assignment: &Assignment{ClusterUID: "u", Lineage: "l", Destination: backupstrategy.Destination{Bucket: "other"}}}},
+		CauseDestinationChanged: {{Assignment: &Assignment{
+			ClusterUID: "u", Lineage: "l", Destination: backupstrategy.Destination{Bucket: "other"},
+		}}},
 	} {
 		for _, s := range states {
 			s.Logs.Open = logNamed("a")

@@ -202,7 +202,7 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 			snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant"}}
 			snapshot.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: c.endpoint, Bucket: "b"}
 			backup := trust.PrepareSnapshot(t.Context(), snapshot)
-			restore := trust.PrepareRestore(t.Context(), "tenant", location.Source{S3Object: backupstrategy.S3Object{Endpoint: c.endpoint, Bucket: "b"}}, false)
+			restore := trust.PrepareRestore(t.Context(), "tenant", objectAt(c.endpoint), false)
 			switch {
 			case c.refusal != "":
 				for _, err := range []error{backup, restore} {
@@ -225,7 +225,7 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 	server, kube := startStore(t), fakeCluster{}.client(t)
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
 	require.NoError(t, err)
-	trust, from := &Trust{Client: kube, Reader: kube, Bundle: bundle}, location.Source{S3Object: backupstrategy.S3Object{Endpoint: server.URL, Bucket: "b"}}
+	trust, from := &Trust{Client: kube, Reader: kube, Bundle: bundle}, objectAt(server.URL)
 	key, written := client.ObjectKey{Namespace: "tenant", Name: ConfigMapName}, &corev1.ConfigMap{}
 
 	require.NoError(t, trust.PrepareRestore(t.Context(), "tenant", from, true))
@@ -257,6 +257,10 @@ func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
 	require.NoError(t, err)
 	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
-	err = trust.PrepareRestore(t.Context(), "default", location.Source{S3Object: backupstrategy.S3Object{Endpoint: server.URL, Bucket: "b"}}, false)
+	err = trust.PrepareRestore(t.Context(), "default", objectAt(server.URL), false)
 	require.ErrorIs(t, err, ErrNoPolicyAPI)
+}
+
+func objectAt(endpoint string) location.Source {
+	return location.Snapshot(backupstrategy.Destination{Endpoint: endpoint, Bucket: "b"}, "x")
 }

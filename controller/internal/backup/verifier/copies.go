@@ -133,8 +133,8 @@ func (v *Verifier) fetchCopy(
 	return artifact.Fetch(ctx, snapshot, c.Name.String(), artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
 }
 
-// noUsableCopy reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is closest to
-// a remedy: an outage is retried, and a missing key can be supplied.
+// noUsableCopy reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is
+// closest to a remedy: an outage is retried, and a missing key can be supplied.
 func noUsableCopy(primaryErr error, failures []error) error {
 	all := append([]error{primaryErr}, failures...)
 	decisive := slices.IndexFunc(all, func(err error) bool { return fault.ClassOf(err) != fault.Terminal })

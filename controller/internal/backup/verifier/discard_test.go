@@ -26,7 +26,9 @@ func TestDiscardDeletesAllVersions(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
 		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}
-	source := location.Source{S3Object: backupstrategy.S3Object{Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds"}}
+	source := location.Source{S3Object: backupstrategy.S3Object{
+		Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds",
+	}}
 	to, err := v.store(t.Context(), "tenant", source)
 	require.NoError(t, err)
 	key := artifact.PreparedKey(source.Key, "u")

@@ -129,7 +129,8 @@ func (p *reconcileContext) exempt(ctx context.Context, newer *backupsv1alpha1.Ba
 // sharedWith returns another unmarked Backup of the same object, such as one created manually. Two Backups that are named after their jobs
 // never share an object, because the key contains the job's UID, so those are not read.
 func (p *reconcileContext) sharedWith(ctx context.Context) (string, error) {
-	backups, err := apis.CachedMetadata(ctx, p.Metadata, backupsv1alpha1.GroupVersion.WithKind("Backup"), client.InNamespace(p.backup.Namespace))
+	kind := backupsv1alpha1.GroupVersion.WithKind("Backup")
+	backups, err := apis.CachedMetadata(ctx, p.Metadata, kind, client.InNamespace(p.backup.Namespace))
 	if err != nil {
 		return "", err
 	}

@@ -34,7 +34,8 @@ func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconci
 	}
 	var waiting []*backupsv1alpha1.BackupJob
 	for i := range jobs.Items {
-		if job := &jobs.Items[i]; !job.Status.Phase.Terminal() && status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWaitingForSlot {
+		job := &jobs.Items[i]
+		if !job.Status.Phase.Terminal() && status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWaitingForSlot {
 			waiting = append(waiting, job)
 		}
 	}

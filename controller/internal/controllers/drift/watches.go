@@ -101,5 +101,6 @@ func (r *Reconciler) autoscalerSource(mgr ctrl.Manager) source.Source {
 
 // clustersInNamespace returns the clusters in the namespace of an object.
 func (r *Reconciler) clustersInNamespace(ctx context.Context, o client.Object) []reconcile.Request {
-	return enqueue.All(ctx, r.Client, apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster")), client.InNamespace(o.GetNamespace()))
+	clusters := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
+	return enqueue.All(ctx, r.Client, clusters, client.InNamespace(o.GetNamespace()))
 }

@@ -45,7 +45,6 @@ type Observed struct {
 	Interrupted int
 }
 
-
 // retryInterval is short for a new Backup and long for an old one.
 func (s Observed) retryInterval() time.Duration {
 	return min(max(s.Now.Sub(s.CreatedAt)/4, minRetry), maxRetry)
@@ -132,7 +131,7 @@ func awaitsRevision(b *backupsv1alpha1.Backup) bool {
 func (p *reconcileContext) findSource(ctx context.Context) (*observed.Problem, error) {
 	source, err := p.Sources.Source(ctx, p.backup)
 	if fault.ClassOf(err) == fault.Terminal {
-		p.locationProblem = &observed.Problem{Reason: fault.ReasonOf(err, Message: backupsv1alpha1.ReasonBackupUnreadable), err.Error()}
+		p.locationProblem = &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), Message: err.Error()}
 		return p.locationProblem, nil
 	}
 	p.source = source

@@ -33,7 +33,8 @@ func TestDecide(t *testing.T) {
 		"deleting":       {"Deleting", "", due(), func(s *Observed) { s.Deleting = true }},
 		"incomplete":     {"Incomplete", "", fresh(), func(s *Observed) { s.Ready = false }},
 		"location unknown": {
-			"LocationUnknown", "ReportLocation", fresh(), func(s *Observed) { s.LocationProblem = &observed.Problem{Reason: "DestinationMismatch", Message: "x"} },
+			"LocationUnknown", "ReportLocation", fresh(),
+			func(s *Observed) { s.LocationProblem = &observed.Problem{Reason: "DestinationMismatch", Message: "x"} },
 		},
 		"location unknown, damaged": {"LocationUnknown", "", due(), func(s *Observed) {
 			s.LocationProblem, s.Level = &observed.Problem{Reason: "DestinationMismatch", Message: "x"}, backupsv1alpha1.ProofFailed

@@ -29,7 +29,9 @@ func sample(t *testing.T, uid types.UID) *Checkpoint {
 	t.Helper()
 	cp := &Checkpoint{
 		Job: Job{Namespace: "tenant", Name: "again", UID: uid}, Application: "etcd", CreatedAt: metav1.NewTime(time.Unix(1000, 0)),
-		Source:  location.Source{S3Object: backupstrategy.S3Object{Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds"}},
+		Source: location.Source{S3Object: backupstrategy.S3Object{
+			Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds",
+		}},
 		Options: Options{TimeoutSeconds: 60}, SpecFrom: FromLive,
 		Release: &Release{Name: "etcd", UID: "h", Suspend: new(false)},
 	}
