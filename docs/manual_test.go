@@ -50,7 +50,7 @@ func TestFlagsAreDocumented(t *testing.T) {
 }
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
-	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
+	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `(?:gauge\(|counter\(|namespace, Name: )"([^"]+)"`)
 	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
 		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}

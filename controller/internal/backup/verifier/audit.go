@@ -58,3 +58,12 @@ func (v *Verifier) Audit(
 	}
 	return overlay.Audit(ctx, files[0], files[1], log, overlay.Options{SpillDir: w.Dir, Reserve: w.Need, Filter: filter})
 }
+
+// LogArchive opens the change logs beside a snapshot in the primary store, for reading.
+func (v *Verifier) LogArchive(ctx context.Context, namespace string, source location.Source) (changelog.Archive, error) {
+	from, err := v.store(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	return changelog.Beside(from, source.Key), nil
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -112,15 +113,15 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
 	f, alarms := &o.state.Cluster, r.snapshotManager(o).Alarms(ctx, o.cluster, o.members)
 	f.Full, f.Corrupt, f.CorruptMember = alarms.NoSpace, alarms.Corrupt, alarms.CorruptMember
-	var pods corev1.PodList
+	var list corev1.PodList
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}
-	if err := r.APIReader.List(ctx, &pods, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
+	if err := r.APIReader.List(ctx, &list, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
 		return fmt.Errorf("list the Pods of EtcdCluster %q: %w", o.cluster.Name, err)
 	}
-	for i := range pods.Items {
-		pod := &pods.Items[i]
+	for i := range list.Items {
+		pod := &list.Items[i]
 		isMember := slices.ContainsFunc(o.members, func(m etcdv1alpha2.EtcdMember) bool { return m.Name == pod.Name })
-		if isMember && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed) {
+		if isMember && pods.Ended(pod) {
 			f.EndedPods++
 		}
 	}

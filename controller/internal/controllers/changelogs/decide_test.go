@@ -40,8 +40,8 @@ func TestSeveralPlansGiveOneLog(t *testing.T) {
 
 func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 	logAt := func(id string, start, revision int64, from, to time.Duration, cause string) logstate.Log {
-		to := backupstrategy.Destination{Bucket: "b", Prefix: "p/"}
-		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: to, Head: changelog.Head{
+		in := backupstrategy.Destination{Bucket: "b", Prefix: "p/"}
+		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: in, Head: changelog.Head{
 			Identity: changelog.Identity{LogID: id, ClusterID: "a1"}, Start: start, Revision: revision,
 			Started: noon.Add(from), Through: noon.Add(to),
 		}}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -16,6 +15,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -89,13 +89,9 @@ func (p *reconcileContext) observeRestore(ctx context.Context) error {
 }
 
 func (p *reconcileContext) observeCluster(ctx context.Context) error {
-	live := etcdv1alpha2.WholeCluster()
-	err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.etcd), live)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read EtcdCluster %q: %w", p.etcd.Name, err)
+	live, err := lineage.RunningCluster(ctx, p.Reader, p.etcd.Namespace, p.etcd.Name)
+	if live == nil {
+		return err
 	}
 	if p.cluster, err = etcdv1alpha2.ClusterOf(live); err != nil {
 		return err

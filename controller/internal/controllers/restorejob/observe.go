@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,9 +17,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
@@ -231,13 +232,9 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 }
 
 func (rc *reconcileContext) observeCluster(ctx context.Context) error {
-	u := etcdv1alpha2.WholeCluster()
-	err := rc.Reader.Get(ctx, rc.key(rc.application()), u)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read the EtcdCluster: %w", err)
+	u, err := lineage.RunningCluster(ctx, rc.Reader, rc.Job.Namespace, rc.application())
+	if u == nil {
+		return err
 	}
 	rc.Cluster = u
 	rc.State.Cluster = clusterState(u, rc.Job.UID)
@@ -253,9 +250,6 @@ func (rc *reconcileContext) observeCluster(ctx context.Context) error {
 	return nil
 }
 
-// defaultQuotaBytes is the default of etcd.
-const defaultQuotaBytes = 2 << 30
-
 func clusterState(u *unstructured.Unstructured, job types.UID) *observed.Cluster {
 	f := &observed.Cluster{
 		UID: string(u.GetUID()), Deleting: u.GetDeletionTimestamp() != nil, Finalizers: u.GetFinalizers(),
@@ -267,7 +261,7 @@ func clusterState(u *unstructured.Unstructured, job types.UID) *observed.Cluster
 	f.Replicas, _ = clusterspec.NestedInt(u.Object, "spec", "replicas")
 	f.ReadyMembers, _ = clusterspec.NestedInt(u.Object, "status", "readyMembers")
 	if f.QuotaBytes, _ = clusterspec.NestedInt(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
-		f.QuotaBytes = defaultQuotaBytes
+		f.QuotaBytes = specdiff.DefaultQuota
 	}
 	readConditions(f, u)
 	return f

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
@@ -197,16 +198,16 @@ func (rc *reconcileContext) awaitIntactMembers(ctx context.Context) error {
 // restartablePods returns the names of member Pods that have ended, and the number that were recreated recently and have not crashed.
 // Members that keep their data in memory do not count.
 func (rc *reconcileContext) restartablePods(ctx context.Context) (ended []string, starting int, err error) {
-	pods := &corev1.PodList{}
-	if err := rc.listOfCluster(ctx, pods); err != nil {
+	list := &corev1.PodList{}
+	if err := rc.listOfCluster(ctx, list); err != nil {
 		return nil, 0, fmt.Errorf("list member Pods: %w", err)
 	}
 	medium, _, _ := unstructured.NestedString(rc.Cluster.Object, "spec", "storage", "medium")
-	for i := range pods.Items {
-		pod := &pods.Items[i]
+	for i := range list.Items {
+		pod := &list.Items[i]
 		switch owner := metav1.GetControllerOf(pod); {
 		case owner == nil || owner.Kind != "EtcdMember" || medium != "":
-		case pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed:
+		case pods.Ended(pod):
 			ended = append(ended, pod.Name)
 		case rc.recentlyRecreated(pod):
 			starting++

@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -19,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -234,14 +234,13 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 
 // runningSettings returns the version and resources of the first ready member, or nil if none is ready.
 func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.MemberConfig, error) {
-	list := &etcdv1alpha2.EtcdMemberList{}
-	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := rc.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), ofCluster); err != nil {
-		return nil, fmt.Errorf("list EtcdMembers: %w", err)
+	owned, err := members.Of(ctx, rc.Reader, cluster)
+	if err != nil {
+		return nil, err
 	}
-	for i := range list.Items {
-		m := &list.Items[i]
-		if !metav1.IsControlledBy(m, cluster) || !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
+	for i := range owned {
+		m := &owned[i]
+		if !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
 			continue
 		}
 		ran := &checkpoint.MemberConfig{Version: m.Spec.Version, Resources: m.Spec.Resources}

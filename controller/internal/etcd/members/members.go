@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -83,20 +84,23 @@ func failure(err error) observed.MemberStatus {
 	return observed.MemberStatus{Queried: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
-// MemberHosts returns the DNS names of the members that the cluster owns.
-func (a *Connector) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) ([]string, error) {
+// Of returns the EtcdMembers that a cluster owns. Those of an earlier cluster with the same name are left out.
+func Of(ctx context.Context, reader client.Reader, cluster metav1.Object) ([]etcdv1alpha2.EtcdMember, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := a.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
+	if err := reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}
-	var hosts []string
-	for i := range list.Items {
-		if c := metav1.GetControllerOf(&list.Items[i]); c != nil && c.UID == cluster.GetUID() {
-			hosts = append(hosts, list.Items[i].Host())
-		}
+	return slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&m, cluster) }), nil
+}
+
+// MemberHosts returns the DNS names of the members that the cluster owns.
+func (a *Connector) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) (hosts []string, err error) {
+	owned, err := Of(ctx, a.Reader, cluster)
+	for i := range owned {
+		hosts = append(hosts, owned[i].Host())
 	}
-	return hosts, nil
+	return hosts, err
 }
 
 // Statuses queries the given members in parallel.

@@ -174,15 +174,15 @@ func compaction(mode, retention string) string {
 	return kept.String()
 }
 
-// defaultQuota is etcd's default.
-const defaultQuota = 2 << 30
+// DefaultQuota is etcd's default.
+const DefaultQuota = 2 << 30
 
 // Quota returns the database size at which etcd rejects writes.
 func Quota(o *etcdv1alpha2.EtcdOptions) int64 {
 	if o != nil && o.QuotaBackendBytes != nil && *o.QuotaBackendBytes > 0 {
 		return *o.QuotaBackendBytes
 	}
-	return defaultQuota
+	return DefaultQuota
 }
 
 // RunningQuota returns the quota that the member's etcd was started with, or that of its spec while it has no Pod.

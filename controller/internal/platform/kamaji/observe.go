@@ -33,7 +33,7 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	}
 	for i := range servers {
 		pod := &servers[i]
-		if pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+		if pods.Ended(pod) {
 			continue // it has terminated, and scaling down does not delete it
 		}
 		p.Observed.Servers++

@@ -8,11 +8,7 @@ import (
 	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -103,16 +99,13 @@ func (c *connection) dial(ctx context.Context) error {
 
 // quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.
 func (c *connection) quota(ctx context.Context) (int64, error) {
-	cluster, list := c.request.Cluster, &etcdv1alpha2.EtcdMemberList{}
-	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := c.request.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
-		return 0, fmt.Errorf("list EtcdMembers: %w", err)
+	owned, err := members.Of(ctx, c.request.Members.Reader, c.request.Cluster)
+	if err != nil {
+		return 0, err
 	}
 	quota := c.request.QuotaBytes
-	for i := range list.Items {
-		if m := &list.Items[i]; metav1.IsControlledBy(m, cluster) {
-			quota = min(quota, specdiff.Quota(m.Spec.Options))
-		}
+	for i := range owned {
+		quota = min(quota, specdiff.Quota(owned[i].Spec.Options))
 	}
 	return quota, nil
 }

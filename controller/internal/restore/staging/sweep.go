@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -125,13 +125,9 @@ func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *v
 
 // keyInUse returns the S3 key that the application's cluster may still read, or "".
 func (c *Cleaner) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
-	u := etcdv1alpha2.WholeCluster()
-	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Application}, u)
-	if apierrors.IsNotFound(err) {
-		return "", nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("read the EtcdCluster: %w", err)
+	u, err := lineage.RunningCluster(ctx, c.Reader, cp.Job.Namespace, cp.Application)
+	if u == nil {
+		return "", err
 	}
 	return clusterspec.PendingBootstrapKey(u), nil
 }
