@@ -200,7 +200,7 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 	for _, parent := range []string{
 		"controller/cmd", "controller/internal", "controller/internal/controllers", "controller/internal/controllers/restorejob",
 		"controller/internal/restore", "controller/internal/backup", "controller/internal/platform", "controller/internal/etcd",
-		"controller/internal/runtime", "controller/internal/cli",
+		"controller/internal/domain", "controller/internal/runtime", "controller/internal/cli",
 	} {
 		packages, err := os.ReadDir("../" + parent)
 		require.NoError(t, err)
