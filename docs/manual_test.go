@@ -50,7 +50,7 @@ func TestFlagsAreDocumented(t *testing.T) {
 }
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
-	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `Namespace: namespace, Name: "([^"]+)"`)
+	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `(?:gauge\(|counter\(|namespace, Name: )"([^"]+)"`)
 	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
 		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}
@@ -200,7 +200,7 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 	for _, parent := range []string{
 		"controller/cmd", "controller/internal", "controller/internal/controllers", "controller/internal/controllers/restorejob",
 		"controller/internal/restore", "controller/internal/backup", "controller/internal/platform", "controller/internal/etcd",
-		"controller/internal/runtime", "controller/internal/cli",
+		"controller/internal/domain", "controller/internal/runtime", "controller/internal/cli",
 	} {
 		packages, err := os.ReadDir("../" + parent)
 		require.NoError(t, err)

@@ -2,15 +2,16 @@
 package location
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -21,6 +22,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Resolver derives locations from strategies and BackupClasses.
@@ -86,15 +88,7 @@ func (s Resolver) find(
 	if err != nil {
 		return Source{}, err
 	}
-	return SourceOf(object), nil
-}
-
-// SourceOf returns an object as a Source without copies.
-func SourceOf(object backupstrategy.S3Object) Source {
-	return Source{
-		Endpoint: object.Endpoint, Bucket: object.Bucket, Key: object.Key, Region: object.Region, ForcePathStyle: object.ForcePathStyle,
-		CredentialsSecretName: object.CredentialsSecretName, SizeBytes: object.SizeBytes, Checksum: object.Checksum,
-	}
+	return Source{S3Object: object}, nil
 }
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
@@ -105,12 +99,8 @@ func (s Resolver) application(
 	if NeedsOnlyNames(strategy) {
 		return backupstrategy.Application(ref, namespace, nil), nil
 	}
-	group := backupsv1alpha1.DefaultApplicationGroup
-	if ref.APIGroup != nil && *ref.APIGroup != "" {
-		group = *ref.APIGroup
-	}
-	u := &unstructured.Unstructured{}
-	u.SetGroupVersionKind(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
+	group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
+	u := apis.Unstructured(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
 	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, u)
 	switch {
 	case err == nil:
@@ -138,16 +128,9 @@ func (s Resolver) releaseValues(ctx context.Context, name types.NamespacedName) 
 	return values, nil
 }
 
-// Source is an object in S3.
+// Source is an object in S3, with what a restore may read instead of it or on top of it.
 type Source struct {
-	Endpoint              string `json:"endpoint"`
-	Bucket                string `json:"bucket"`
-	Key                   string `json:"key"`
-	Region                string `json:"region,omitempty"`
-	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
-	CredentialsSecretName string `json:"credentialsSecretName"`
-	SizeBytes             int64  `json:"sizeBytes,omitempty"` // as recorded in the Backup, or 0
-	Checksum              string `json:"checksum,omitempty"`  // sha256:<hex> as recorded in the Backup, or empty
+	backupstrategy.S3Object // size and checksum are as recorded in the Backup
 
 	// Copies can stand in for the object in a restore. FromMirror says which one does and why, once the restore has turned to one.
 	Copies     []Copy `json:"copies,omitempty"`

@@ -14,7 +14,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -92,13 +91,11 @@ func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
 	members := make([]quorum.Member, 0, len(list.Items))
 	for i := range list.Items {
 		m := &list.Items[i]
-		member := quorum.Member{
-			Name: m.Name, Voter: m.Status.IsVoter, Current: metav1.IsControlledBy(m, rc.Cluster) && m.DeletionTimestamp.IsZero(),
-		}
-		if c := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady); c != nil {
-			member.Ready, member.Since = c.Status == metav1.ConditionTrue, c.LastTransitionTime.Time
-		}
-		members = append(members, member)
+		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+		members = append(members, quorum.Member{
+			Ready: ready.Status == metav1.ConditionTrue, Since: ready.LastTransitionTime.Time, Voter: m.Status.IsVoter,
+			Current: metav1.IsControlledBy(m, rc.Cluster) && m.DeletionTimestamp.IsZero(),
+		})
 	}
 	rc.State.Quorum = quorum.Count(members)
 	return nil
@@ -112,7 +109,7 @@ func (rc *reconcileContext) observeSafetyObjects(ctx context.Context) error {
 		rc.Safety.Snapshot = snapshot
 		detail := ""
 		if snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
-			detail = rc.snapshots().Diagnose(ctx, snapshot, safetysnapshot.DestinationBeside(rc.Checkpoint.Safety.Source), rc.State.Now)
+			detail = rc.snapshots().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
 		}
 		safetyFromSnapshot(f, snapshot, rc.Job, detail)
 	case !apierrors.IsNotFound(err):

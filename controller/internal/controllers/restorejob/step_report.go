@@ -12,11 +12,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -56,8 +58,7 @@ func (rc *reconcileContext) observeReport(ctx context.Context) error {
 	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && !restartsAPIServers(rc.State)) {
 		return nil
 	}
-	cm := &metav1.PartialObjectMetadata{}
-	cm.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	cm := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm)
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -225,7 +226,7 @@ func (rc *reconcileContext) restoredApplication(ctx context.Context, job *backup
 	if err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
-	return isEtcd(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == application, nil
+	return backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == application, nil
 }
 
 // updateReport changes a part of the report. The restore has succeeded regardless, so a permanent error is only noted in the checkpoint,

@@ -27,8 +27,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch;create;delete
@@ -196,16 +198,16 @@ func (rc *reconcileContext) awaitIntactMembers(ctx context.Context) error {
 // restartablePods returns the names of member Pods that have ended, and the number that were recreated recently and have not crashed.
 // Members that keep their data in memory do not count.
 func (rc *reconcileContext) restartablePods(ctx context.Context) (ended []string, starting int, err error) {
-	pods := &corev1.PodList{}
-	if err := rc.listOfCluster(ctx, pods); err != nil {
+	list := &corev1.PodList{}
+	if err := rc.listOfCluster(ctx, list); err != nil {
 		return nil, 0, fmt.Errorf("list member Pods: %w", err)
 	}
 	medium, _, _ := unstructured.NestedString(rc.Cluster.Object, "spec", "storage", "medium")
-	for i := range pods.Items {
-		pod := &pods.Items[i]
+	for i := range list.Items {
+		pod := &list.Items[i]
 		switch owner := metav1.GetControllerOf(pod); {
 		case owner == nil || owner.Kind != "EtcdMember" || medium != "":
-		case pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed:
+		case pods.Ended(pod):
 			ended = append(ended, pod.Name)
 		case rc.recentlyRecreated(pod):
 			starting++
@@ -254,8 +256,7 @@ func retakeName(job metav1.Object, retakes int) string {
 // snapshot's if that is taken.
 func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoint.SafetySnapshot) error {
 	s.ClusterUID, s.Backup = rc.liveUID(), rc.Job.Name
-	taken := &metav1.PartialObjectMetadata{}
-	taken.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	taken := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	switch err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), taken); {
 	case err == nil, rc.Checkpoint.ScalesDown() && !s.Final: // the job's name is for the snapshot that has every write
 		s.Backup = s.Snapshot
@@ -267,7 +268,7 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 	}
 	s.Source = rc.Checkpoint.Source
 	s.Source.SizeBytes, s.Source.Checksum, s.Source.Copies, s.Source.FromMirror, s.Source.Log = 0, "", nil, "", nil
-	s.Source.Key = safetysnapshot.DestinationBeside(rc.Checkpoint.Source).ObjectKey(s.Snapshot)
+	s.Source.Key = rc.Checkpoint.Source.Folder().ObjectKey(s.Snapshot)
 	if err := rc.checkCanStore(ctx, rc.Job.Namespace, s.Source); err != nil {
 		return err
 	}
@@ -277,8 +278,7 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 
 // checkSnapshotNameFree refuses a snapshot of an earlier attempt whose checkpoint was deleted, since it may lack writes.
 func (rc *reconcileContext) checkSnapshotNameFree(ctx context.Context, name string) error {
-	old := &metav1.PartialObjectMetadata{}
-	old.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	old := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	err := rc.Reader.Get(ctx, rc.key(name), old)
 	switch {
 	case apierrors.IsNotFound(err):

@@ -2,23 +2,23 @@ package restorejob
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -198,7 +198,7 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 			BackupUID: rc.Request.Backup.UID, Source: rc.Request.Source, Revision: rc.Request.Revision, Options: rc.Request.Options,
 			SpecFrom: rc.State.Request.SpecFrom, EtcdVersion: rc.Request.Version,
 			TakenAt:  rc.Request.Backup.Spec.TakenAt,
-			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: parametersOf(rc.Request.Backup),
+			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: proving.ParametersOf(rc.Request.Backup),
 			Lineage: lineage.OfBackup(rc.Request.Backup, rc.Cluster), Origin: originOf(rc.Request.Backup, rc.Cluster),
 		}
 		controlPlanes, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup)
@@ -234,14 +234,13 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 
 // runningSettings returns the version and resources of the first ready member, or nil if none is ready.
 func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.MemberConfig, error) {
-	list := &etcdv1alpha2.EtcdMemberList{}
-	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := rc.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), ofCluster); err != nil {
-		return nil, fmt.Errorf("list EtcdMembers: %w", err)
+	owned, err := members.Of(ctx, rc.Reader, cluster)
+	if err != nil {
+		return nil, err
 	}
-	for i := range list.Items {
-		m := &list.Items[i]
-		if !metav1.IsControlledBy(m, cluster) || !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
+	for i := range owned {
+		m := &owned[i]
+		if !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
 			continue
 		}
 		ran := &checkpoint.MemberConfig{Version: m.Spec.Version, Resources: m.Spec.Resources}
@@ -270,13 +269,4 @@ func (rc *reconcileContext) highWater(older *checkpoint.Checkpoint) int64 {
 		highest = max(highest, older.HighestRevision())
 	}
 	return highest
-}
-
-// parametersOf returns the BackupClass parameters that a Backup was taken with.
-func parametersOf(b *backupsv1alpha1.Backup) map[string]string {
-	var doc backupsv1alpha1.UnderlyingSnapshot
-	if raw := b.Status.UnderlyingResources; raw == nil || json.Unmarshal(raw.Raw, &doc) != nil {
-		return nil
-	}
-	return doc.Parameters
 }

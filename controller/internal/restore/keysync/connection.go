@@ -8,16 +8,13 @@ import (
 	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 const (
@@ -42,7 +39,7 @@ type connection struct {
 // retry calls do with a connection until it succeeds. It gives up after UnavailableTimeout, but only while mayGiveUp returns true.
 func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(etcd.KeySpace) error) error {
 	var failingSince time.Time
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for failures := 0; ; failures++ {
 		err := c.dial(ctx)
 		if err == nil {
 			err = do(c.space)
@@ -58,10 +55,8 @@ func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(e
 		if time.Since(failingSince) >= cmp.Or(c.runner.UnavailableTimeout, defaultUnavailableTimeout) && mayGiveUp() {
 			return c.health.explain(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(minPause, maxPause, failures)) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(pause):
 		}
 	}
 }
@@ -104,16 +99,13 @@ func (c *connection) dial(ctx context.Context) error {
 
 // quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.
 func (c *connection) quota(ctx context.Context) (int64, error) {
-	cluster, list := c.request.Cluster, &etcdv1alpha2.EtcdMemberList{}
-	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
-	if err := c.request.Members.Reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
-		return 0, fmt.Errorf("list EtcdMembers: %w", err)
+	owned, err := members.Of(ctx, c.request.Members.Reader, c.request.Cluster)
+	if err != nil {
+		return 0, err
 	}
 	quota := c.request.QuotaBytes
-	for i := range list.Items {
-		if m := &list.Items[i]; metav1.IsControlledBy(m, cluster) {
-			quota = min(quota, specdiff.Quota(m.Spec.Options))
-		}
+	for i := range owned {
+		quota = min(quota, specdiff.Quota(owned[i].Spec.Options))
 	}
 	return quota, nil
 }
