@@ -60,6 +60,71 @@ spec:
             type: string
           metadata:
             type: object
+          settings:
+            description: Settings define how the controller manages the EtcdCluster.
+            properties:
+              allowDowntime:
+                description: |-
+                  AllowDowntime allows restarts of a cluster with one or two members. Defaults to false. It overrides the annotation
+                  cozy-etcd.io/allow-downtime.
+                type: boolean
+              backupClassName:
+                description: |-
+                  BackupClassName is the BackupClass that stores the data while a commit recreates the cluster. It can be omitted if only one class
+                  applies to etcd. It overrides the annotation cozy-etcd.io/backup-class.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                type: string
+              changes:
+                description: |-
+                  Changes defines whether commits are rolled out to the running members: Automatic, Manual (after approval) or "Off", which needs quotes
+                  in YAML. Defaults to Automatic. It overrides the annotation cozy-etcd.io/changes.
+                enum:
+                - Automatic
+                - Manual
+                - "Off"
+                type: string
+              defragment:
+                description: Defragment configures scheduled defragmentation.
+                properties:
+                  fullPercent:
+                    description: |-
+                      FullPercent is the percentage of the quota from which less free space triggers a defragmentation. Defaults to 80. It overrides the
+                      annotation cozy-etcd.io/defragment-full.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                  minFree:
+                    description: |-
+                      MinFree is the free space in a member's database file that triggers a defragmentation. Defaults to 200Mi. It overrides the annotation
+                      cozy-etcd.io/defragment-free.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a positive size, such as 200Mi
+                      rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                  schedule:
+                    description: |-
+                      Schedule is the cron schedule on which the controller checks whether to defragment, such as "0 3 * * *" or "@daily". By default it never
+                      does. It overrides the annotation cozy-etcd.io/defragment.
+                    maxLength: 256
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be five cron fields, such as 0 3 * * *, or a name
+                        such as @daily
+                      rule: self.matches('^((CRON_)?TZ=[^ ]+ +)?(@(yearly|annually|monthly|weekly|daily|midnight|hourly)|[^
+                        @=]+( +[^ ]+){4})$')
+                type: object
+              deletionPolicy:
+                description: |-
+                  DeletionPolicy defines whether the EtcdCluster and its data are deleted with the Etcd: Keep or Delete. Defaults to Keep. If the
+                  annotation cozy-etcd.io/deletion-policy is set too, the cluster is deleted only if both are Delete.
+                enum:
+                - Keep
+                - Delete
+                type: string
+            type: object
           spec:
             description: Spec is the desired spec of the EtcdCluster. It has exactly
               the same fields.

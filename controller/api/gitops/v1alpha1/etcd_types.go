@@ -111,6 +111,9 @@ type Etcd struct {
 
 	// Spec is the desired spec of the EtcdCluster. It has exactly the same fields.
 	Spec etcdv1alpha2.EtcdClusterSpec `json:"spec"`
+	// Settings define how the controller manages the EtcdCluster.
+	// +optional
+	Settings Settings `json:"settings,omitzero"`
 	// Status is the status of the EtcdCluster plus the rollout of the spec.
 	// +optional
 	Status EtcdStatus `json:"status,omitzero"`

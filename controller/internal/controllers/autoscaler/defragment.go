@@ -99,6 +99,6 @@ func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 
 // automatic reports whether changes need no approval.
 func (rc *reconcileContext) automatic() bool {
-	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Annotations[opsv1alpha1.AnnotationChanges])
+	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Setting(opsv1alpha1.AnnotationChanges))
 	return policy == "" || policy == opsv1alpha1.ChangesAutomatic
 }

@@ -85,7 +85,7 @@ const (
 // helmOwnership lists the annotations that tie an object to a Helm release. They let the release take its EtcdCluster back.
 var helmOwnership = []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"}
 
-// mirrored lists the annotations that the cluster has if, and only if, the Etcd has them.
+// mirrored lists the annotations that the cluster has if, and only if, the Etcd has them or their settings.
 var mirrored = []string{
 	gitopsv1alpha1.AnnotationDefragment, gitopsv1alpha1.AnnotationDefragmentFree, gitopsv1alpha1.AnnotationDefragmentFull,
 	opsv1alpha1.AnnotationAllowDowntime,
@@ -103,7 +103,7 @@ func (p *reconcileContext) setMetadata(u *unstructured.Unstructured) {
 	}
 	maps.Copy(labels, p.etcd.Labels)
 	maps.DeleteFunc(labels, func(name, _ string) bool { return strings.HasPrefix(name, argoPrefix) })
-	policy := opsv1alpha1.ChangesPolicy(p.etcd.Annotations[opsv1alpha1.AnnotationChanges])
+	policy := opsv1alpha1.ChangesPolicy(p.etcd.Setting(opsv1alpha1.AnnotationChanges))
 	annotations[gitopsv1alpha1.AnnotationWrapper] = policy
 	annotations[opsv1alpha1.AnnotationChanges] = cmp.Or(policy, opsv1alpha1.ChangesAutomatic)
 	annotations[helmPolicy] = helmKeep
@@ -116,7 +116,7 @@ func (p *reconcileContext) setMetadata(u *unstructured.Unstructured) {
 	}
 	for _, name := range mirrored {
 		delete(annotations, name)
-		if value := p.etcd.Annotations[name]; value != "" {
+		if value := p.etcd.Setting(name); value != "" {
 			annotations[name] = value
 		}
 	}

@@ -22,3 +22,43 @@ func TestDefragmentScheduleIsMirroredToTheCluster(t *testing.T) {
 	p.setMetadata(p.live)
 	require.NotContains(t, p.live.GetAnnotations(), gitopsv1alpha1.AnnotationDefragment)
 }
+
+func TestSettingsOverrideAnnotations(t *testing.T) {
+	annotations := map[string]string{
+		"cozy-etcd.io/changes": "Off", "cozy-etcd.io/allow-downtime": "true", "cozy-etcd.io/defragment": "@hourly",
+		"cozy-etcd.io/defragment-free": "1Gi", "cozy-etcd.io/defragment-full": "50", "cozy-etcd.io/backup-class": "old",
+	}
+	p := running(t, newEtcd(1, annotations))
+	require.Equal(t, "50", p.cluster().Annotations["cozy-etcd.io/defragment-full"])
+	p.commit(func(e *gitopsv1alpha1.Etcd) {
+		e.Settings = gitopsv1alpha1.Settings{
+			Changes: "Manual", AllowDowntime: new(false), BackupClassName: "new",
+			Defragment: gitopsv1alpha1.DefragmentSettings{Schedule: "@daily", MinFree: "2Gi", FullPercent: 90},
+		}
+		class, err := (&reconcileContext{etcd: e}).backupClass(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "new", class)
+	})
+	require.Subset(t, p.cluster().Annotations, map[string]string{
+		"cozy-etcd.io/changes": "Manual", "cozy-etcd.io/allow-downtime": "false", "cozy-etcd.io/defragment": "@daily",
+		"cozy-etcd.io/defragment-free": "2Gi", "cozy-etcd.io/defragment-full": "90",
+	})
+}
+
+func TestTheClusterIsDeletedOnlyIfSettingAndAnnotationAgree(t *testing.T) {
+	for _, c := range []struct {
+		field, annotation string
+		kept              bool
+	}{
+		{"", "", true}, {"Delete", "", false}, {"", "Delete", false}, {"Delete", "delete", false},
+		{"Delete", "Keep", true}, {"Keep", "Delete", true}, {"Delete", "Kep", true},
+	} {
+		p := running(t, newEtcd(1, nil))
+		p.commit(func(e *gitopsv1alpha1.Etcd) {
+			e.Settings.DeletionPolicy, e.Annotations = c.field, map[string]string{gitopsv1alpha1.AnnotationDeletionPolicy: c.annotation}
+		})
+		require.NoError(t, p.Delete(t.Context(), newEtcd(1, nil)))
+		p.settle()
+		require.Equal(t, c.kept, p.Get(t.Context(), etcdKey, &etcdv1alpha2.EtcdCluster{}) == nil, "%+v", c)
+	}
+}

@@ -50,7 +50,7 @@ func deleteCluster(s Observed) Decision {
 			return nil
 		}
 		return err
-	}, gitopsv1alpha1.ReasonDeleting, "deleting EtcdCluster %q, as annotation %s requests", s.Name, gitopsv1alpha1.AnnotationDeletionPolicy)
+	}, gitopsv1alpha1.ReasonDeleting, "deleting EtcdCluster %q, because the deletion policy is Delete", s.Name)
 }
 
 func awaitDeletion(s Observed) Decision {
@@ -59,7 +59,7 @@ func awaitDeletion(s Observed) Decision {
 
 // observeDeletionPolicy reads whether the EtcdCluster is deleted with the Etcd.
 func (p *reconcileContext) observeDeletionPolicy() {
-	switch policy := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationDeletionPolicy]); {
+	switch policy := strings.TrimSpace(p.etcd.Setting(gitopsv1alpha1.AnnotationDeletionPolicy)); {
 	case policy == "" || strings.EqualFold(policy, gitopsv1alpha1.DeletionKeep):
 	case strings.EqualFold(policy, gitopsv1alpha1.DeletionDelete):
 		p.state.DeleteCluster = true

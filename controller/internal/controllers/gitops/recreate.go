@@ -65,9 +65,9 @@ func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.Etcd
 	return request, err
 }
 
-// backupClass returns the BackupClass in the annotation, or else the only one for etcd. If it returns "", noBackupClass explains why.
+// backupClass returns the BackupClass that the Etcd names, or else the only one for etcd. If it returns "", noBackupClass explains why.
 func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
-	if name := strings.TrimSpace(p.etcd.Annotations[gitopsv1alpha1.AnnotationBackupClass]); name != "" {
+	if name := strings.TrimSpace(p.etcd.Setting(gitopsv1alpha1.AnnotationBackupClass)); name != "" {
 		return name, nil
 	}
 	classes := &backupsv1alpha1.BackupClassList{}
@@ -90,7 +90,7 @@ func (p *reconcileContext) backupClass(ctx context.Context) (string, error) {
 		p.noBackupClass = "no BackupClass backs up etcds: ask an administrator to create one, as in examples/backup"
 	default:
 		p.noBackupClass = fmt.Sprintf("several BackupClasses back up etcds (%s): "+
-			"name one in annotation %s, or as gitops.backupClassName of the chart",
+			"name one in settings.backupClassName, in annotation %s, or as gitops.backupClassName of the chart",
 			strings.Join(names, ", "), gitopsv1alpha1.AnnotationBackupClass)
 	}
 	return "", nil
