@@ -180,7 +180,7 @@ const policySuffix = ".cozy-etcd.io"
 var policies = map[string]admissionv1.ValidationAction{
 	"etcd-authority": admissionv1.Deny, "etcd-in-use": admissionv1.Deny, "etcd-versions": admissionv1.Deny,
 	"etcd-restore-fence": admissionv1.Deny, "etcd-restore-credentials": admissionv1.Deny, "etcd-restore-pods": admissionv1.Deny,
-	"etcd-restore-leases": admissionv1.Audit, "etcd-restorable-versions": admissionv1.Warn,
+	"etcd-restore-leases": admissionv1.Audit, "etcd-restorable-versions": admissionv1.Warn, "etcd-spelling": admissionv1.Warn,
 	"etcd-volume-reader": admissionv1.Deny, "etcd-volume-reader-claims": admissionv1.Deny,
 	"etcd-takeover": admissionv1.Deny, "etcd-takeover-restores": admissionv1.Deny, "etcd-takeover-snapshots": admissionv1.Deny,
 }
@@ -213,6 +213,9 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 				continue
 			}
 			remedy += " with takeover.enabled=true, or stop Cozystack's built-in driver"
+		}
+		if short == "etcd-spelling" && !exists[name] { // earlier charts lack it, and it only warns
+			continue
 		}
 		count++
 		if !exists[name] {
