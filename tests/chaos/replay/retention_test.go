@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -76,14 +75,15 @@ func (s *session) awaitRetention(ctx context.Context, suffix string) error {
 	})
 }
 
-// beginRetention skips the hour during which a new policy is only announced. The controller stores the end of that hour in the condition.
+// beginRetention skips the hour during which a new policy is only announced. The controller stores the end of that hour in a condition.
 func (s *session) beginRetention(ctx context.Context) error {
-	plan, c, err := s.plan(ctx)
+	plan, _, err := s.plan(ctx)
 	if err != nil {
 		return err
 	}
 	before := plan.DeepCopy()
-	c.Message = regexp.MustCompile(`from [^ ]+: `).ReplaceAllString(c.Message, "from 2020-01-01T00:00:00Z: ")
+	policy := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy)
+	policy.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	if err := s.tenant.Client.Status().Patch(ctx, plan, client.MergeFrom(before)); err != nil {
 		return err
 	}

@@ -51,6 +51,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 				err := tenant.Client.Get(ctx, client.ObjectKeyFromObject(r), r)
 				return r.Status.Phase == opsv1alpha1.Proposed && strings.Contains(r.Status.Message, `{"spec":{"member":"`+survivor+`"}}`), err
 			}), "%+v", r)
+		require.Equal(t, survivor, r.Status.Proposal.Member)
 		return r
 	}
 	require.NoError(t, tenant.Client.Delete(t.Context(), proposed()))

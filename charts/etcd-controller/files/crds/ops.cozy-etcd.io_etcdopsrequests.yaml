@@ -548,12 +548,35 @@ spec:
                   Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
                   (superseded by a newer request). The last four are final.
                 type: string
+              proposal:
+                description: Proposal describes what the request would do. It is set
+                  while the request waits for approval.
+                properties:
+                  member:
+                    description: Member is the survivor from which a RecoverFromQuorumLoss
+                      would recreate the cluster. Setting spec.member to it confirms
+                      the request.
+                    type: string
+                  revision:
+                    description: Revision is the latest revision of that member.
+                    format: int64
+                    type: integer
+                  summary:
+                    description: Summary is the request's message without the command
+                      that approves it.
+                    type: string
+                required:
+                - summary
+                type: object
               replicas:
                 description: |-
                   Replicas is the spec.replicas of the EtcdCluster that a HorizontalScaling last observed. If another client changes that field, the
                   request ends.
                 format: int32
                 type: integer
+              restarting:
+                description: Restarting is the name of the member that is being restarted.
+                type: string
               restoreJob:
                 description: |-
                   RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS. It
@@ -584,6 +607,10 @@ spec:
                       description: ClaimUID is the UID of the PersistentVolumeClaim
                         that was read.
                       type: string
+                    empty:
+                      description: Empty is true if etcd has stored nothing on the
+                        volume.
+                      type: boolean
                     logOnlyEntries:
                       description: |-
                         LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered. It is unset if the log

@@ -44,6 +44,17 @@ const (
 // there are no rules.
 const ConditionRetention = "Retention"
 
+// The schema of a Plan belongs to Cozystack, so these conditions hold the controller's state in their reason and lastTransitionTime.
+const (
+	// ConditionLastRun reports the outcome of the last scheduled time that was handled, which is its lastTransitionTime. No run up to that
+	// time is started again.
+	ConditionLastRun = "LastRun"
+	// ConditionNextRun means that a run is scheduled for its lastTransitionTime.
+	ConditionNextRun = "NextRun"
+	// ConditionRetentionPolicy has the retention rules as its reason, such as "maxCount:3,maxAge:2d". They apply from its lastTransitionTime.
+	ConditionRetentionPolicy = "RetentionPolicy"
+)
+
 // Reasons related to retention and the deletion of Backups.
 const (
 	ReasonRetentionInvalid = "RetentionInvalid"
@@ -211,6 +222,7 @@ const (
 // Reasons of a Plan.
 const (
 	ReasonScheduled       = "Scheduled"
+	ReasonNotScheduled    = "NotScheduled"
 	ReasonScheduleInvalid = "ScheduleInvalid"
 	ReasonRunSkipped      = "RunSkipped"
 	ReasonRunMissed       = "RunMissed"

@@ -213,6 +213,18 @@ type CarriedRequest struct {
 	Type Type `json:"type"`
 }
 
+// Proposal describes what a request would do if it were approved.
+type Proposal struct {
+	// Summary is the request's message without the command that approves it.
+	Summary string `json:"summary"`
+	// Member is the survivor from which a RecoverFromQuorumLoss would recreate the cluster. Setting spec.member to it confirms the request.
+	// +optional
+	Member string `json:"member,omitempty"`
+	// Revision is the latest revision of that member.
+	// +optional
+	Revision int64 `json:"revision,omitempty"`
+}
+
 // EtcdOpsRequestStatus reports the progress and the result of a request.
 type EtcdOpsRequestStatus struct {
 	// Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
@@ -228,6 +240,12 @@ type EtcdOpsRequestStatus struct {
 	// Message describes the current step or the result.
 	// +optional
 	Message string `json:"message,omitempty"`
+	// Proposal describes what the request would do. It is set while the request waits for approval.
+	// +optional
+	Proposal *Proposal `json:"proposal,omitempty"`
+	// Restarting is the name of the member that is being restarted.
+	// +optional
+	Restarting string `json:"restarting,omitempty"`
 	// Done is the number of updated members and the total, such as 2/3.
 	// +optional
 	Done string `json:"done,omitempty"`

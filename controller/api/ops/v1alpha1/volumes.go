@@ -36,6 +36,9 @@ type VolumeStatus struct {
 	// recovered.
 	// +optional
 	UncommittedEntries int64 `json:"uncommittedEntries,omitempty"`
+	// Empty is true if etcd has stored nothing on the volume.
+	// +optional
+	Empty bool `json:"empty,omitempty"`
 	// Message explains why the database or the log cannot be read.
 	// +optional
 	Message string `json:"message,omitempty"`

@@ -3,8 +3,6 @@ package expiry
 import (
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
@@ -44,11 +42,8 @@ func (f Forecast) Verdicts(backups []backupsv1alpha1.Backup) map[string]Verdict 
 
 // apply adds the verdicts of one Plan. Any Plan may delete a Backup, so the earliest deletion wins.
 func (f Forecast) apply(plan *backupsv1alpha1.Plan, candidates []Candidate, verdicts map[string]Verdict) {
-	policy, reported := f.Policies[plan.Name], ""
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
-		reported = c.Message
-	}
-	from := EffectiveFrom(policy.String(), reported, f.Now)
+	policy := f.Policies[plan.Name]
+	from := EffectiveFrom(policy.String(), plan, f.Now)
 	own := Evaluate(policy, plan.Name, candidates, f.Now).Verdicts
 	for _, c := range candidates {
 		v := own[c.Name]

@@ -19,9 +19,10 @@ var application = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApp
 // reportingPlan returns a Plan whose policy has been in effect for a day.
 func reportingPlan(name string, policy backupstrategy.Retention, reason string) backupsv1alpha1.Plan {
 	plan := backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: backupsv1alpha1.PlanSpec{ApplicationRef: application}}
-	plan.Status.Conditions = []metav1.Condition{{
-		Type: backupsv1alpha1.ConditionRetention, Reason: reason, Message: FormatPolicy(policy.String(), now.Add(-day)) + "no Backups to delete",
-	}}
+	plan.Status.Conditions = []metav1.Condition{
+		{Type: backupsv1alpha1.ConditionRetention, Reason: reason},
+		{Type: backupsv1alpha1.ConditionRetentionPolicy, Reason: PolicyReason(policy.String()), LastTransitionTime: metav1.NewTime(now.Add(-day))},
+	}
 	return plan
 }
 

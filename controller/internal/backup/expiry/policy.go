@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // NoticePeriod is how long a new policy is announced before it takes effect, so that a mistake can be corrected.
@@ -28,9 +29,9 @@ func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, err
 		if c.Reason == backupsv1alpha1.ReasonRetentionInvalid {
 			return backupstrategy.Retention{}, errors.New(c.Message)
 		}
-		rules, _ := ParsePolicy(c.Message)
+		rules, _ := legacy.RetentionPolicy(plan.Status.Conditions)
 		for rule := range strings.SplitSeq(rules, ",") {
-			if name, value, found := strings.Cut(rule, "="); found {
+			if name, value, found := strings.Cut(rule, ":"); found {
 				parameters["retention."+name] = value
 			}
 		}
@@ -39,27 +40,14 @@ func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, err
 	return backupstrategy.ParseRetention(parameters, plan.Annotations)
 }
 
-// EffectiveFrom returns when a policy takes effect, given the current message of the Retention condition.
-func EffectiveFrom(policy, reported string, now time.Time) time.Time {
+// EffectiveFrom returns when a policy takes effect: at the time that the Plan has announced for it, or else after the notice period.
+func EffectiveFrom(policy string, plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	latest := now.Add(NoticePeriod)
-	if known, from := ParsePolicy(reported); known == policy && from.Before(latest) {
+	if announced, from := legacy.RetentionPolicy(plan.Status.Conditions); announced == PolicyReason(policy) && from.Before(latest) {
 		return from
 	}
 	return latest
 }
 
-// FormatPolicy returns the prefix of the Retention condition's message, a stored format: the policy and when it takes effect.
-func FormatPolicy(policy string, from time.Time) string {
-	return fmt.Sprintf("%s from %s: ", policy, from.UTC().Format(time.RFC3339))
-}
-
-// ParsePolicy reads the prefix back. It returns zero values if there is none, so the policy counts as not yet announced.
-func ParsePolicy(message string) (policy string, from time.Time) {
-	policy, rest, _ := strings.Cut(message, " from ")
-	stamp, _, _ := strings.Cut(rest, ": ")
-	from, err := time.Parse(time.RFC3339, stamp)
-	if err != nil {
-		return "", time.Time{}
-	}
-	return policy, from
-}
+// PolicyReason returns a policy as the reason of the RetentionPolicy condition. A reason cannot contain "=".
+func PolicyReason(policy string) string { return strings.ReplaceAll(policy, "=", ":") }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -21,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // approval is one run of the approve command.
@@ -206,17 +206,6 @@ func clusterOf(r *opsv1alpha1.EtcdOpsRequest) string {
 	return r.Namespace + "/" + r.Spec.ClusterRef.Name
 }
 
-// proposedSource matches the member and the revision from which a quorum recovery would recreate the cluster.
-var proposedSource = regexp.MustCompile(`recreate the cluster from member ([a-z0-9][-a-z0-9.]*), the most up to date, at revision \d+`)
-
-// survivorOf returns the member that a quorum recovery proposes, or "".
-func survivorOf(r *opsv1alpha1.EtcdOpsRequest) string {
-	if m := proposedSource.FindStringSubmatch(r.Status.Message); m != nil {
-		return m[1]
-	}
-	return ""
-}
-
 func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return r.Spec.Type == opsv1alpha1.StorageMigration || r.Spec.Type == opsv1alpha1.ReconfigureTLS
 }
@@ -225,7 +214,7 @@ func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
 func (a *approval) ask(ctx context.Context, r *opsv1alpha1.EtcdOpsRequest) error {
 	switch {
 	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
-		return a.askForSurvivor(ctx, survivorOf(r))
+		return a.askForSurvivor(ctx, legacy.Proposal(r.Status).Member)
 	case a.member != "":
 		return command.Errorf(command.ExitUsage, "--member applies only to a quorum recovery, and this is a %s", r.Spec.Type)
 	case !a.yes && (recreates(r) || kinds.StateOf(r).Reason == opsv1alpha1.ReasonVersionNotRestorable):
@@ -252,14 +241,12 @@ func (a *approval) askForSurvivor(ctx context.Context, survivor string) error {
 
 // effectOf returns the part of a proposal that the user agrees to. The rest may change meanwhile: the errors of lost members, or an
 // estimate for a change that the spec defines.
-func effectOf(r *opsv1alpha1.EtcdOpsRequest) string {
-	switch {
-	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
-		return proposedSource.FindString(r.Status.Message)
-	case recreates(r):
-		return ""
+func effectOf(r *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Proposal {
+	p := legacy.Proposal(r.Status)
+	if r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss || recreates(r) {
+		p.Summary = ""
 	}
-	return r.Status.Message
+	return p
 }
 
 var errChanged = errors.New("it has changed since it was shown. Run the command again to review it")
@@ -298,7 +285,7 @@ func withApproval(r *opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	approved := r.DeepCopy()
 	switch {
 	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
-		approved.Spec.Member = survivorOf(r)
+		approved.Spec.Member = legacy.Proposal(r.Status).Member
 	case recreates(r):
 		approved.Spec.Confirm = clusterOf(r)
 	default:

@@ -1,14 +1,13 @@
 package follow
 
 import (
-	"regexp"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 const (
@@ -93,9 +92,6 @@ func restorePhase(s kinds.State, conditions []metav1.Condition) string {
 	}
 }
 
-// restartingMember matches the messages about the member that a request restarts. No field of the status names it.
-var restartingMember = regexp.MustCompile(`^(?:waiting for|waiting for the old Pod of|restarting) member ([a-z0-9][-a-z0-9.]*)`)
-
 func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
 	switch {
 	case r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord():
@@ -117,8 +113,8 @@ func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
 	}
 	switch r.Spec.Type {
 	case opsv1alpha1.Restart, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion:
-		if m := restartingMember.FindStringSubmatch(s.Message); m != nil {
-			return "Restarting " + m[1]
+		if member := legacy.Restarting(r.Status); member != "" {
+			return "Restarting " + member
 		}
 		return ""
 	case opsv1alpha1.Compact:

@@ -1,19 +1,16 @@
 package kinds
 
 import (
-	"regexp"
 	"slices"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// kubectlAdvice matches the end of a proposal, which says how to approve it without the plugin.
-var kubectlAdvice = regexp.MustCompile(`(?:\. Approve|\. Confirm|, then confirm) with: kubectl -n .*$`)
-
 // Proposal returns what a proposed request says that it would do.
 func Proposal(r *opsv1alpha1.EtcdOpsRequest) string {
-	return kubectlAdvice.ReplaceAllString(r.Status.Message, "")
+	return legacy.Proposal(r.Status).Summary
 }
 
 // Approvable reports whether a request waits for approval and would not be denied.

@@ -116,7 +116,7 @@ func (rc *reconcileContext) observeAdmission() (err error) {
 		s.Withheld = &Refusal{Reason: c.Reason, Message: c.Message}
 	}
 	if rc.Request.AwaitsWord() && (!rc.hooks.ScalesDown || s.Refused == nil) { // do not ask to approve a refused recreation
-		s.Proposal = rc.proposal()
+		s.Proposal = new(rc.proposal())
 	}
 	return nil
 }

@@ -9,26 +9,31 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // restartOverhead estimates the time for the old Pod to terminate and for the member to rejoin its peers.
 const restartOverhead = 10 * time.Second
 
 func propose(s Observed) Decision {
-	reason, message := opsv1alpha1.ReasonProposed, s.Proposal
+	reason, p := opsv1alpha1.ReasonProposed, *s.Proposal
 	switch {
 	case s.Refused != nil:
-		reason, message = s.Refused.Reason, "this request would be denied now: "+s.Refused.Message
+		reason, p = s.Refused.Reason, handler.Proposal{}
+		p.Summary = "this request would be denied now: " + s.Refused.Message
 	case s.Withheld != nil:
-		reason, message = s.Withheld.Reason, s.Withheld.Message+". It "+message
+		reason, p.Summary = s.Withheld.Reason, s.Withheld.Message+". It "+p.Summary
 	case s.Blocked != nil:
-		message = "this would have to wait: " + s.Blocked.Message + ". It " + message
+		p.Summary = "this would have to wait: " + s.Blocked.Message + ". It " + p.Summary
 	}
-	return inPhase(opsv1alpha1.Proposed, decide.Wait(recheckProposal, reason, "%s", message))
+	d := decide.Wait(recheckProposal, reason, "%s%s", p.Summary, p.Approval)
+	p.Summary = status.Truncate(p.Summary)
+	return inPhase(opsv1alpha1.Proposed, d.With(effects{proposal: &p.Proposal}))
 }
 
 // proposal describes what the request will do once it is approved: to which members, in which order, and for how long.
-func (rc *reconcileContext) proposal() string {
+func (rc *reconcileContext) proposal() (p handler.Proposal) {
 	if rc.hooks.Propose != nil {
 		return rc.hooks.Propose(&rc.Context)
 	}
@@ -45,8 +50,10 @@ func (rc *reconcileContext) proposal() string {
 	if rc.hooks.NeedsRestart != nil {
 		effect += ", unless a file system only grows when it is mounted again"
 	}
-	return fmt.Sprintf("would roll out %s, which %s. Approve with: kubectl -n %s annotate etcdops %s %s=true",
-		cmp.Or(rc.state.Desired, "the committed change"), effect, rc.Request.Namespace, rc.Request.Name, opsv1alpha1.AnnotationApproved)
+	p.Summary = fmt.Sprintf("would roll out %s, which %s", cmp.Or(rc.state.Desired, "the committed change"), effect)
+	p.Approval = fmt.Sprintf(". Approve with: kubectl -n %s annotate etcdops %s %s=true",
+		rc.Request.Namespace, rc.Request.Name, opsv1alpha1.AnnotationApproved)
+	return p
 }
 
 // startupTime returns how long the Pod took to start its container.

@@ -30,6 +30,10 @@ type effects struct {
 	carries bool
 	// changesInPlace means that the action may have completed a member, so the members are evaluated again for the status.
 	changesInPlace bool
+	// proposal becomes status.proposal.
+	proposal *opsv1alpha1.Proposal
+	// restarts names the member whose restart the action begins.
+	restarts string
 	// eventType is the type of the event to emit, if any. A final phase always emits one.
 	eventType string
 }
@@ -92,7 +96,7 @@ var pendingRules = []Rule{
 	on("Superseded", func(s Observed) bool { return s.SupersededBy != "" }, func(s Observed) Decision {
 		return inPhase(opsv1alpha1.Skipped, succeed(opsv1alpha1.ReasonSuperseded, "superseded by EtcdOpsRequest %q", s.SupersededBy))
 	}),
-	on("Proposed", func(s Observed) bool { return s.Proposal != "" && s.current() < s.total() }, propose),
+	on("Proposed", func(s Observed) bool { return s.Proposal != nil && s.current() < s.total() }, propose),
 	on("AwaitPredecessor", func(s Observed) bool {
 		return s.Predecessor != "" && !s.Lock.Held && s.current() < s.total()
 	}, func(s Observed) Decision {

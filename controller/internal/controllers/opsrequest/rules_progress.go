@@ -61,7 +61,7 @@ var progressRules = []Rule{
 	}),
 	on("BeginRestart", always, func(s Observed) Decision {
 		return decide.Do(action("BeginRestart", (*reconcileContext).beginRestart), opsv1alpha1.ReasonChangingMember,
-			"restarting member %s; %s", s.next().Name, s.progress()).With(effects{eventType: corev1.EventTypeNormal})
+			"restarting member %s; %s", s.next().Name, s.progress()).With(effects{restarts: s.next().Name, eventType: corev1.EventTypeNormal})
 	}),
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
@@ -119,9 +120,9 @@ var examples = []struct {
 		s.EarlierProposal, s.WaitingSince = true, s.Now.Add(-approvalGrace)
 	})},
 	{"superseded by a later request", "Superseded", statemachine.Succeed, with(pending(), func(s *Observed) { s.SupersededBy = "n" })},
-	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = "would restart" })},
+	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = &handler.Proposal{Approval: "approve"} })},
 	{"not approved, and no longer needed", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
-		s.Proposal, s.Members[1].Current, s.Members[2].Current = "would restart", true, true
+		s.Proposal, s.Members[1].Current, s.Members[2].Current = &handler.Proposal{}, true, true
 	})},
 	{"refused", "Refused", statemachine.Fail, with(pending(), func(s *Observed) { s.Refused = &Refusal{Reason: "R", Message: "no"} })},
 	{"a member is missing", "AwaitMembers", statemachine.Wait, with(pending(), func(s *Observed) { s.Replicas = 4 })},
@@ -337,12 +338,16 @@ func TestDecideEffects(t *testing.T) {
 	want := map[string]effects{
 		"AwaitMembers": stalled, "AwaitReady": stalled, "AwaitUnblocked": stalled,
 		"AwaitInPlace": stalled, "AwaitQuorum": stalled, "Blocked": stalled, "AwaitApprovals": stalled,
-		"Carry": {carries: true, eventType: "Normal"},
+		"Carry": {carries: true, eventType: "Normal"}, "Proposed": {proposal: &opsv1alpha1.Proposal{}},
 		"Retry": {retries: true}, "InPlace": {changesInPlace: true}, "BeginRestart": {eventType: "Normal"}, "RollBack": {eventType: "Warning"},
 	}
 	for _, e := range examples {
 		if e.verb != statemachine.Fail {
-			require.Equal(t, want[e.rule], Table.Decide(e.state).Detail, e.name)
+			expected := want[e.rule]
+			if e.rule == "BeginRestart" {
+				expected.restarts = e.state.next().Name
+			}
+			require.Equal(t, expected, Table.Decide(e.state).Detail, e.name)
 		}
 	}
 }

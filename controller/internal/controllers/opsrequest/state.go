@@ -7,6 +7,7 @@ import (
 	"time"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -18,14 +19,14 @@ type Observed struct {
 	Timeout         time.Duration
 	Deleting, Ended bool
 	HasFinalizer    bool
-	IfReady         bool   // the start waits for unhealthy members
-	Retries         int    // remaining, for members that do not come back
-	DowntimeAllowed bool   // by the request or the cluster
-	SupersededBy    string // a later request of the same type
-	Predecessor     string // describes an approved request that comes earlier in the rollout order
-	EarlierProposal bool   // such a request is waiting for approval
-	Proposal        string // what the request would do; empty unless it awaits approval
-	Uninstalling    string // why the controller starts no further restart
+	IfReady         bool              // the start waits for unhealthy members
+	Retries         int               // remaining, for members that do not come back
+	DowntimeAllowed bool              // by the request or the cluster
+	SupersededBy    string            // a later request of the same type
+	Predecessor     string            // describes an approved request that comes earlier in the rollout order
+	EarlierProposal bool              // such a request is waiting for approval
+	Proposal        *handler.Proposal // what the request would do; nil unless it awaits approval
+	Uninstalling    string            // why the controller starts no further restart
 	Lock            LockState
 	Restore         *Restore
 	Readers         ReaderState

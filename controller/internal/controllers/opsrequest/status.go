@@ -33,6 +33,15 @@ func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContex
 	} else if o.Status.WaitingSince == nil {
 		o.Status.WaitingSince = &metav1.Time{Time: s.Now}
 	}
+	o.Status.Proposal = d.Detail.proposal
+	switch m := s.restarting(); {
+	case d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail:
+		o.Status.Restarting = ""
+	case m != nil:
+		o.Status.Restarting = m.Name
+	case d.Err == nil:
+		o.Status.Restarting = d.Detail.restarts
+	}
 	if d.ObserveFailed { // an incomplete state would erase the recorded progress
 		return
 	}

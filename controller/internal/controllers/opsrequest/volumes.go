@@ -44,7 +44,7 @@ var readerRules = []Rule{
 			"reading the volume of each member that does not respond: %s", s.Readers.Unread).
 			Requeue(recheckReaders).With(effects{stalled: !s.Started.IsZero()})
 	}),
-	on("RemoveReaderFinalizer", func(s Observed) bool { return s.HasFinalizer && s.Proposal != "" && !s.Ended }, removeFinalizer),
+	on("RemoveReaderFinalizer", func(s Observed) bool { return s.HasFinalizer && s.Proposal != nil && !s.Ended }, removeFinalizer),
 }
 
 func (s Observed) usesReaders() bool { return s.Readers.Used }

@@ -5,18 +5,21 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
 func TestReaderRules(t *testing.T) {
 	unread, unneeded, none := ReaderState{Used: true, Unread: "a"}, ReaderState{Used: true, Unneeded: true}, ReaderState{Used: true}
+	p := &handler.Proposal{}
 	for name, c := range map[string]struct {
 		rule string
 		s    Observed
 	}{
-		"the finalizer comes before the first Pod": {"AddReaderFinalizer", Observed{Readers: unread, Proposal: "p"}},
-		"reading comes before the proposal":        {"ReadVolumes", Observed{Readers: unread, Proposal: "p", HasFinalizer: true}},
-		"a proposal keeps no Pod":                  {"DeleteReaders", Observed{Readers: unneeded, Proposal: "p", HasFinalizer: true}},
-		"a proposal keeps no finalizer":            {"RemoveReaderFinalizer", Observed{Readers: none, Proposal: "p", HasFinalizer: true}},
+		"the finalizer comes before the first Pod": {"AddReaderFinalizer", Observed{Readers: unread, Proposal: p}},
+		"reading comes before the proposal":        {"ReadVolumes", Observed{Readers: unread, Proposal: p, HasFinalizer: true}},
+		"a proposal keeps no Pod":                  {"DeleteReaders", Observed{Readers: unneeded, Proposal: p, HasFinalizer: true}},
+		"a proposal keeps no finalizer":            {"RemoveReaderFinalizer", Observed{Readers: none, Proposal: p, HasFinalizer: true}},
 		"it has ended":                             {"DeleteReaders", Observed{Readers: unneeded, Ended: true, HasFinalizer: true}},
 		"it is deleted":                            {"DeleteReaders", Observed{Readers: unneeded, Deleting: true, HasFinalizer: true}},
 		"it has ended without a Pod":               {"RemoveFinalizer", Observed{Readers: none, Ended: true, HasFinalizer: true}},

@@ -42,7 +42,7 @@ func TestNameOfARunIsTaken(t *testing.T) {
 	}
 	require.NoError(t, s.Create(t.Context(), foreign))
 	s.reconcile()
-	last := s.condition(ConditionLastRun)
+	last := s.condition(backupsv1alpha1.ConditionLastRun)
 	require.Equal(t, metav1.ConditionFalse, last.Status)
 	require.Contains(t, last.Message, foreign.Name)
 	require.InDelta(t, 1, s.skipped(backupsv1alpha1.ReasonRunSkipped), 0)
@@ -71,7 +71,7 @@ func TestJobMissingFromTheCacheIsNotDuplicated(t *testing.T) {
 	s.r.operation.Client = s.r.Client
 	s.reconcile()
 	require.Len(t, s.jobs(), 1)
-	require.Equal(t, metav1.ConditionTrue, s.condition(ConditionLastRun).Status)
+	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionLastRun).Status)
 }
 
 // A stale Plan may seem to need no update. Without a requeue, its status would keep reporting that there are no runs.
@@ -120,7 +120,7 @@ func TestARefusedRunDoesNotEndThePlan(t *testing.T) {
 	require.Equal(t, maxRequeue, s.reconcile().RequeueAfter)
 	require.Equal(t, backupsv1alpha1.ReasonFailed, s.condition(backupsv1alpha1.ConditionReady).Reason)
 	require.True(t, meta.IsStatusConditionTrue(s.plan.Status.Conditions, backupsv1alpha1.ConditionStalled))
-	require.Equal(t, metav1.ConditionFalse, s.condition(ConditionLastRun).Status)
+	require.Equal(t, metav1.ConditionFalse, s.condition(backupsv1alpha1.ConditionLastRun).Status)
 	require.InDelta(t, 1, s.skipped(backupsv1alpha1.ReasonFailed), 0)
 
 	refuse = false
@@ -191,13 +191,13 @@ func TestBlockedRunReportsTheCause(t *testing.T) {
 
 	s.now = tick.Add(missedAfter + time.Second)
 	s.reconcile()
-	require.Contains(t, s.condition(ConditionLastRun).Message, "exceeded quota")
+	require.Contains(t, s.condition(backupsv1alpha1.ConditionLastRun).Message, "exceeded quota")
 	require.True(t, meta.IsStatusConditionTrue(s.plan.Status.Conditions, backupsv1alpha1.ConditionReady))
 	blocked = false
 	s.tick()
 	s.reconcile()
 	require.Len(t, s.jobs(), 1)
-	require.Equal(t, metav1.ConditionTrue, s.condition(ConditionLastRun).Status)
+	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionLastRun).Status)
 }
 
 func TestARestoreOfAnotherApplicationSkipsNoRun(t *testing.T) {

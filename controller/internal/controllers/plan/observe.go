@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -42,6 +43,8 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if ticks.maxDelay, err = r.maxDelay(ctx, plan); err != nil {
 		return s, err
 	}
+	plan = plan.DeepCopy()
+	plan.Status.Conditions = legacy.Runs(plan.Status.Conditions)
 	handled := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
 	s.Next, s.Due, s.Missed = ticks.After(s.Now), ticks.due(handled, s.Now), ticks.missed(handled, s.Now)
 	if lost := supersededRun(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
@@ -87,16 +90,23 @@ func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (
 // handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
 func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	created := clampFuture(plan.CreationTimestamp.Time, now)
-	c := meta.FindStatusCondition(plan.Status.Conditions, ConditionLastRun)
+	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)
 	if c == nil {
 		return created
 	}
-	last, err := parseLastRun(c.Message)
-	last = clampFuture(last, now)
-	if err != nil || last.Before(created) {
-		return created
+	if last := clampFuture(c.LastTransitionTime.Time, now); last.After(created) {
+		return last
 	}
-	return last
+	return created
+}
+
+// announcedRun returns the time of the next run that the status announces, or zero.
+func announcedRun(plan *backupsv1alpha1.Plan) time.Time {
+	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionNextRun)
+	if c == nil || c.Status != metav1.ConditionTrue {
+		return time.Time{}
+	}
+	return c.LastTransitionTime.Time
 }
 
 // clampFuture replaces a stored time in the future. It comes from a wrong clock, and would suspend the Plan until then.
@@ -107,21 +117,20 @@ func clampFuture(written, now time.Time) time.Time {
 	return written
 }
 
-// skipUnannounced advances handled past the ticks that Ready never announced, because the schedule was different or the Plan was stalled.
+// skipUnannounced advances handled past the ticks that were never announced, because the schedule was different or the Plan was stalled.
 // Counting them as missed would fire an alert on every edit.
 func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
 	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready == nil {
 		return handled
 	}
-	from := handled
-	next, err := parseNextRun(ready.Message)
+	from, next := handled, announcedRun(plan)
 	switch {
 	case ready.Reason == backupsv1alpha1.ReasonScheduleInvalid:
 		from = now // the schedule was just corrected, so its earlier ticks were never due
 	case ready.Reason == backupsv1alpha1.ReasonApplicationNotFound:
 		from = now.Add(-missedAfter)
-	case err != nil:
+	case next.IsZero():
 	case !next.After(now):
 		from = next.Add(-time.Nanosecond)
 	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.After(now)):
@@ -140,8 +149,8 @@ func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) ti
 	if ready == nil || ready.ObservedGeneration == plan.Generation {
 		return time.Time{}
 	}
-	next, err := parseNextRun(ready.Message)
-	if err != nil || now.Sub(next) < maxJitter || ticks.After(next.Add(-time.Nanosecond)).Equal(next) {
+	next := announcedRun(plan)
+	if next.IsZero() || now.Sub(next) < maxJitter || ticks.After(next.Add(-time.Nanosecond)).Equal(next) {
 		return time.Time{}
 	}
 	return next

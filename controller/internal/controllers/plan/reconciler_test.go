@@ -126,7 +126,7 @@ func TestRuns(t *testing.T) {
 	s.now = tick.Add(15*time.Minute - time.Second)
 	require.Equal(t, time.Second, s.reconcile().RequeueAfter)
 	s.now = tick.Add(maxJitter)
-	require.True(t, strings.HasPrefix(s.condition(ConditionLastRun).Message, tick.Format(time.RFC3339)))
+	require.True(t, strings.HasPrefix(s.condition(backupsv1alpha1.ConditionLastRun).Message, tick.Format(time.RFC3339)))
 	require.Contains(t, <-s.events.Events, jobs[0].Name)
 
 	s.now = s.now.Add(time.Minute)
@@ -162,8 +162,8 @@ func TestStuckPredecessor(t *testing.T) {
 		require.Len(t, s.jobs(), 1, "not queued")
 	}
 	require.InDelta(t, 3, s.skipped(backupsv1alpha1.ReasonRunSkipped), 0)
-	require.Contains(t, s.condition(ConditionLastRun).Message, previous.Name)
-	require.Equal(t, metav1.ConditionFalse, s.condition(ConditionLastRun).Status)
+	require.Contains(t, s.condition(backupsv1alpha1.ConditionLastRun).Message, previous.Name)
+	require.Equal(t, metav1.ConditionFalse, s.condition(backupsv1alpha1.ConditionLastRun).Status)
 
 	s.end(&previous)
 	s.now = s.now.Add(time.Minute)
@@ -185,7 +185,7 @@ func TestRestoreInProgressSkipsTheRun(t *testing.T) {
 	s.tick()
 	s.reconcile()
 	require.Empty(t, s.jobs())
-	require.Contains(t, s.condition(ConditionLastRun).Message, `RestoreJob "back"`)
+	require.Contains(t, s.condition(backupsv1alpha1.ConditionLastRun).Message, `RestoreJob "back"`)
 	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionReady).Status, "the cluster is only temporarily absent")
 }
 
@@ -205,7 +205,7 @@ func TestMissedRunIsReportedOnce(t *testing.T) {
 	s.reconcile()
 	require.Empty(t, s.jobs())
 	require.InDelta(t, 1, s.skipped(backupsv1alpha1.ReasonRunMissed), 0)
-	require.Contains(t, s.condition(ConditionLastRun).Message, tick.Format(time.RFC3339))
+	require.Contains(t, s.condition(backupsv1alpha1.ConditionLastRun).Message, tick.Format(time.RFC3339))
 	s.tick()
 	s.reconcile()
 	require.Len(t, s.jobs(), 1)
@@ -289,7 +289,7 @@ func TestNoRunIsMissedWhileScaledToZero(t *testing.T) {
 	s.now = s.tick().Add(2 * missedAfter) // the controller was down
 	s.reconcile()
 	require.Empty(t, s.jobs())
-	require.Equal(t, backupsv1alpha1.ReasonClusterParked, s.condition(ConditionLastRun).Reason)
+	require.Equal(t, backupsv1alpha1.ReasonClusterParked, s.condition(backupsv1alpha1.ConditionLastRun).Reason)
 	require.Zero(t, s.skipped(backupsv1alpha1.ReasonClusterParked)+s.skipped(backupsv1alpha1.ReasonRunMissed))
 	require.Empty(t, s.events.Events)
 
@@ -328,7 +328,7 @@ func TestTwoSchedulers(t *testing.T) {
 	require.NoError(t, s.Create(t.Context(), theirs))
 	s.reconcile()
 	require.Len(t, s.jobs(), 2)
-	require.Equal(t, metav1.ConditionTrue, s.condition(ConditionLastRun).Status)
+	require.Equal(t, metav1.ConditionTrue, s.condition(backupsv1alpha1.ConditionLastRun).Status)
 }
 
 // Creating or deleting the application enqueues its Plans.

@@ -34,9 +34,9 @@ type Observed struct {
 	Active       string // kind and name of a backup or restore in progress
 }
 
-// Run is the outcome of a tick, for the LastRun condition. The zero value leaves the condition unchanged.
+// Run is the outcome of a tick, for the LastRun condition, and the tick to announce in NextRun. A zero Tick leaves LastRun unchanged.
 type Run struct {
-	Tick            time.Time
+	Tick, Next      time.Time
 	Reason, Message string
 }
 
@@ -104,7 +104,7 @@ func scheduled(s Observed) Decision {
 
 // handled records the outcome of the due tick, or of all ticks until now if none is due, and waits for the next one.
 func handled(s Observed, reason, format string, args ...any) Decision {
-	run := Run{Tick: s.Due, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	run := Run{Tick: s.Due, Next: s.Next, Reason: reason, Message: fmt.Sprintf(format, args...)}
 	if s.Due.IsZero() {
 		run.Tick = s.Now
 	}
@@ -114,7 +114,8 @@ func handled(s Observed, reason, format string, args ...any) Decision {
 func awaitNext(s Observed) Decision { return ready(s.Next, s.Next.Sub(s.Now)) }
 
 func ready(next time.Time, requeueAfter time.Duration) Decision {
-	return decide.Succeed(backupsv1alpha1.ReasonScheduled, "%s", formatNextRun(next)).Requeue(requeueAfter)
+	return decide.Succeed(backupsv1alpha1.ReasonScheduled, "next run at %s", next.UTC().Format(time.RFC3339)).
+		Requeue(requeueAfter).With(Run{Next: next})
 }
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create

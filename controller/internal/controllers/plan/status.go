@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -31,9 +32,15 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 	return failed, true
 }
 
-// updateStatus records the handled tick in the LastRun condition.
+// updateStatus records the handled tick in the LastRun condition, and the next one in NextRun.
 func updateStatus(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
+	*conditions.List = legacy.Runs(*conditions.List)
 	run := d.Detail
+	if run.Next.IsZero() || d.Err != nil {
+		conditions.Set(backupsv1alpha1.ConditionNextRun, metav1.ConditionFalse, backupsv1alpha1.ReasonNotScheduled, "%s", d.Message)
+	} else {
+		conditions.SetAt(run.Next, backupsv1alpha1.ConditionNextRun, metav1.ConditionTrue, d.Reason, d.Message)
+	}
 	if run.Tick.IsZero() || d.Err != nil { // after an error, the run is retried
 		return
 	}
@@ -41,7 +48,7 @@ func updateStatus(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d De
 	if run.Reason != backupsv1alpha1.ReasonScheduled {
 		outcome = metav1.ConditionFalse
 	}
-	conditions.Set(ConditionLastRun, outcome, run.Reason, "%s", formatLastRun(run.Tick, run.Message))
+	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, run.Tick.UTC().Format(time.RFC3339)+" "+run.Message)
 }
 
 // report emits the events and metrics for a changed status.

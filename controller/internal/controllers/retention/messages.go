@@ -3,23 +3,25 @@ package retention
 import (
 	"fmt"
 	"strings"
+	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// The message of the Retention condition is a stored format. The controller parses its prefix, also after an upgrade,
-// and compares all of it to find out whether the Backups to delete have been reported. Rewording the rest only repeats the report.
-
-// These limits keep the message short enough for a condition. A truncated message would never compare equal.
+// These limits keep the message short enough for a condition. Rule Report would repeat forever if it were truncated.
 const (
 	maxListed      = 20
 	maxListedBytes = 2000
 )
 
+// announcement returns the policy, and when it takes effect.
+func (s Observed) announcement() string {
+	return s.Policy + " from " + s.From.UTC().Format(time.RFC3339)
+}
+
 // message returns the policy, followed by the expired Backups.
 func (s Observed) message() string {
-	prefix, verb := expiry.FormatPolicy(s.Policy, s.From), "to delete"
+	prefix, verb := s.announcement()+": ", "to delete"
 	if len(s.Expired) == 0 {
 		return prefix + "no Backups to delete"
 	}

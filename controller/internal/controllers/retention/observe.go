@@ -64,7 +64,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, p, err
 	}
 	s.Policy, s.DryRun = policy.String(), policy.DryRun
-	s.From = expiry.EffectiveFrom(s.Policy, s.Reported, s.Now)
+	s.From = expiry.EffectiveFrom(s.Policy, plan, s.Now)
 	if err := p.observeScope(ctx); err != nil {
 		return s, p, err
 	}

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -59,8 +60,8 @@ func (r *Reconciler) init() {
 	}
 }
 
-// updateStatus sets UnmanagedBackups and, unless the action failed, Retention.
-func updateStatus(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d Decision, _ status.Conditions) {
+// updateStatus sets UnmanagedBackups and, unless the action failed, Retention and RetentionPolicy.
+func updateStatus(plan *backupsv1alpha1.Plan, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	if reason, message := p.unmanaged.describe(); reason != "" {
 		conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
@@ -70,11 +71,17 @@ func updateStatus(plan *backupsv1alpha1.Plan, _ Observed, p *reconcileContext, d
 	outcome := map[Effect]metav1.ConditionStatus{Pending: metav1.ConditionFalse, InEffect: metav1.ConditionTrue}[d.Detail]
 	switch {
 	case d.Err != nil || d.Detail == Keep:
+		return
 	case d.Detail == Drop:
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionRetention)
 	default:
 		conditions.Set(backupsv1alpha1.ConditionRetention, outcome, d.Reason, "%s", d.Message)
 	}
+	if s.Policy == "" || s.Invalid != "" {
+		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionRetentionPolicy)
+		return
+	}
+	conditions.SetAt(s.From, backupsv1alpha1.ConditionRetentionPolicy, metav1.ConditionTrue, expiry.PolicyReason(s.Policy), s.announcement())
 }
 
 // report emits an event for expired Backups and for an invalid policy.

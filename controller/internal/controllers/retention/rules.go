@@ -13,7 +13,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -78,8 +77,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 	{Name: "policy", Rules: []rule{
 		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonApplicationNotFound,
-				"%snothing is deleted while the etcd does not exist: its Backups may be the only copy",
-				expiry.FormatPolicy(s.Policy, s.From)).With(Pending)
+				"%s: nothing is deleted while the etcd does not exist: its Backups may be the only copy", s.announcement()).With(Pending)
 		}),
 		statemachine.On("DryRun", func(s Observed) bool { return s.DryRun }, func(s Observed) Decision {
 			return decide.Wait(s.next(), backupsv1alpha1.ReasonWouldRemove, "%s", s.message()).With(Pending)

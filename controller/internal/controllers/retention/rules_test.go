@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -54,15 +53,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestMessageStoresThePolicy(t *testing.T) {
+func TestMessageFitsIntoACondition(t *testing.T) {
 	s := inEffect()
-	rules, from := expiry.ParsePolicy(s.Reported)
-	require.Equal(t, s.Policy, rules)
-	require.True(t, from.Equal(s.From))
-	for _, unknown := range []string{"", "x", "nothing is deleted: it is from x: y"} {
-		_, from := expiry.ParsePolicy(unknown)
-		require.True(t, from.IsZero(), unknown)
-	}
 	for i := range 100 {
 		s.Expired = append(s.Expired, fmt.Sprint("backup-", i))
 	}

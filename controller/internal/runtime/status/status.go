@@ -4,6 +4,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -40,6 +41,12 @@ func (c Conditions) Set(kind string, status metav1.ConditionStatus, reason, form
 	meta.SetStatusCondition(c.List, metav1.Condition{
 		Type: kind, Status: status, ObservedGeneration: c.Generation, Reason: reason, Message: Truncate(fmt.Sprintf(format, args...)),
 	})
+}
+
+// SetAt sets a condition whose transition time stores a time of its own.
+func (c Conditions) SetAt(at time.Time, kind string, status metav1.ConditionStatus, reason, message string) {
+	c.Set(kind, status, reason, "%s", message)
+	meta.FindStatusCondition(*c.List, kind).LastTransitionTime = metav1.NewTime(at).Rfc3339Copy()
 }
 
 // Progressing sets Ready=False and Reconciling=True, and removes Stalled.

@@ -32,8 +32,16 @@ type Hooks struct {
 	NeedsRestart                 func(*Context, *Member) bool
 	Irreversible                 func(*Context, Values) string
 	OnStart                      func(*Context, *opsv1alpha1.EtcdOpsRequestStatus)
-	Propose, Overruled           func(*Context) string
+	Propose                      func(*Context) Proposal
+	Overruled                    func(*Context) string
 	Volumes                      func(*Context) VolumePlan
+}
+
+// Proposal describes what a request would do, and how to approve it.
+type Proposal struct {
+	opsv1alpha1.Proposal
+	// Approval follows the summary in the request's message.
+	Approval string
 }
 
 // Goal describes the result of a request in messages. Use Outcome or RunWith to create one.
@@ -164,7 +172,7 @@ type Recreate struct {
 	Step       ClusterStep
 	Overruled  func(*Context) string // optional
 	// Propose describes the request and how to confirm it.
-	Propose func(*Context) string
+	Propose func(*Context) Proposal
 	// Volumes selects the volumes to read before the request continues. Optional.
 	Volumes func(*Context) VolumePlan
 	// ScalesDown means that Step scales the control planes to zero. They are scaled back up when the request ends.

@@ -42,7 +42,7 @@ func (h *Context) volumeStatus(m *Member, r volumereader.Report) opsv1alpha1.Vol
 	id, err := strconv.ParseUint(h.Cluster.Status.ClusterID, 16, 64)
 	switch {
 	case r.Problem != "":
-		v.Message = status.Brief(r.Problem)
+		v.Message, v.Empty = status.Brief(r.Problem), r.Problem == volumereader.NoData
 	case r.LogProblem != "":
 		v.Revision, v.RaftIndex, v.Message = r.Revision, int64(r.RaftIndex), status.Brief(r.LogProblem)
 	case err == nil && r.Log.ClusterID != 0 && r.Log.ClusterID != id:

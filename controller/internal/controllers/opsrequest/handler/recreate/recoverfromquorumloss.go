@@ -11,7 +11,6 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -111,7 +110,7 @@ func stillReady(m *handler.Member) bool {
 func advice(h *handler.Context) string {
 	volumes := count(h, func(m *handler.Member) bool {
 		v := volumeOf(h, m)
-		return hasVolume(m) && (v == nil || v.Message != volumereader.NoData)
+		return hasVolume(m) && (v == nil || !v.Empty)
 	})
 	if volumes == 0 {
 		return "No member has a volume with data any more: restore the last Backup"
@@ -167,20 +166,24 @@ func admitRecovery(ctx context.Context, h *handler.Context) (*handler.Refusal, e
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
 }
 
-func proposeRecovery(h *handler.Context) string {
+func proposeRecovery(h *handler.Context) (p handler.Proposal) {
 	best, refusal := survivor(h)
 	if refusal != nil {
-		return refusal.Message
+		p.Summary = refusal.Message
+		return p
 	}
-	p, _ := positionOf(h, best)
+	at, _ := positionOf(h, best)
 	source, warning := "", "If one of those can be repaired, do that instead: writes that only they have would be lost"
 	if v := volumeOf(h, best); v != nil {
 		source = ". Its database is read from its volume, and " + describeLog(v)
 		warning = "If a quorum can be started, do that instead: writes that only the log or the other members have would be lost"
 	}
-	return fmt.Sprintf("would recreate the cluster from member %s, the most up to date, at revision %d (raft index %d)%s%s. %s. "+
-		`Confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"member":"%s"}}'`,
-		best.Name, p.revision, p.index, source, memberProblems(h, best), warning, h.Request.Namespace, h.Request.Name, best.Name)
+	p.Member, p.Revision = best.Name, at.revision
+	p.Summary = fmt.Sprintf("would recreate the cluster from member %s, the most up to date, at revision %d (raft index %d)%s%s. %s",
+		best.Name, at.revision, at.index, source, memberProblems(h, best), warning)
+	p.Approval = fmt.Sprintf(`. Confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"member":"%s"}}'`,
+		h.Request.Namespace, h.Request.Name, best.Name)
+	return p
 }
 
 func nextRecoveryStep(h *handler.Context) string {

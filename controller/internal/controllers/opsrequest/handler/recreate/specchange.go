@@ -154,14 +154,16 @@ const (
 	perSecond = 50 << 20
 )
 
-func (c specChange) propose(h *handler.Context) string {
+func (c specChange) propose(h *handler.Context) (p handler.Proposal) {
 	size := h.LargestDatabase()
 	downtime := time.Duration(1+h.Replicas)*perStep + time.Duration(transfers*size/perSecond)*time.Second
 	affected := ""
 	if n := len(h.ControlPlanes); n > 0 {
 		affected = fmt.Sprintf(", also for the control planes on it (%d), whose API servers are stopped", n)
 	}
-	return fmt.Sprintf("would recreate the cluster with %s and all its data. Estimated downtime: %s (%d MiB)%s. "+
-		`Stop all other writers, then confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"confirm":"%s"}}'`,
-		c.describe(h), downtime.Round(10*time.Second), size>>20, affected, h.Request.Namespace, h.Request.Name, clusterKey(h))
+	p.Summary = fmt.Sprintf("would recreate the cluster with %s and all its data. Estimated downtime: %s (%d MiB)%s. Stop all other writers",
+		c.describe(h), downtime.Round(10*time.Second), size>>20, affected)
+	p.Approval = fmt.Sprintf(`, then confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"confirm":"%s"}}'`,
+		h.Request.Namespace, h.Request.Name, clusterKey(h))
+	return p
 }

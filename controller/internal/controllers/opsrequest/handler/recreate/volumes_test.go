@@ -34,7 +34,7 @@ func withVolumes(named string, first observed.MemberStatus, results ...int64) *h
 		case unread:
 			continue
 		case empty:
-			v.Message = volumereader.NoData
+			v.Message, v.Empty = volumereader.NoData, true
 		case unreadable:
 			v.Message = "ImagePullBackOff"
 		default:
@@ -132,7 +132,10 @@ func TestTheProposalShowsEachVolume(t *testing.T) {
 	volumes := h.Request.Status.Volumes
 	volumes[0].LogOnlyEntries, volumes[0].UncommittedEntries = new(int64(3)), 1
 	volumes[1].LogOnlyEntries, volumes[1].Message = nil, "crc mismatch"
-	require.Contains(t, proposeRecovery(h), "would recreate the cluster from member etcd-0, the most up to date, at revision 109 "+
+	p := proposeRecovery(h)
+	require.Equal(t, "etcd-0", p.Member)
+	require.EqualValues(t, 109, p.Revision)
+	require.Contains(t, p.Summary, "would recreate the cluster from member etcd-0, the most up to date, at revision 109 "+
 		"(raft index 9). Its database is read from its volume, and 3 committed entries exist only in its write-ahead log, which has 1 more "+
 		"that the other members may have committed; member etcd-1: it has no Pod. Its volume is at revision 105 (raft index 5), and its "+
 		"write-ahead log, which may have later writes, cannot be read: crc mismatch; member etcd-2: it has no Pod. Its volume cannot be used: "+
