@@ -27,7 +27,10 @@ const (
 	ReasonFenceMissing          = "FenceMissing"
 )
 
-// ReasonPhaseOverwritten is the reason of the event about another client that wrote a final phase during the restore.
+// ConditionPhaseOverwritten means that another client wrote a final phase, and that the restore continues. It is removed at the end.
+const ConditionPhaseOverwritten = "PhaseOverwritten"
+
+// ReasonPhaseOverwritten is the reason of that condition and of its event.
 const ReasonPhaseOverwritten = "PhaseOverwritten"
 
 // ReasonRunsOnce means that the status of a completed RestoreJob was cleared. The job does not run again.

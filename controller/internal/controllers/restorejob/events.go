@@ -18,7 +18,6 @@ func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *r
 		return
 	}
 	rc.Job = after
-	emitPhaseOverwritten(before, rc)
 	for _, now := range rc.Job.Status.Conditions {
 		was := meta.FindStatusCondition(before.Status.Conditions, now.Type)
 		byReason := now.Type == backupsv1alpha1.ConditionReady || now.Type == backupsv1alpha1.ConditionConsumersRestarted
@@ -51,7 +50,8 @@ func (r *Reconciler) emitConditionEvent(rc *reconcileContext, now metav1.Conditi
 	}
 	switch now.Reason {
 	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings,
-		backupsv1alpha1.ReasonPrimaryUnusable, backupsv1alpha1.ReasonTargetRounded, backupsv1alpha1.ReasonLogEndUnverified:
+		backupsv1alpha1.ReasonPrimaryUnusable, backupsv1alpha1.ReasonTargetRounded, backupsv1alpha1.ReasonLogEndUnverified,
+		backupsv1alpha1.ReasonPhaseOverwritten:
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(rc.Job, nil, kind, now.Reason, "Restore", "%s", text.Truncate(now.Type+": "+now.Message, maxEventNote))
@@ -72,15 +72,6 @@ func (r *Reconciler) emitConditionEvent(rc *reconcileContext, now metav1.Conditi
 func reportsInitialFalse(c metav1.Condition) bool {
 	return c.Type == backupsv1alpha1.ConditionReady || c.Type == backupsv1alpha1.ConditionRolledBack ||
 		c.Reason == backupsv1alpha1.ReasonSafetySnapshotSkipped
-}
-
-// emitPhaseOverwritten warns once that a final phase set by another client does not end the restore.
-func emitPhaseOverwritten(before *backupsv1alpha1.RestoreJob, rc *reconcileContext) {
-	phase := rc.State.Job.Phase
-	if rc.State.PhaseOverwritten() && parsePhaseOverwritten(before.Status.Message) != phase &&
-		parsePhaseOverwritten(rc.Job.Status.Message) == phase {
-		rc.warn(backupsv1alpha1.ReasonPhaseOverwritten, "%s", formatPhaseOverwritten(phase))
-	}
 }
 
 // maxEventNote is the length in bytes to which the message of a condition is cut in an event.

@@ -188,8 +188,8 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 		f.Outcome = &state.Outcome{Succeeded: o.Succeeded, Resume: o.Resume, Keep: o.KeepCheckpoint, Reason: o.Reason, Message: o.Message}
 	}
 	rc.State.Checkpoint = f
-	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil {
-		rc.State.Job.CapturedDigest = parseCaptured(c.Message)
+	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil && c.Message == rc.captured() {
+		rc.State.Job.CapturedDigest = f.SHA256
 	}
 	if cp.Outcome == nil || !cp.Outcome.Succeeded || cp.DryRun || !state.Terminal(rc.State) {
 		return nil

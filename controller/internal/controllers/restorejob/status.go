@@ -25,6 +25,12 @@ func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *recon
 		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
 		meta.RemoveStatusCondition(c.List, "TargetPurged")
 	}
+	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionPhaseOverwritten)
+	} else if rc.State.PhaseOverwritten() {
+		c.Set(backupsv1alpha1.ConditionPhaseOverwritten, metav1.ConditionTrue, backupsv1alpha1.ReasonPhaseOverwritten,
+			phaseOverwritten, rc.State.Job.Phase)
+	}
 	if d.ObserveFailed {
 		return
 	}
@@ -47,11 +53,13 @@ func (r *Reconciler) statusMessage(_ state.Observed, rc *reconcileContext, d dec
 	return d.Message + r.backgroundNote(rc, d) + phaseOverwrittenNote(rc.State)
 }
 
+const phaseOverwritten = "Another client set status.phase to %s, but the restore continues"
+
 func phaseOverwrittenNote(s state.Observed) string {
 	if !s.PhaseOverwritten() {
 		return ""
 	}
-	return ". " + formatPhaseOverwritten(s.Job.Phase)
+	return ". " + fmt.Sprintf(phaseOverwritten, s.Job.Phase)
 }
 
 // backgroundNote says that a background step is queued, or why its previous attempt failed.
@@ -83,14 +91,19 @@ func (rc *reconcileContext) completedAt(now metav1.Time) *metav1.Time {
 	return &now
 }
 
+// captured returns the message of the Captured condition.
+func (rc *reconcileContext) captured() string {
+	return fmt.Sprintf("sha256 %s of the spec from %s, in checkpoint %s",
+		rc.State.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID))
+}
+
 // setConditions reports the progress of the restore. A condition that became true stays true, except for those that are undone at the end.
 func (rc *reconcileContext) setConditions(c status.Conditions) {
 	s := rc.State
 	if s.Checkpoint == nil {
 		return
 	}
-	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s",
-		formatCaptured(s.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID)))
+	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s", rc.captured())
 	if note := s.Checkpoint.FromMirror; note != "" {
 		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable, "%s", note)
 	}

@@ -85,6 +85,7 @@ func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 		require.True(t, j.Status.Phase.Terminal(), "a final phase must not change back to %q", j.Status.Phase)
 		if j.Status.Phase == phaseFailed && strings.Contains(j.Status.Message, "the restore continues") {
 			message = j.Status.Message
+			require.Equal(t, "True/PhaseOverwritten", condition(j, backupsv1alpha1.ConditionPhaseOverwritten))
 		}
 		return Finished(j)
 	})

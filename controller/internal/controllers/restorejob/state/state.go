@@ -68,7 +68,7 @@ type Job struct {
 	Ran       bool
 	CreatedAt time.Time
 	StartedAt time.Time // zero before the start
-	// CapturedDigest is the digest in the Captured condition.
+	// CapturedDigest is the checkpoint's digest if the Captured condition is up to date, and empty otherwise.
 	CapturedDigest string
 	// Deleted and RollbackShown report that the conditions Deleted and RolledBack exist.
 	Deleted, RollbackShown bool
