@@ -115,6 +115,7 @@ func warnsAboutAnnotations(t *testing.T, a *author) {
 
 func warnsOnlyAboutChanges(t *testing.T, a *author) {
 	job := a.object(t, restoreManifest("options: {dryrun: true}"), misspelled)
+	job.SetName("stored")
 	created := a.warned(t, a.Create(t.Context(), job))
 	require.Contains(t, created, "unknown annotation")
 	require.Contains(t, created, "unknown option")
