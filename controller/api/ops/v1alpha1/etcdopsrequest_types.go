@@ -280,6 +280,9 @@ type EtcdOpsRequestStatus struct {
 	// +listType=map
 	// +listMapKey=member
 	Volumes []VolumeStatus `json:"volumes,omitempty"`
+	// BlocksGeneration is the latest generation of the EtcdCluster whose rollout this failed or denied request has stopped.
+	// +optional
+	BlocksGeneration int64 `json:"blocksGeneration,omitempty"`
 	// WaitingSince is the time since which the request has made no progress.
 	// +optional
 	WaitingSince *metav1.Time `json:"waitingSince,omitempty"`

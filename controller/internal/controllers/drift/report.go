@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -35,6 +36,9 @@ func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	after := cluster.DeepCopy()
 	conditions := status.Conditions{List: &after.Status.Conditions, Generation: cluster.Generation}
 	if want.compared {
+		if err := r.recordBlocker(ctx, want.next(), cluster.Generation); err != nil {
+			return err
+		}
 		state, reason, message := want.state(cluster)
 		conditions.Set(ConditionMembersCurrent, state, reason, "%s", message)
 	} else {
@@ -48,6 +52,17 @@ func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	}
 	_, err := status.Patch(ctx, r.Client, cluster, after)
 	return err
+}
+
+// recordBlocker records on the next request, if it has failed or was denied, that it stops the rollout of this generation.
+func (r *Reconciler) recordBlocker(ctx context.Context, next *opsv1alpha1.EtcdOpsRequest, generation int64) error {
+	if next == nil || next.Status.Phase != opsv1alpha1.Failed && next.Status.Phase != opsv1alpha1.Denied {
+		return nil
+	}
+	before := next.DeepCopy()
+	next.Status.BlocksGeneration = generation
+	_, err := status.Patch(ctx, r.Client, before, next)
+	return client.IgnoreNotFound(err)
 }
 
 func (want desiredState) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionStatus, reason, message string) {

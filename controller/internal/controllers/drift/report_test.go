@@ -148,3 +148,21 @@ func TestAnIncompleteUpgradeIsReportedAndCanBeReverted(t *testing.T) {
 	require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
 	require.Nil(t, meta.FindStatusCondition(c.Status.Conditions, "MixedVersions"))
 }
+
+func TestAFailedRequestRecordsTheGenerationThatItBlocks(t *testing.T) {
+	p := newPlatform(t)
+	c := p.cluster("etcd", opsv1alpha1.ChangesAutomatic, editAll)
+	p.reconcileCluster("etcd")
+	p.reconcileCluster("etcd")
+	failed := p.approved()[0]
+	p.end(failed, opsv1alpha1.Failed)
+	for _, generation := range []int64{2, 4} {
+		require.NoError(t, p.Get(t.Context(), keyOf("etcd"), c))
+		c.Generation = generation
+		require.NoError(t, p.Update(t.Context(), c))
+		require.Equal(t, generation, p.condition("etcd").ObservedGeneration)
+		for _, r := range p.requests() {
+			require.Equal(t, r.Name == failed.Name, r.Status.BlocksGeneration == generation, r.Name)
+		}
+	}
+}

@@ -1,7 +1,8 @@
 // Package legacy reads the state that releases up to 730a147 kept only in status messages. No other package parses these messages.
 //
 // Each function returns the typed form, and prefers what is stored in it. An earlier controller does not update that form, so it is
-// outdated after a downgrade. The current controller writes it with a copy of the message, and a copy that differs reveals this.
+// outdated after a downgrade. The current controller writes the state of Plans and proposals with a copy of the message, and a copy
+// that differs reveals this.
 package legacy
 
 import (
@@ -92,4 +93,12 @@ func Restarting(s opsv1alpha1.EtcdOpsRequestStatus) string {
 		return m[1]
 	}
 	return s.Restarting
+}
+
+// Blocks reports whether a failed request stops the rollout that its cluster's condition MembersCurrent describes.
+func Blocks(r *opsv1alpha1.EtcdOpsRequest, current *metav1.Condition) bool {
+	if r.Status.BlocksGeneration != 0 {
+		return r.Status.BlocksGeneration == current.ObservedGeneration
+	}
+	return strings.Contains(current.Message, strconv.Quote(r.Name))
 }

@@ -67,3 +67,12 @@ func TestRestarting(t *testing.T) {
 	s.Restarting = "etcd-2"
 	require.Equal(t, "etcd-2", Restarting(s))
 }
+
+func TestBlocks(t *testing.T) {
+	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: "up"}}
+	require.True(t, Blocks(r, &metav1.Condition{Message: `EtcdOpsRequest "up", UpdateVersion: Failed`}))
+	require.False(t, Blocks(r, &metav1.Condition{Message: `EtcdOpsRequest "up-2", UpdateVersion: Failed`}))
+	r.Status.BlocksGeneration = 2
+	require.True(t, Blocks(r, &metav1.Condition{ObservedGeneration: 2}))
+	require.False(t, Blocks(r, &metav1.Condition{ObservedGeneration: 3}))
+}

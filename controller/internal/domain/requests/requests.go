@@ -4,14 +4,13 @@ package requests
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // ConditionMembersCurrent is the condition in which the drift controller reports whether the members run with the spec.
@@ -65,8 +64,8 @@ func unresolved(r *request, retried bool, c *metav1.Condition) bool {
 	if c.Status != metav1.ConditionFalse {
 		return false // the edit was corrected or reverted
 	}
-	// An edit that is made again after a revert reuses its old request. Only the message shows that.
-	if strings.Contains(c.Message, strconv.Quote(r.Name)) {
+	// An edit that is made again after a revert reuses its old request.
+	if legacy.Blocks(r, c) {
 		return true
 	}
 	return !retried && !r.Status.CompletedAt.Before(&c.LastTransitionTime)
