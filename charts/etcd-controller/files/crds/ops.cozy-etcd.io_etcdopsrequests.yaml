@@ -395,6 +395,11 @@ spec:
           status:
             description: Status reports the progress and the result of the operation.
             properties:
+              blocksGeneration:
+                description: BlocksGeneration is the latest generation of the EtcdCluster
+                  whose rollout this failed or denied request has stopped.
+                format: int64
+                type: integer
               carriedBy:
                 description: CarriedBy is the name of the request that applies this
                   request's change. That request holds the lock, and if it fails,
