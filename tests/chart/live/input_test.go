@@ -97,7 +97,7 @@ func TestTheAPIServerChecksInput(t *testing.T) {
 	t.Run("settings", func(t *testing.T) { validatesSettings(t, user) })
 	t.Run("controller", func(t *testing.T) {
 		config := rest.CopyConfig(e.Config)
-		config.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:system:etcd-controller", Groups: []string{"system:masters"}}
+		config.Impersonate.UserName, config.Impersonate.Groups = "system:serviceaccount:system:etcd-controller", []string{"system:masters"}
 		require.Empty(t, newAuthor(t, config, user.namespace).dryRun(t, clusterManifest, misspelled))
 	})
 }

@@ -21,7 +21,8 @@ func reportingPlan(name string, policy backupstrategy.Retention, reason string) 
 	plan := backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: backupsv1alpha1.PlanSpec{ApplicationRef: application}}
 	plan.Status.Conditions = []metav1.Condition{
 		{Type: backupsv1alpha1.ConditionRetention, Reason: reason},
-		{Type: backupsv1alpha1.ConditionRetentionPolicy, Reason: PolicyReason(policy.String()), LastTransitionTime: metav1.NewTime(now.Add(-day))},
+		{Type: backupsv1alpha1.ConditionRetentionPolicy, Reason: PolicyReason(policy.String()),
+			LastTransitionTime: metav1.NewTime(now.Add(-day))},
 	}
 	return plan
 }

@@ -120,7 +120,7 @@ var examples = []struct {
 		s.EarlierProposal, s.WaitingSince = true, s.Now.Add(-approvalGrace)
 	})},
 	{"superseded by a later request", "Superseded", statemachine.Succeed, with(pending(), func(s *Observed) { s.SupersededBy = "n" })},
-	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = &handler.Proposal{Approval: "approve"} })},
+	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = &handler.Proposal{Approval: "a"} })},
 	{"not approved, and no longer needed", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
 		s.Proposal, s.Members[1].Current, s.Members[2].Current = &handler.Proposal{}, true, true
 	})},
