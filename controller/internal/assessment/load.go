@@ -26,8 +26,10 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // Source is where the objects come from. The plugin lists them from the API server, and the controller from its caches.
@@ -151,21 +153,16 @@ func (l *loader) etcd(namespace, name string) *Etcd {
 	return l.etcds[key]
 }
 
-// condition returns the condition of a type, or an empty one.
-func condition(conditions []metav1.Condition, conditionType string) metav1.Condition {
-	return ptr.Deref(meta.FindStatusCondition(conditions, conditionType), metav1.Condition{})
-}
-
 func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
 	e := l.etcd(c.Namespace, c.Name)
 	l.clusters[client.ObjectKeyFromObject(c)] = lineageFields(c)
 	e.Health, e.Replicas, e.ReadyMembers, e.Version = HealthOf(c), specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers), c.Spec.Version
 	e.created, e.bootstrapped = c.CreationTimestamp.Time, c.Status.ClusterID != ""
-	e.membersCurrent = new(condition(c.Status.Conditions, requests.ConditionMembersCurrent))
-	if a := condition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); a.Status != metav1.ConditionTrue {
+	e.membersCurrent = new(status.Find(c.Status.Conditions, requests.ConditionMembersCurrent))
+	if a := status.Find(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); a.Status != metav1.ConditionTrue {
 		e.unavailable = cmp.Or(a.Message, a.Reason)
 	}
-	if d := condition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d.Status == metav1.ConditionFalse {
+	if d := status.Find(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d.Status == metav1.ConditionFalse {
 		e.ReadySince = d.LastTransitionTime
 	}
 }
@@ -205,7 +202,7 @@ func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
 	var err error
 	if plan.schedule, err = cron.Parse(p.Spec.Schedule); err != nil {
 		plan.problem = err.Error()
-	} else if c := condition(p.Status.Conditions, backupsv1alpha1.ConditionReady); c.Status == metav1.ConditionFalse {
+	} else if c := status.Find(p.Status.Conditions, backupsv1alpha1.ConditionReady); c.Status == metav1.ConditionFalse {
 		plan.problem = cmp.Or(c.Message, c.Reason)
 	}
 	e := l.etcd(p.Namespace, p.Spec.ApplicationRef.Name)
@@ -222,12 +219,12 @@ func (l *loader) addBackupJob(j *backupsv1alpha1.BackupJob) {
 
 // addRestore keeps a restore that is running, has succeeded, or has failed after it changed the etcd.
 func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
-	fenced := condition(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
+	fenced := status.Find(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
 	r := restore{
 		Operation: operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message),
 		started:   fenced.Status == metav1.ConditionTrue, // a dry run, or a restore that is still being checked, causes no outage
 		finished:  j.Status.Phase.Terminal(),
-		reason:    condition(j.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
+		reason:    status.Find(j.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
 	if r.finished {
 		r.Since = ptr.Deref(j.Status.CompletedAt, r.Since)
@@ -241,7 +238,7 @@ func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
 
 func (l *loader) addCommit(g *gitopsv1alpha1.Etcd) {
 	if g.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed {
-		l.etcd(g.Namespace, g.Name).refusedCommit = new(condition(g.Status.Conditions, backupsv1alpha1.ConditionReady))
+		l.etcd(g.Namespace, g.Name).refusedCommit = new(status.Find(g.Status.Conditions, backupsv1alpha1.ConditionReady))
 	}
 }
 
@@ -257,7 +254,7 @@ func (l *loader) addRequest(r *opsv1alpha1.EtcdOpsRequest) {
 		return
 	}
 	e := l.etcd(r.Namespace, r.Spec.ClusterRef.Name)
-	o := operation("EtcdOpsRequest", r, string(r.Spec.Type), string(r.Status.Phase), requests.Proposal(r))
+	o := operation("EtcdOpsRequest", r, string(r.Spec.Type), string(r.Status.Phase), legacy.Proposal(r.Status).Summary)
 	// A request that only waits for a slot needs nothing from a user.
 	if withheld := r.ApprovalWithheld(); r.AwaitsWord() && (withheld == nil || withheld.Reason != opsv1alpha1.ReasonWaitingForSlot) {
 		e.PendingApprovals = append(e.PendingApprovals, o)

@@ -3,7 +3,6 @@ package requests
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
@@ -18,12 +17,6 @@ import (
 const ConditionMembersCurrent = "MembersCurrent"
 
 type request = opsv1alpha1.EtcdOpsRequest
-
-// kubectlAdvice matches the end of a proposal, which says how to approve it without the plugin.
-var kubectlAdvice = regexp.MustCompile(`(?:\. Approve|\. Confirm|, then confirm) with: kubectl -n .*$`)
-
-// Proposal returns what a proposed request says that it would do.
-func Proposal(r *request) string { return kubectlAdvice.ReplaceAllString(r.Status.Message, "") }
 
 // Sort puts the oldest request first.
 func Sort(all []*request) {
