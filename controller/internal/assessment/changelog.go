@@ -37,13 +37,14 @@ func (e *Etcd) addChangeLogOf(p *backupsv1alpha1.Plan) {
 	c.Plan, c.Reason, c.Message, e.logSince = p.Name, found.Reason, found.Message, found.LastTransitionTime.Time
 }
 
-// windowsOf joins bases into windows. The API stores whole seconds, so a start is rounded up to one that can be restored.
+// windowsOf joins bases into windows. The API stores whole seconds, so a start is rounded up to one that can be restored. A closed window
+// without such a second is left out.
 func windowsOf(bases []logstate.Base) (windows []protectionv1alpha1.Window) {
 	for _, w := range logstate.Windows(bases, time.Time{}) {
-		windows = append(windows, protectionv1alpha1.Window{
-			Start: metav1.NewTime(w.Start.Add(time.Second - 1).Truncate(time.Second)), End: metav1.NewTime(w.End),
-			Cause: w.Cause, Bases: len(w.Bases),
-		})
+		start, end := metav1.NewTime(w.Start.Add(time.Second-1).Truncate(time.Second)), metav1.NewTime(w.End)
+		if w.Cause == "" || !end.Before(&start) {
+			windows = append(windows, protectionv1alpha1.Window{Start: start, End: end, Cause: w.Cause, Bases: len(w.Bases)})
+		}
 	}
 	return windows
 }

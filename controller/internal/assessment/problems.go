@@ -55,10 +55,24 @@ func (e *Etcd) CorrectHealth(health protectionv1alpha1.Health, readyMembers int)
 	if health == previous && health != protectionv1alpha1.Degraded { // only that message counts the members
 		return
 	}
+	current := in(protectionv1alpha1.AreaService, e.healthProblems())
 	others := slices.DeleteFunc(e.Attention, func(p problem) bool {
-		return p.Area == protectionv1alpha1.AreaService && p.Reason == string(previous) && previous != protectionv1alpha1.ControlPlaneDown
+		return p.Area == protectionv1alpha1.AreaService && p.Reason == string(previous) && previous != protectionv1alpha1.ControlPlaneDown ||
+			slices.ContainsFunc(current, func(c problem) bool { return c.Reason == p.Reason && c.Message == p.Message })
 	})
-	e.Attention = append(in(protectionv1alpha1.AreaService, e.healthProblems()), others...)
+	e.Attention = slices.Concat(current, others)
+}
+
+// AddControlPlanesOf takes the problems of control planes from a stored assessment, if they could not be listed for this one.
+func (e *Etcd) AddControlPlanesOf(stored protectionv1alpha1.Assessment) {
+	for _, p := range stored.Attention {
+		if e.controlPlanesKnown || e.changing() || p.Reason != string(protectionv1alpha1.ControlPlaneDown) {
+			continue
+		}
+		if e.Attention = append(e.Attention, p); e.Health == protectionv1alpha1.Healthy {
+			e.Health = protectionv1alpha1.ControlPlaneDown
+		}
+	}
 }
 
 func (e *Etcd) healthProblems() []problem {

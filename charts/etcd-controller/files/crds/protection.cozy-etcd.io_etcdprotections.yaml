@@ -64,8 +64,20 @@ spec:
           metadata:
             type: object
           status:
-            description: Status is the assessment. It is not a subresource, so the
-              object is complete from its creation.
+            default:
+              conditions:
+              - lastTransitionTime: "1970-01-01T00:00:00Z"
+                message: The etcd does not exist yet
+                reason: Pending
+                status: Unknown
+                type: Ready
+              health: ""
+              protection: ""
+              readyMembers: 0
+              replicas: 0
+            description: |-
+              Status is the assessment. It is not a subresource, so the object is complete from its creation. The default makes Flux wait for an
+              object that a user has created.
             properties:
               attention:
                 description: Attention lists what needs attention, starting with the

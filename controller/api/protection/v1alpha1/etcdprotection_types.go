@@ -22,7 +22,9 @@ type EtcdProtection struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// Status is the assessment. It is not a subresource, so the object is complete from its creation.
+	// Status is the assessment. It is not a subresource, so the object is complete from its creation. The default makes Flux wait for an
+	// object that a user has created.
+	// +kubebuilder:default={health:"",protection:"",replicas:0,readyMembers:0,conditions:{{type:"Ready",status:"Unknown",reason:"Pending",message:"The etcd does not exist yet",lastTransitionTime:"1970-01-01T00:00:00Z"}}}
 	Status EtcdProtectionStatus `json:"status,omitzero"`
 }
 

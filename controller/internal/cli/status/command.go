@@ -108,26 +108,35 @@ func noteUnused(env *command.Env, err error) {
 	}
 }
 
-// assess prefers the etcd's own objects, because its EtcdProtection follows a change only after a few seconds. It uses the EtcdProtection
-// if the user may not read all of them.
+// assess prefers the etcd's own objects, because its EtcdProtection follows a change only after a few seconds. The EtcdProtection replaces
+// them if the user may not read the health or the protection, and otherwise adds the control planes, which no tenant may list.
 func assess(ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey, omitted *command.Omissions,
 ) (*fleet.Etcd, error) {
-	named := func(e *fleet.Etcd) bool { return e.Name == key.Name }
 	etcds, err := source.Load(ctx, key.Namespace, omitted)
+	etcd := named(etcds, key.Name)
 	if len(omitted.List()) > 0 {
-		stored, storedErr := source.Stored(ctx, key.Namespace)
-		if i := slices.IndexFunc(stored, named); i >= 0 {
+		all, storedErr := source.Stored(ctx, key.Namespace)
+		switch stored, incomplete := named(all, key.Name), etcd == nil || etcd.Incomplete(); {
+		case incomplete && stored != nil:
 			*omitted = command.Omissions{}
-			return stored[i], nil
-		}
-		if err != nil || slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete) {
+			return stored, nil
+		case incomplete:
 			noteUnused(env, storedErr)
+		case stored != nil:
+			etcd.AddControlPlanesOf(stored.Assessment)
 		}
 	}
-	if i := slices.IndexFunc(etcds, named); i >= 0 {
-		return etcds[i], nil
+	if etcd == nil {
+		return nil, cmp.Or(err, command.Errorf(command.ExitNotFound, "namespace %s has no etcd %q", key.Namespace, key.Name))
 	}
-	return nil, cmp.Or(err, command.Errorf(command.ExitNotFound, "namespace %s has no etcd %q", key.Namespace, key.Name))
+	return etcd, nil
+}
+
+func named(etcds []*fleet.Etcd, name string) *fleet.Etcd {
+	if i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name }); i >= 0 {
+		return etcds[i]
+	}
+	return nil
 }
 
 func runOne(ctx context.Context, env *command.Env, o options) error {

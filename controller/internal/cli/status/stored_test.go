@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -95,4 +96,28 @@ func TestAUserWhoMayNotReadTheClusterGetsOnlyACurrentEtcdProtection(t *testing.T
 		require.Equal(t, c.want, e.Health, name)
 		require.Regexp(t, c.note, out.String(), name)
 	}
+}
+
+func TestATenantGetsTheCurrentHealthAndTheStoredControlPlanes(t *testing.T) {
+	forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "datastores"}, "",
+		errors.New(`User "u" cannot list resource "datastores" in API group "kamaji.clastix.io" at the cluster scope`))
+	a := fleettest.NewTenant("a")
+	a.Others = stored(t, fleettest.NewTenant("a"), time.Second)
+	outdated := &a.Others[0].(*protectionv1alpha1.EtcdProtection).Status
+	down := protectionv1alpha1.Problem{Reason: string(protectionv1alpha1.ControlPlaneDown)}
+	outdated.Protection = protectionv1alpha1.NoBackup
+	outdated.Attention = []protectionv1alpha1.Problem{down, {Reason: string(protectionv1alpha1.NoBackup)}}
+	cluster := fleettest.Builder(a).WithInterceptorFuncs(interceptor.Funcs{
+		List: func(ctx context.Context, next client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			if _, ok := list.(*kamajiv1alpha1.DataStoreList); ok {
+				return forbidden
+			}
+			return next.List(ctx, list, opts...)
+		},
+	}).Build()
+	e, err := assess(t.Context(), &command.Env{}, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
+	require.NoError(t, err)
+	require.Equal(t, protectionv1alpha1.Protected, e.Protection)
+	require.Equal(t, protectionv1alpha1.ControlPlaneDown, e.Health)
+	require.Equal(t, []protectionv1alpha1.Problem{down}, e.Attention)
 }

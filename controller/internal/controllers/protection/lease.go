@@ -56,7 +56,7 @@ func (r *Reconciler) storedThrough(t time.Time) bool {
 			return false
 		}
 	}
-	return true
+	return r.assessing.IsZero() || r.assessing.After(t)
 }
 
 // applyLease only logs a failure. The Lease then expires, and the plugin assesses the etcds itself.

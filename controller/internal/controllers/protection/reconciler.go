@@ -51,6 +51,8 @@ type Reconciler struct {
 	started bool                               // all watches have synced
 	pending map[string]time.Time               // the oldest change in each namespace that is not stored yet
 	backups map[string]*assessment.BackupCache // by namespace
+	// assessing is the entry of pending that the one running reconcile has taken.
+	assessing time.Time
 }
 
 // Reconcile implements reconcile.Reconciler. It makes no request unless a Backup or an assessment has changed.

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -203,4 +204,21 @@ func TestAFailedWriteHoldsBackTheLease(t *testing.T) {
 	f.refusal = nil
 	f.reconcile()
 	require.True(t, f.r.storedThrough(f.now))
+}
+
+func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
+	now := time.Unix(1000, 0)
+	r := &Reconciler{Now: func() time.Time { return now }, pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{}}
+	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
+	defer q.ShutDown()
+	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
+	r.changed(t.Context(), q, plan)
+	r.begin("a")
+	require.False(t, r.storedThrough(now), "the reconcile is running")
+	r.changed(t.Context(), q, plan)
+	r.end("a", 1, nil)
+	require.False(t, r.storedThrough(now), "it may have missed the second change")
+	r.begin("a")
+	r.end("a", 1, nil)
+	require.True(t, r.storedThrough(now))
 }

@@ -1,6 +1,7 @@
 package protection
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 			}))
 		}
 	}
-	return errors.Join(ratelimit.Complete(b, controller.Options{}, r), mgr.Add(manager.RunnableFunc(r.renewLease)))
+	options := controller.Options{ReconciliationTimeout: time.Minute} // a list that hangs would stop all assessments
+	return errors.Join(ratelimit.Complete(b, options, r), mgr.Add(manager.RunnableFunc(r.renewLease)))
 }
 
 // changed enqueues the namespaces of the etcds that the objects concern.
@@ -106,7 +108,8 @@ func (r *Reconciler) namespacesOf(ctx context.Context, o client.Object) []string
 func (r *Reconciler) begin(namespace string) *assessment.BackupCache {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.started = true
+	r.started, r.assessing = true, cmp.Or(r.pending[namespace], r.Now())
+	delete(r.pending, namespace) // a change from now on may be missed, and waits for the next reconcile
 	if r.backups[namespace] == nil {
 		r.backups[namespace] = &assessment.BackupCache{}
 	}
@@ -120,9 +123,8 @@ func (r *Reconciler) end(namespace string, etcds int, err error) {
 	if etcds == 0 {
 		delete(r.backups, namespace)
 	}
-	if _, waiting := r.pending[namespace]; err == nil {
-		delete(r.pending, namespace)
-	} else if !waiting {
-		r.pending[namespace] = r.Now()
+	if err != nil {
+		r.pending[namespace] = r.assessing
 	}
+	r.assessing = time.Time{}
 }
