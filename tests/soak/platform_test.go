@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -169,19 +168,17 @@ func (p *platform) isRevoked(r *http.Request) bool {
 	return false
 }
 
-var retentionStart = regexp.MustCompile(`from [^ ]+: `)
-
-// StartRetention backdates the announcement. The controller keeps the time at which the rules take effect in the condition's message.
+// StartRetention backdates the announcement.
 func (p *platform) StartRetention(ctx context.Context, name client.ObjectKey) error {
 	plan := &backupsv1alpha1.Plan{}
 	if err := p.Client.Get(ctx, name, plan); err != nil {
 		return err
 	}
-	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention)
+	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy)
 	if c == nil {
 		return fmt.Errorf("Plan %s has not announced its retention", name)
 	}
-	c.Message = retentionStart.ReplaceAllString(c.Message, "from 2020-01-01T00:00:00Z: ")
+	c.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	if err := p.Client.Status().Update(ctx, plan); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (e notAppliedError) Unwrap() error { return e.error }
 // NotApplied reports whether an error of KeySpace.Write is certain to have changed no key.
 func NotApplied(err error) bool { return errors.As(err, &notAppliedError{}) }
 
-// DialKeySpace implements Dialer.
+// DialKeySpace opens a connection to read and write keys.
 func (d NetDialer) DialKeySpace(t Target) (KeySpace, error) { return dialAs[KeySpace](d, t) }
 
 func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error] {

@@ -43,7 +43,7 @@ func (rc *reconcileContext) checkReplace(ctx context.Context) (*observed.Problem
 	if problem, err := checkFit(rc.Checkpoint, minors); problem != nil || err != nil {
 		return problem, err
 	}
-	// This check takes 16 requests and lists all Nodes, so it runs before the staging, and again right before the intent to delete.
+	// This check takes 16 requests and lists all Nodes, so it runs only before the staging, and from the fence to the intent to delete.
 	if rc.Checkpoint.Staged == nil || rc.State.Lock.Fenced {
 		if problem, err := rc.checkMembersCanStart(ctx); problem != nil || err != nil {
 			return problem, err

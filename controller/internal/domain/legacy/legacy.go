@@ -98,7 +98,12 @@ func Restarting(s opsv1alpha1.EtcdOpsRequestStatus) string {
 // Blocks reports whether a failed request stops the rollout that its cluster's condition MembersCurrent describes.
 func Blocks(r *opsv1alpha1.EtcdOpsRequest, current *metav1.Condition) bool {
 	if r.Status.BlocksGeneration != 0 {
-		return r.Status.BlocksGeneration == current.ObservedGeneration
+		return r.Status.BlocksGeneration == current.ObservedGeneration && current.Reason == string(r.Status.Phase)
 	}
 	return strings.Contains(current.Message, strconv.Quote(r.Name))
+}
+
+// EmptyVolume returns the field empty of an entry in status.volumes of a request.
+func EmptyVolume(v *opsv1alpha1.VolumeStatus) bool {
+	return v.Empty || v.Message == "it holds no etcd data"
 }

@@ -10,6 +10,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -110,7 +111,7 @@ func stillReady(m *handler.Member) bool {
 func advice(h *handler.Context) string {
 	volumes := count(h, func(m *handler.Member) bool {
 		v := volumeOf(h, m)
-		return hasVolume(m) && (v == nil || !v.Empty)
+		return hasVolume(m) && (v == nil || !legacy.EmptyVolume(v))
 	})
 	if volumes == 0 {
 		return "No member has a volume with data any more: restore the last Backup"
