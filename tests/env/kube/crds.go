@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +17,8 @@ import (
 	apiextensions "k8s.io/apiextensions-apiserver/pkg/client/clientset/clientset"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/apimachinery/pkg/watch"
 	watchtools "k8s.io/client-go/tools/watch"
@@ -30,20 +34,37 @@ func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 	if err != nil {
 		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for _, crd := range crds {
 		group.Go(func() error {
-			if err := applyCRD(ctx, client, crd); err != nil {
+			if err := applyCRD(groupCtx, client, crd); err != nil {
 				return fmt.Errorf("CRD %s: %w", crd.Name, err)
 			}
-			if err := awaitEstablished(ctx, client, crd.Name); err != nil {
+			if err := awaitEstablished(groupCtx, client, crd.Name); err != nil {
 				return fmt.Errorf("CRD %s was not established: %w", crd.Name, err)
 			}
 			return nil
 		})
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return awaitDiscovery(ctx, client, crds)
+}
+
+// awaitDiscovery waits until clients can find the CRDs, which is a little after they are established.
+func awaitDiscovery(ctx context.Context, client apiextensions.Interface, crds []*apiextensionsv1.CustomResourceDefinition) error {
+	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+		_, lists, _ := client.Discovery().ServerGroupsAndResources() // a group that fails is missing from the result
+		served := sets.New[string]()
+		for _, list := range lists {
+			for _, r := range list.APIResources {
+				served.Insert(r.Name + "." + path.Dir(list.GroupVersion))
+			}
+		}
+		return !slices.ContainsFunc(crds, func(crd *apiextensionsv1.CustomResourceDefinition) bool { return !served.Has(crd.Name) }), nil
+	})
 }
 
 // parallel keeps the API server's establishing loop busy without flooding it.
