@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
@@ -110,14 +111,7 @@ func (c *cluster) cleanUp(logs string) {
 		require.NoError(c.t, c.Client.DeleteAllOf(ctx, kind, client.HasLabels{policyLabel}))
 	}
 	for _, namespace := range tenantNames {
-		planes := &kamajiv1alpha1.TenantControlPlaneList{}
-		require.NoError(c.t, c.Client.List(ctx, planes, client.InNamespace(namespace)))
-		for i := range planes.Items { // Kamaji cannot remove its finalizer if etcd is down
-			_ = c.Client.Delete(ctx, &planes.Items[i])
-			_ = c.Client.Patch(ctx, &planes.Items[i], withoutFinalizers)
-		}
-		c.remove(&fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: harness.ReleaseName}})
-		c.remove(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+		assert.NoError(c.t, poll(ctx, func() bool { return removeTenant(ctx, c.Client, namespace) == nil }), "delete %s", namespace)
 	}
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
 	c.remove(&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}})
@@ -128,10 +122,7 @@ func (c *cluster) cleanUp(logs string) {
 }
 
 func (c *cluster) remove(o client.Object) {
-	ctx := context.Background()
-	if err := poll(ctx, func() bool { return apierrors.IsNotFound(c.Client.Delete(ctx, o)) }); err != nil {
-		c.t.Errorf("%T %s is not deleted", o, client.ObjectKeyFromObject(o))
-	}
+	assert.NoError(c.t, client.IgnoreNotFound(c.Client.Delete(context.Background(), o)))
 }
 
 func poll(ctx context.Context, done func() bool) error {

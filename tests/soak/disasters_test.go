@@ -1,18 +1,22 @@
 package soak
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
@@ -172,14 +176,39 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 
 func (r *run) deleteNamespace(t *tenant, emptied bool) {
 	for _, c := range t.controlPlanes {
-		if !emptied { // Kamaji cannot remove its finalizer without etcd
-			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, c.object())))
-			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, c.object(), withoutFinalizers)))
+		if emptied {
+			r.deleteAndWait(t, c.object())
 		}
-		r.deleteAndWait(t, c.object())
 	}
-	r.deleteAndWait(t, &fluxv2.HelmRelease{ObjectMeta: t.named(harness.ReleaseName)})
-	r.deleteAndWait(t, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Namespace}})
+	r.await(settles, func() error { return removeTenant(r.ctx, t.Client, t.Namespace) })
+}
+
+// removeTenant deletes a tenant's control planes, release and namespace, in that order. It returns an error until all are gone.
+// It removes Kamaji's finalizers: those of a control plane need etcd, and before 26.4.4-edge that of a DataStore stays for good.
+func removeTenant(ctx context.Context, c client.Client, namespace string) error {
+	planes := &kamajiv1alpha1.TenantControlPlaneList{}
+	if err := c.List(ctx, planes, client.InNamespace(namespace)); err != nil {
+		return err
+	}
+	if len(planes.Items) > 0 {
+		p := &planes.Items[0]
+		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: p.Name + "-datastore-config"}}
+		return errors.Join(fmt.Errorf("control plane %s exists", p.Name),
+			c.Delete(ctx, p), c.Patch(ctx, config, withoutFinalizers), c.Patch(ctx, p, withoutFinalizers))
+	}
+	store := &kamajiv1alpha1.DataStore{}
+	if err := c.Get(ctx, client.ObjectKey{Name: namespace}, store); err == nil && store.DeletionTimestamp != nil {
+		return errors.Join(errors.New("the DataStore exists"), c.Patch(ctx, store, withoutFinalizers))
+	}
+	for _, o := range []client.Object{
+		&fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: harness.ReleaseName}},
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
+	} {
+		if err := c.Delete(ctx, o); !apierrors.IsNotFound(err) {
+			return errors.Join(fmt.Errorf("%T %s is not deleted", o, client.ObjectKeyFromObject(o)), err)
+		}
+	}
+	return nil
 }
 
 var advice = regexp.MustCompile(`To get that back, use (--to|--backup) (\S+)\. To accept the deletion, use (--to|--backup) ([\w-]+)`)

@@ -94,7 +94,7 @@ func (r *run) operate(t *tenant, from source, args ...string) (name string) {
 			return ""
 		}
 		r.awaitFaults()
-		r.awaitSettled(t, time.Now())
+		r.awaitSettled(t, time.Time{}) // the change log of paused clients need not advance
 	}
 	return ""
 }
