@@ -185,11 +185,11 @@ const (
 type exitError struct {
 	args   []string
 	code   int
-	stderr string
+	output string
 }
 
 func (e *exitError) Error() string {
-	return fmt.Sprintf("%q exited with %d:\n%s", strings.Join(e.args, " "), e.code, e.stderr)
+	return fmt.Sprintf("%q exited with %d:\n%s", strings.Join(e.args, " "), e.code, e.output)
 }
 
 func exitedWith(err error, code int) bool {
@@ -210,7 +210,7 @@ func (r *run) plugin(t *tenant, args ...string) ([]byte, error) {
 		r.must(err)
 		return out, nil
 	}
-	err = &exitError{cmd.Args[1:], cmd.ProcessState.ExitCode(), stderr.String()}
+	err = &exitError{cmd.Args[1:], cmd.ProcessState.ExitCode(), stderr.String() + string(out)}
 	if ctx.Err() != nil {
 		r.timedOut(settles, err)
 	}

@@ -107,7 +107,7 @@ func warnsAboutAnnotations(t *testing.T, a *author) {
 	for _, manifest := range []string{planManifest, etcdManifest, clusterManifest, restoreManifest("")} {
 		assert.Empty(t, a.dryRun(t, manifest, nil))
 		assert.Empty(t, a.dryRun(t, manifest, known))
-		for _, name := range []string{"cozy-etcd.io/chnages", "cozyetcd.io/changes", "ops.cozy-etcd.io/approved", "cozy-etcd.io/proof.level"} {
+		for _, name := range []string{"cozy-etcd.io/chagnes", "cozyetcd.io/changes", "ops.cozy-etcd.io/approved", "cozy-etcd.io/proof.level"} {
 			assert.Contains(t, a.dryRun(t, manifest, map[string]string{name: "x"}), "unknown annotation "+name+" has no effect")
 		}
 	}
