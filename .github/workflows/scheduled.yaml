@@ -55,4 +55,7 @@ jobs:
         with:
           go-version: "1.26"
           cache-dependency-path: "**/go.sum"
-      - run: make soak SEED="$GITHUB_RUN_ID" DURATION=45m
+      - run: make soak
+        env:
+          SEED: ${{ github.run_id }}
+          DURATION: 45m
