@@ -157,7 +157,10 @@ func withFutureField(t *testing.T, dirs ...string) string {
 		for i := range crd.Spec.Versions {
 			top := crd.Spec.Versions[i].Schema.OpenAPIV3Schema.Properties
 			for _, part := range []string{"spec", "status"} {
-				schema := top[part]
+				schema, found := top[part]
+				if !found { // an EtcdProtection has no spec
+					continue
+				}
 				if schema.Properties == nil {
 					schema.Properties = map[string]apiextensionsv1.JSONSchemaProps{}
 				}
