@@ -124,7 +124,10 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	s.r.Credentials = &credentials.Copier{Client: through, Reader: counted, Source: source}
 	finish := func(j *backupsv1alpha1.BackupJob) {
 		s.converge(j)
-		s.complete(s.snapshot(j))
+		snapshot, now := s.snapshot(j), s.now
+		s.now = snapshot.CreationTimestamp.Time // it completes at once: after 10 seconds, its Pod would be read too
+		s.complete(snapshot)
+		s.now = now
 		s.converge(j)
 		s.requireSucceeded(j)
 		require.Contains(t, <-s.recorder.Events, backupsv1alpha1.ReasonSucceeded)
