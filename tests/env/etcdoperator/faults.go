@@ -18,6 +18,8 @@ type Plan struct {
 	GiveUp func(namespace, cluster string) bool
 	// HoldContainer makes a container crash at each start.
 	HoldContainer func(namespace, pod, container string) bool
+	// HoldStart keeps the containers of a Pod from starting. Unlike a crash, that never makes the operator replace a member.
+	HoldStart func(namespace, pod string) bool
 	// HoldSecrets keeps Secret updates from reaching a running Pod. On a real node an update takes a minute or two.
 	HoldSecrets func(namespace, pod string) bool
 	// Partition refuses peer connections between two members. It works only in the plan for all namespaces.

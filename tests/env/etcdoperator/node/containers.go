@@ -66,6 +66,9 @@ func (r *runner) prepare(c corev1.Container, status *corev1.ContainerStatus) (ma
 		if err == nil {
 			err = r.checkImage(c)
 		}
+		if hold := r.opts.Hooks.HoldStart; hold != nil && hold(r.key.Namespace, r.key.Name) {
+			err = errWaiting{"CreateContainerError", "the test keeps the container from starting"}
+		}
 		if err == nil {
 			return env, true
 		}

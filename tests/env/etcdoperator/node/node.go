@@ -61,6 +61,7 @@ type Timing struct {
 type Hooks struct {
 	BlockClaim    func(namespace, claim string) bool          // the claim stays Pending
 	HoldContainer func(namespace, pod, container string) bool // the container exits immediately with code 1
+	HoldStart     func(namespace, pod string) bool            // the containers wait
 	HoldReady     func(namespace, pod string) bool            // a healthy container is not reported as ready yet
 	HoldSecrets   func(namespace, pod string) bool            // changed Secrets do not reach the running Pod
 	Partition     func(from, to string) bool                  // peer connections between two Pods are refused
