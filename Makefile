@@ -80,7 +80,7 @@ test-e2e: tools programs ## The other end-to-end tests, a sample of the crash re
 
 .PHONY: programs
 programs:
-	@$(GO) build $(RACE) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
+	@$(GO) build $(RACE) $(OVERLAY) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
 
 .PHONY: test-monitoring
 test-monitoring: tools ## Test the alert rules with promtool, and the dashboards against a real Prometheus
@@ -106,16 +106,28 @@ crash-replay: tools programs ## Inject a crash, a lost response and an error at 
 disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under load and on simulated ones at each write
 	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
+# The release whose programs the soak test runs. Only the command line sets it.
+COMMIT =
 SOAK = SOAK_DIR=$(BIN)/soak SOAK_SEED=$(SEED) SOAK_DURATION=$(DURATION) SOAK_PATIENCE=$(PATIENCE) SOAK_STEPS=$(abspath $(STEPS)) \
-  $(GOTEST_E2E) -v ./tests/soak
+  SOAK_RELEASE=$(COMMIT:%=$(PROGRAMS)/%) $(GOTEST_E2E) -v ./tests/soak
 soak soak-shorten: GOTEST_TIMEOUT = 0
+soak soak-shorten: PROGRAMS = $(BIN)/programs-soak
+soak soak-shorten: OVERLAY = -overlay tests/soak/testdata/overlay.json
 .PHONY: soak
-soak: tools programs ## Random steps on three tenants, checked against a model (SEED=… DURATION=10m, or STEPS=file to replay)
+soak: tools programs released-programs ## Random steps on three tenants, checked against a model (SEED=… DURATION=10m, or STEPS=file to replay)
 	@$(SOAK) -run '^TestSoak$$'
 
 .PHONY: soak-shorten
-soak-shorten: tools programs ## Remove steps from a failure of make soak for as long as the same rule breaks (STEPS=file)
+soak-shorten: tools programs released-programs ## Remove steps from a failure of make soak for as long as the same rule breaks (STEPS=file)
 	@$(SOAK) -run '^TestShorten$$'
+
+.PHONY: test-upgrade
+test-upgrade: ## Upgrade from a release while Plans and change logs run (COMMIT=730a147)
+	@$(MAKE) soak COMMIT=$(or $(COMMIT),730a147) STEPS=tests/soak/testdata/upgrade.steps
+
+.PHONY: released-programs
+released-programs:
+	@[ -z "$(COMMIT)" ] || $(GO) build -C "$$(hack/release-tree.sh $(COMMIT))" $(LINK) -o $(PROGRAMS)/$(COMMIT)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)

@@ -13,14 +13,7 @@ for commit in "$@"; do
     echo "check-api: skipped the comparison with release $commit, which this checkout lacks: use a clone with full history"
     continue
   fi
-  # Go's build cache recognizes a tree only at the same path.
-  tree=$PWD/bin/releases/$commit
-  if [ ! -d "$tree" ]; then
-    rm -rf "$tree.new" && mkdir -p "$tree.new"
-    git archive "$commit" -- . ':!*.md' ':!*_test.go' ':!*/testdata/*' ':!charts' ':!hack' ':!examples' | tar -x -C "$tree.new"
-    mv "$tree.new" "$tree"
-  fi
-  trees+=("$tree")
+  trees+=("$("$hack/release-tree.sh" "$commit")")
 done
 [ ${#trees[@]} != 0 ] || exit 0
 

@@ -192,6 +192,14 @@ func (c *cluster) Kill(ctx context.Context, p program, downtime time.Duration) e
 		poll(ctx, func() bool { _, err := c.pod(ctx, p); return err == nil }))
 }
 
+func (c *cluster) PassTime(context.Context, time.Duration) (end func() error, err error) {
+	return nil, nil
+}
+
+func (c *cluster) Upgrade(context.Context, time.Duration) error {
+	return errors.New("only the local environment can upgrade")
+}
+
 func (c *cluster) Metrics(ctx context.Context, p program) (string, error) {
 	pod, err := c.pod(ctx, p)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
@@ -40,6 +41,8 @@ type environment interface {
 	// Stored lists the keys of a tenant's objects in the primary bucket.
 	Stored(ctx context.Context, namespace string) ([]string, error)
 	DeleteStored(ctx context.Context, key string) error
+	// Copies lists a tenant's snapshots in the mirror.
+	Copies(ctx context.Context, namespace string) ([]mirror.Name, error)
 	// RotateCredentials puts other credentials into the tenant's Secret. The previous ones work until revoke is called.
 	RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error)
 	// ResetCredentials makes those of Install and RecoverFlags valid for the namespace again.
@@ -47,6 +50,10 @@ type environment interface {
 
 	// StartRetention makes the announced retention rules of a Plan take effect now.
 	StartRetention(ctx context.Context, plan client.ObjectKey) error
+	// PassTime puts the clock of both retentions ahead until end is called. If this controller has no such clock, end is nil.
+	PassTime(ctx context.Context, d time.Duration) (end func() error, err error)
+	// Upgrade replaces the programs of a release with the current ones.
+	Upgrade(ctx context.Context, downtime time.Duration) error
 }
 
 type program string

@@ -35,6 +35,8 @@ type local struct {
 	logs     string
 	programs map[program]*child
 	stopped  map[client.ObjectKey]int // by how many faults each member is stopped
+	// upgrade switches to the current programs. It is nil unless those of a release run.
+	upgrade func()
 }
 
 type child struct {
@@ -54,8 +56,14 @@ func startLocal(t *testing.T, logs string) *local {
 		platform: startPlatform(t, prepared, s3.Loopback), logs: logs,
 		programs: map[program]*child{controller: {}, writer: {}}, stopped: map[client.ObjectKey]int{},
 	}
+	l.Variables = append(l.Variables, "SOAK_CLOCK="+l.clockFile())
+	if dir := os.Getenv("SOAK_RELEASE"); dir != "" {
+		binary, plugin := l.Binary, l.plugin
+		l.Binary, l.plugin = filepath.Join(dir, "etcd-controller"), filepath.Join(dir, "kubectl-cozy_etcd")
+		l.upgrade = func() { l.Binary, l.plugin, l.upgrade = binary, plugin, nil }
+	}
 	e.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.HoldContainer = func(namespace, pod, _ string) bool {
+		p.HoldStart = func(namespace, pod string) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			return l.stopped[client.ObjectKey{Namespace: namespace, Name: pod}] > 0
@@ -103,6 +111,26 @@ func (l *local) Kill(ctx context.Context, p program, downtime time.Duration) err
 	}
 	time.Sleep(downtime)
 	return l.start(ctx, p)
+}
+
+func (l *local) Upgrade(ctx context.Context, downtime time.Duration) error {
+	if l.upgrade == nil {
+		return errors.New("the current programs run already: name a release with COMMIT=…")
+	}
+	l.upgrade()
+	return errors.Join(l.Kill(ctx, writer, 0), l.Kill(ctx, controller, downtime))
+}
+
+// clockFile is read by testdata/clock.go.
+func (l *local) clockFile() string { return filepath.Join(l.Dir, "clock") }
+
+// PassTime also edits the mirror, which would otherwise apply its retention only within an hour.
+func (l *local) PassTime(ctx context.Context, d time.Duration) (end func() error, err error) {
+	if l.upgrade != nil {
+		return nil, nil
+	}
+	return func() error { return os.Remove(l.clockFile()) }, errors.Join(os.WriteFile(l.clockFile(), []byte(d.String()), 0o600),
+		l.Client.Patch(ctx, l.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":%d}}`, 10001+l.offsite.Generation)))
 }
 
 func (l *local) Metrics(_ context.Context, p program) (string, error) {

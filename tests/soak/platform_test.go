@@ -3,11 +3,13 @@ package soak
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -62,10 +65,7 @@ func (p *platform) startStore(ctx context.Context, address string) {
 	t.Cleanup(p.S3.Stop)
 	access, secret, err := p.S3.WithoutDelete(ctx)
 	require.NoError(t, err)
-	everything := fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":%q,"Action":"s3:*",
-		"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, access, p.S3.Bucket)
-	_, err = p.S3.Client().PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: &p.S3.Bucket, Policy: &everything})
-	require.NoError(t, err)
+	p.allowEverything(ctx, p.S3, access)
 	p.accounts = [2][2]string{{p.S3.AccessKey, p.S3.SecretKey}, {access, secret}}
 
 	p.store, err = s3.StartProxyOn(address, p.S3.Endpoint)
@@ -76,6 +76,14 @@ func (p *platform) startStore(ctx context.Context, address string) {
 	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, className))
 }
 
+// allowEverything lets an account also delete.
+func (p *platform) allowEverything(ctx context.Context, store *s3.Server, accessKey string) {
+	policy := fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":%q,"Action":"s3:*",
+		"Resource":["arn:aws:s3:::%[2]s","arn:aws:s3:::%[2]s/*"]}]}`, accessKey, store.Bucket)
+	_, err := store.Client().PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: &store.Bucket, Policy: &policy})
+	require.NoError(p.t, err)
+}
+
 // startMirror copies the Backups of all tenants. Its key also encrypts the recovery documents in the primary bucket.
 func (p *platform) startMirror(ctx context.Context, address string) {
 	t := p.t
@@ -84,7 +92,10 @@ func (p *platform) startMirror(ctx context.Context, address string) {
 	before := p.offsite.DeepCopy()
 	p.offsite.Spec.NamespaceSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{tenants}}
 	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, client.MergeFrom(before)))
-	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":10000}}`)))
+	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":10000,"retention":{"maxAge":%q}}}`, maxAge)))
+	credentials := &corev1.Secret{}
+	require.NoError(t, p.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: mirrorName}, credentials))
+	p.allowEverything(ctx, p.offsite.Store, string(credentials.Data["AWS_ACCESS_KEY_ID"]))
 	key, err := os.ReadFile(p.offsite.IdentityFile)
 	require.NoError(t, err)
 	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
@@ -130,6 +141,17 @@ func (p *platform) Stored(ctx context.Context, namespace string) ([]string, erro
 
 func (p *platform) DeleteStored(ctx context.Context, key string) error { return p.S3.Delete(ctx, key) }
 
+func (p *platform) Copies(ctx context.Context, namespace string) (names []mirror.Name, err error) {
+	keys, err := p.offsite.Store.List(ctx, namespace+"/")
+	for _, key := range keys {
+		if text, found := strings.CutSuffix(key, mirror.DataSuffix); found {
+			name, parseErr := mirror.ParseName(text)
+			names, err = append(names, name), errors.Join(err, parseErr)
+		}
+	}
+	return names, err
+}
+
 func (p *platform) RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error) {
 	p.mu.Lock()
 	previous := p.accounts[p.account[namespace]]
@@ -168,17 +190,22 @@ func (p *platform) isRevoked(r *http.Request) bool {
 	return false
 }
 
+// announcedTime is where releases up to 730a147 keep the start of retention, in the message of the condition Retention.
+var announcedTime = regexp.MustCompile(` from \S+: `)
+
 // StartRetention backdates the announcement.
 func (p *platform) StartRetention(ctx context.Context, name client.ObjectKey) error {
 	plan := &backupsv1alpha1.Plan{}
 	if err := p.Client.Get(ctx, name, plan); err != nil {
 		return err
 	}
-	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy)
-	if c == nil {
+	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy); c != nil {
+		c.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	} else if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
+		c.Message = announcedTime.ReplaceAllString(c.Message, " from 2020-01-01T00:00:00Z: ")
+	} else {
 		return fmt.Errorf("Plan %s has not announced its retention", name)
 	}
-	c.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	if err := p.Client.Status().Update(ctx, plan); err != nil {
 		return err
 	}

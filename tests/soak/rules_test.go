@@ -288,11 +288,7 @@ func (r *run) leakedObjects(t *tenant) (err error) {
 func (r *run) leakedBackups(t *tenant) error {
 	keys, err := r.env.Stored(r.ctx, t.Namespace)
 	r.must(err)
-	backups, scheduled, restores := r.backups(t), []string{}, &backupsv1alpha1.RestoreJobList{}
-	r.must(t.Client.List(r.ctx, restores, client.InNamespace(t.Namespace)))
-	failed := slices.DeleteFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool {
-		return j.Status.Phase != backupsv1alpha1.RestoreJobFailed
-	})
+	backups, scheduled := r.backups(t), []string{}
 	for _, b := range backups {
 		if strings.HasPrefix(b.Name, planName+"-") && !strings.HasSuffix(b.Name, "-base") && !backupsv1alpha1.IsImported(&b) &&
 			b.Status.Phase == backupsv1alpha1.BackupReady {
@@ -306,10 +302,18 @@ func (r *run) leakedBackups(t *tenant) error {
 		}
 	}
 	// The last Backup of each deleted control plane is kept too, and that of each failed restore.
-	if limit := maxCount + t.deletions() + len(failed); t.retaining && len(scheduled) > limit {
+	if limit := maxCount + t.deletions() + r.failedRestores(t); t.retaining && len(scheduled) > limit {
 		return fmt.Errorf("%s has more than %d scheduled Backups: %v", t.Namespace, limit, scheduled)
 	}
 	return nil
+}
+
+func (r *run) failedRestores(t *tenant) int {
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	r.must(t.Client.List(r.ctx, jobs, client.InNamespace(t.Namespace)))
+	return len(slices.DeleteFunc(jobs.Items, func(j backupsv1alpha1.RestoreJob) bool {
+		return j.Status.Phase != backupsv1alpha1.RestoreJobFailed
+	}))
 }
 
 // deletions counts the control planes that were deleted or lost.

@@ -36,6 +36,7 @@ type run struct {
 	rand     *rand.Rand // of the current step
 
 	faults    sync.WaitGroup
+	lasting   []func() error // end the faults that have no timer
 	mu        sync.Mutex
 	faultErr  error
 	baselines map[program]usage
@@ -199,6 +200,10 @@ func (r *run) after(delay time.Duration, f func() error) {
 func (r *run) awaitFaults() {
 	r.faults.Wait()
 	r.must(r.faultErr)
+	for _, end := range r.lasting {
+		r.must(end())
+	}
+	r.lasting = nil
 }
 
 func (r *run) report(source string) {
@@ -272,5 +277,7 @@ func TestASeedFixesTheStepsAndSparesTheBystander(t *testing.T) {
 		chosen[l.step] = true
 		require.True(t, l.tenant != tenantNames[2] || stepNamed(l.step).effect == harmless, l)
 	}
-	require.Len(t, chosen, len(steps))
+	for _, s := range steps {
+		require.Equal(t, s.name != "upgrade", chosen[s.name], s.name)
+	}
 }

@@ -31,7 +31,7 @@ const (
 // step is one thing that happens to a tenant. It takes its choices from r.rand, and does nothing if it does not apply.
 type step struct {
 	name   string
-	weight int // how often it is chosen
+	weight int // how often a seed chooses it
 	effect effect
 	do     func(*run, *tenant)
 }
@@ -46,7 +46,8 @@ var steps = []step{
 	{"create-or-delete-control-plane", 2, harmless, createOrDeleteControlPlane},
 	{"recreate-control-plane", 2, harmless, recreateControlPlane},
 	{"rotate-ca", 3, harmless, rotateCA},
-	{"pass-hour", 3, harmless, passHour},
+	{"pass-hour", 2, harmless, passHour},
+	{"pass-days", 2, harmless, passDays},
 
 	{"rotate-credentials", 1, fault, rotateCredentials},
 	{"kill-controller", 4, sharedFault, func(r *run, _ *tenant) { r.kill(controller) }},
@@ -64,6 +65,7 @@ var steps = []step{
 	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false) }},
 	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true) }},
 
+	{"upgrade", 0, sharedFault, upgrade},
 	{"settle", 0, harmless, func(r *run, _ *tenant) { r.settle() }},
 }
 
@@ -233,16 +235,6 @@ func rotateCA(r *run, t *tenant) {
 	}
 }
 
-// passHour ends the hour for which the retention rules of all tenants are only announced.
-func passHour(r *run, _ *tenant) {
-	for _, t := range r.tenants {
-		r.await(settles, func() error {
-			return r.env.StartRetention(r.ctx, client.ObjectKey{Namespace: t.Namespace, Name: planName})
-		})
-		t.retaining = true
-	}
-}
-
 func rotateCredentials(r *run, t *tenant) {
 	revoke, err := r.env.RotateCredentials(r.ctx, t.Namespace)
 	r.must(err)
@@ -314,6 +306,7 @@ metadata: {name: soak-%[1]s}
 spec: {policyName: soak-%[1]s, validationActions: [Deny]}
 `
 
+// addPolicy adds a policy that stays until an operation has failed or the round ends, so no restore can outwait it.
 func addPolicy(r *run, t *tenant) {
 	objects, err := harness.Parse(fmt.Sprintf(limitsPolicy, r.jobName(), t.Namespace))
 	r.must(err)
@@ -321,7 +314,7 @@ func addPolicy(r *run, t *tenant) {
 		o.SetLabels(map[string]string{policyLabel: "true"})
 		r.must(t.Client.Create(r.ctx, o))
 	}
-	r.endLater(func() error {
+	r.lasting = append(r.lasting, func() error {
 		return errors.Join(t.Client.Delete(r.ctx, objects[1]), t.Client.Delete(r.ctx, objects[0]))
 	})
 }

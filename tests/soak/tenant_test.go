@@ -111,6 +111,7 @@ func (r *run) createPlan(t *tenant) {
 	plan.Annotations = map[string]string{
 		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": flushInterval.String(),
 		"cozy-etcd.io/retention.maxCount": fmt.Sprint(maxCount),
+		"cozy-etcd.io/retention.maxAge":   maxAge.String(), "cozy-etcd.io/retention.othersMaxAge": maxAge.String(),
 	}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{
 		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName,

@@ -62,10 +62,13 @@ func setupPlans(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) rec
 	return add(mgr, "Plans", r)
 }
 
+// retentionNow is the clock by which Backups and their copies expire. The soak test replaces it, to let days pass.
+var retentionNow = time.Now
+
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
 	live, events := mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
-	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
+	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: retentionNow, Wrap: wrap}
 	objects := &verifier.Verifier{Reader: live, Credentials: copier(mgr, o), Roots: o.storeCA.Roots()}
 	deleter := &backupdeletion.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,

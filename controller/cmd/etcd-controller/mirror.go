@@ -24,7 +24,7 @@ func setupMirrors(mgr ctrl.Manager, o options, v *verifier.Verifier, downloads *
 	live := mgr.GetAPIReader()
 	r := &backupmirror.Reconciler{
 		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Opener: offsite.Opener{Reader: live, Namespace: o.namespace},
-		Verifier: v, TestRestore: downloads.TestRestore, Now: time.Now, Wrap: downloads.Wrap,
+		Verifier: v, TestRestore: downloads.TestRestore, Now: time.Now, RetentionNow: retentionNow, Wrap: downloads.Wrap,
 		States: mgr.GetClient(), Sources: location.Resolver{Client: mgr.GetClient(), Reader: live}, Logs: v.LogArchive,
 	}
 	downloads.Mirrors = r

@@ -104,8 +104,8 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 	l := &listing{uid: m.UID, generation: m.Generation, due: now.Add(listInterval), earliest: now.Add(listShare * now.Sub(began))}
 	var pruneErr error
 	if l.entries = entries; !open.ReadOnly {
-		if pruneErr = open.Bucket.Summarize(ctx, entries, earlier, open.Retention, now); pruneErr == nil {
-			l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, now)
+		if pruneErr = open.Bucket.Summarize(ctx, entries, earlier, open.Retention, r.RetentionNow()); pruneErr == nil {
+			l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, r.RetentionNow())
 		}
 		if l.logs = logs; !now.Before(logs.until) || len(l.entries) < len(entries) {
 			l.logs = r.pruneLogs(ctx, open, l.entries, now)
@@ -183,7 +183,7 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 	var bases []mirror.BaseEntry
 	bases, result.err = open.Bucket.ListBases(ctx)
 	until := r.Now().Add(logPruningSlice)
-	for _, p := range mirror.ExpiredLogs(bases, copies, open.Retention, now) {
+	for _, p := range mirror.ExpiredLogs(bases, copies, open.Retention, r.RetentionNow()) {
 		if r.Now().After(until) {
 			return backoff{err: result.err, until: now}
 		}

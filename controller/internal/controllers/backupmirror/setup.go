@@ -52,6 +52,8 @@ type Reconciler struct {
 	Sources location.Resolver
 	Logs    Logs
 	Now     func() time.Time
+	// RetentionNow is the clock by which copies expire.
+	RetentionNow func() time.Time
 	// Wrap is middleware around each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
