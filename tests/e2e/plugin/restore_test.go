@@ -197,8 +197,8 @@ func TestRestoreAndBackup(t *testing.T) {
 		defer func() { require.NoError(t, platform.Client.Delete(ctx, class)) }()
 		r := logged(tenantUser(t, namespace), 3, "backup", "--wait", "--class", class.Name, "--name", "lost")
 		require.Empty(t, r.stdout)
-		require.Contains(t, r.stderr, "Create the bucket")
-		require.Regexp(t, `(?s)EtcdSnapshot lost-.*no-such-bucket.*Job lost-.*Pod lost-.*Remedy:\n  Create the bucket`,
+		require.Contains(t, r.stderr, "correct the bucket")
+		require.Regexp(t, `(?s)EtcdSnapshot lost-.*no-such-bucket.*Job lost-.*Pod lost-.*Remedy:.*correct the bucket`,
 			logged(admin(t, namespace), 3, "why", "backup/lost").stdout)
 	})
 

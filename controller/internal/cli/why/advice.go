@@ -4,11 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // advice is the remedy for a reason. A reason has none if it means progress, if its cause is in another object, or if the controller's
@@ -45,24 +43,6 @@ func lookup(reason string, tables ...map[string]advice) (advice, bool) {
 	for _, table := range tables {
 		if a, ok := table[reason]; ok {
 			return a, true
-		}
-	}
-	return advice{}, false
-}
-
-func jobAdviceFor(reason string) (advice, bool) { return lookup(reason, jobAdvice, storeAdvice) }
-func restoreAdviceFor(reason string) (advice, bool) {
-	return lookup(reason, restoreAdvice, recoveryAdvice, jobAdvice, storeAdvice)
-}
-func requestAdviceFor(reason string) (advice, bool) { return lookup(reason, requestAdvice) }
-
-// storeAdviceIn returns the advice for an error of the store that a message quotes under another reason, such as SnapshotFailed.
-func storeAdviceIn(message string) (advice, bool) {
-	for _, err := range []error{
-		store.ErrBucketNotFound, store.ErrUnauthorized, store.ErrForbidden, store.ErrTrust, store.ErrUnavailable, store.ErrRefused,
-	} {
-		if strings.Contains(message, err.Error()) {
-			return lookup(fault.ReasonOf(store.Failed("", err, ""), ""), storeAdvice)
 		}
 	}
 	return advice{}, false
@@ -120,6 +100,11 @@ var jobAdvice = map[string]advice{
 	backupsv1alpha1.ReasonNoMatchingStrategy:    {text: "An administrator must add an entry for kind Etcd to the BackupClass"},
 	backupsv1alpha1.ReasonTemplateInvalid:       {text: "An administrator must correct the strategy or its parameters", command: check},
 	backupsv1alpha1.ReasonDestinationInvalid:    {text: "An administrator must correct the strategy or its parameters", command: check},
+	backupsv1alpha1.ReasonWaitingForCredentials: {
+		text: "Create the Secret that the message names, from a file that does not end in a line break. The job then continues. " +
+			"The root password needs the key password. For S3 credentials",
+		command: "create secret generic NAME --from-literal=AWS_ACCESS_KEY_ID=ID --from-file=AWS_SECRET_ACCESS_KEY=FILE",
+	},
 	backupsv1alpha1.ReasonCredentialsSecretInvalid: {
 		text: "Correct the Secret that the message names. Its values must have no line breaks, and must not be encoded twice",
 	},
@@ -157,7 +142,8 @@ var restoreAdvice = map[string]advice{
 		text: "Choose a newer Backup, or name the control planes in --include-control-planes", command: listBackups, noRetry: true,
 	},
 	backupsv1alpha1.ReasonSafetySnapshotFailed: {
-		text: "If the current data does not matter, you can restore without a safety snapshot, and so without a rollback",
+		text: "Fix the cause in the message. If the current data does not matter, you can restore without a safety snapshot, " +
+			"and so without a rollback",
 		flag: "--safety-snapshot=false",
 	},
 	backupsv1alpha1.ReasonNotRunning: {

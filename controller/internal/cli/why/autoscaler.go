@@ -4,31 +4,36 @@ import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 )
 
 // autoscalerOf returns the autoscaler of an etcd, or nil.
 func (w *walker) autoscalerOf(ctx context.Context, etcd string) *autoscalingv1alpha1.EtcdAutoscaler {
-	all, _ := list[*autoscalingv1alpha1.EtcdAutoscaler](ctx, w, &autoscalingv1alpha1.EtcdAutoscalerList{}, nil)
-	inNamespace := &autoscalingv1alpha1.EtcdAutoscalerList{}
-	for _, a := range all {
-		inNamespace.Items = append(inNamespace.Items, *a)
-	}
-	return inNamespace.For(etcd)
+	all := &autoscalingv1alpha1.EtcdAutoscalerList{}
+	_ = w.record(w.Reader.List(ctx, all, client.InNamespace(w.Hints.Namespace)))
+	return all.For(etcd)
 }
 
 func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alpha1.EtcdAutoscaler) {
 	f.fromReady(a.Status.Conditions)
 	f.because(w.controller(ctx, f, a, f.Reason == ""))
-	f.because(w.follow(ctx, operationIn(f.Message)))
 	for _, problem := range assessment.AutoscalerOf(a).Problems {
 		f.advise(problem, "")
 	}
+	reasons := sets.New(f.Reason)
 	for _, s := range a.Shortages() {
-		f.because(w.follow(ctx, operationIn(s.Message)))
+		reasons.Insert(s.Reason)
 	}
+	f.because(w.requestOn(ctx, a.Spec.EtcdRef.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
+		failed := r.Spec.Type == opsv1alpha1.VerticalScaling && r.Status.Phase == opsv1alpha1.Failed
+		return rollsOut(r) && reasons.HasAny(autoscalingv1alpha1.ReasonDefragmenting, autoscalingv1alpha1.ReasonRolloutBlocked) ||
+			failed && reasons.Has(autoscalingv1alpha1.ReasonRolloutFailed)
+	}))
 	pressure := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionStoragePressure)
 	if pressure != nil && pressure.Reason == autoscalingv1alpha1.ReasonNoSpaceAlarm && len(a.Shortages()) == 0 {
 		f.advise("etcd rejects writes until the autoscaler's requests have made space. To see them:", w.Hints.Plugin("ops", "list"))

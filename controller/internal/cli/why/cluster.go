@@ -22,7 +22,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
 // States that several kinds have.
@@ -31,16 +33,10 @@ const (
 	stateNew     = "no status"
 )
 
-// conditionMembersCurrent of an EtcdCluster names the request that its members wait for.
-const conditionMembersCurrent = "MembersCurrent"
-
 // maxMembers is the size of the largest supported cluster.
 const maxMembers = 7
 
-const (
-	checkOperator = "Check that the etcd-operator is running:"
-	noPod         = "It has no Pod."
-)
+const checkOperator = "Check that the etcd-operator is running:"
 
 // clusterNamed explains an EtcdCluster that may not exist.
 func (w *walker) clusterNamed(ctx context.Context, name string) *Finding {
@@ -113,8 +109,12 @@ func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCl
 	}
 	// An operation further up in the chain is the cause of outdated members, not their effect.
 	waits := slices.ContainsFunc(w.visited, func(r kinds.Ref) bool { return slices.Contains(kinds.Operations, r.Kind) })
-	if current := kinds.Condition(c.Status.Conditions, conditionMembersCurrent); current.Status == metav1.ConditionFalse && !waits {
-		f.because(w.follow(ctx, operationIn(current.Message)))
+	current := kinds.Condition(c.Status.Conditions, requests.ConditionMembersCurrent)
+	if current.Status == metav1.ConditionFalse && !waits {
+		f.because(w.requestOn(ctx, c.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
+			// The condition's reason is the phase of the request that the members wait for.
+			return string(cmp.Or(r.Status.Phase, opsv1alpha1.Pending)) == current.Reason && (rollsOut(r) || legacy.Blocks(r, &current))
+		}))
 	}
 }
 
@@ -159,7 +159,7 @@ func (w *walker) adviseOnMembers(
 		}
 	case available.Status == metav1.ConditionTrue:
 		for _, m := range members {
-			if m.needsAttention() && !slices.Contains(m.Details, noPod) { // a new member would get no Pod either
+			if m.needsAttention() && !m.lacksPod { // a new member would get no Pod either
 				f.lastSteps = append(f.lastSteps, hint.Step{
 					Text:    "If member " + m.Name + " cannot be repaired, replace it and its volume. The new one gets its data from the others:",
 					Command: w.Hints.Plugin("ops", "replace-member", m.Name, "--etcd="+etcd),
@@ -204,7 +204,8 @@ func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Findin
 	case err == nil:
 		f.because(w.pod(ctx, pod))
 	case apierrors.IsNotFound(err) && f.Problem:
-		f.detail(noPod)
+		f.detail("It has no Pod.")
+		f.lacksPod = true
 		f.detail(m.Annotations[opsv1alpha1.AnnotationPodMissing])
 		f.advise("A quota, limit or admission policy may reject the Pod. The operator's log has the error. To see the first two:",
 			w.Hints.Kubectl("describe", "resourcequota,limitrange"))

@@ -40,6 +40,8 @@ type Finding struct {
 	lastSteps []hint.Step
 	// retry comes at the very end, and only for the object that the user asked about.
 	retry []hint.Step
+	// lacksPod marks a member whose Pod has not been created.
+	lacksPod bool
 }
 
 func (f *Finding) because(causes ...*Finding) {

@@ -16,8 +16,8 @@ import (
 )
 
 // lockHolder explains the operation that another one waits for. The Lease comes first. Tenants cannot read it, so the operation that is
-// running comes next. The message is the last resort, because that of a BackupJob names the holder at the start of its wait.
-func (w *walker) lockHolder(ctx context.Context, waiter operation, message string) *Finding {
+// running comes next. If none runs, the cause is a request in the queue that waits for something other than the lock.
+func (w *walker) lockHolder(ctx context.Context, waiter operation) *Finding {
 	holder, foreign := w.leaseHolder(ctx, waiter.etcd)
 	if foreign != nil {
 		return foreign
@@ -26,7 +26,10 @@ func (w *walker) lockHolder(ctx context.Context, waiter operation, message strin
 		holder = w.running(ctx, waiter.etcd, waiter.Object)
 	}
 	if holder == nil {
-		return w.follow(ctx, operationIn(message))
+		return w.requestOn(ctx, waiter.etcd, func(r *opsv1alpha1.EtcdOpsRequest) bool {
+			s := kinds.StateOf(r)
+			return !s.Ended && !r.AwaitsWord() && s.Reason != backupsv1alpha1.ReasonWaitingForLock
+		})
 	}
 	f := w.explain(ctx, holder)
 	if f == nil {

@@ -14,9 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// conditionLastRun of a Plan is False if its last run was skipped or missed.
-const conditionLastRun = "LastRun"
-
 // fromReady fills in the state of a kind without phases.
 func (f *Finding) fromReady(conditions []metav1.Condition) {
 	ready := kinds.Ready(conditions)
@@ -81,8 +78,8 @@ func (w *walker) plan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) 
 	f.because(w.controller(ctx, f, p, f.Reason == ""))
 	w.adviseOn(f, p.Status.Conditions, etcd, planAdvice)
 	w.changeLog(f, p)
-	if run := kinds.Condition(p.Status.Conditions, conditionLastRun); run.Reason == backupsv1alpha1.ReasonRunSkipped {
-		f.because(w.follow(ctx, operationIn(run.Message)))
+	if run := kinds.Condition(p.Status.Conditions, backupsv1alpha1.ConditionLastRun); run.Reason == backupsv1alpha1.ReasonRunSkipped {
+		f.because(w.runningOn(ctx, etcd)) // otherwise the cause is the last job
 	}
 	jobs, _ := list(ctx, w, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) bool {
 		return j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == p.Name
@@ -105,8 +102,11 @@ func (w *walker) gitops(ctx context.Context, f *Finding, e *gitopsv1alpha1.Etcd)
 	if a, known := gitopsAdvice[f.Reason]; known {
 		w.apply(f, a, e.Name, nil)
 	}
-	cause := w.follow(ctx, operationIn(f.Message))
-	if cause == nil && f.Reason == gitopsv1alpha1.ReasonRequestFailed {
+	var cause *Finding
+	switch f.Reason {
+	case gitopsv1alpha1.ReasonWaitingForRequest, gitopsv1alpha1.ReasonWaitingForConfirmation, gitopsv1alpha1.ReasonRecreating:
+		cause = w.requestOn(ctx, e.Name, rollsOut)
+	case gitopsv1alpha1.ReasonRequestFailed:
 		cause = w.follow(ctx, lastFailedRequest(e))
 	}
 	if cause == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // operation describes what BackupJobs, RestoreJobs and EtcdOpsRequests have in common.
@@ -27,15 +27,15 @@ type operation struct {
 	etcd string
 	// again are the plugin's arguments that create the same operation, if there are any.
 	again []string
-	// advice returns the advice for a reason.
-	advice func(reason string) (advice, bool)
+	// advice has the tables in which its reason is looked up, in that order.
+	advice []map[string]advice
 }
 
 // operation fills in the state, the advice for its reason, the lock holder and the controller.
 func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.State {
 	s := kinds.StateOf(op.Object)
 	f.State, f.Reason, f.Message, f.Problem = cmp.Or(s.Phase, stateNew), s.Reason, s.Message, s.Ended && !s.Succeeded
-	a, known := op.advice(s.Reason)
+	a, known := lookup(s.Reason, op.advice...)
 	op.again = slices.DeleteFunc(op.again, func(arg string) bool { return arg == a.without && arg != "" })
 	if known && !s.Succeeded {
 		w.apply(f, a, op.etcd, op.again)
@@ -47,7 +47,7 @@ func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.
 	case !s.Ended:
 		f.because(w.controller(ctx, f, op.Object, s.Reason == ""))
 		if s.Reason == backupsv1alpha1.ReasonWaitingForLock {
-			f.because(w.lockHolder(ctx, op, s.Message))
+			f.because(w.lockHolder(ctx, op))
 		}
 		f.retry = []hint.Step{follow.HowToFollow(op.Object, w.Hints)}
 	}
@@ -71,14 +71,8 @@ var (
 	}
 )
 
-// jobCauses adds the store, the snapshot and the cluster, if the job's state points to them.
+// jobCauses adds the snapshot and the cluster, if the job's state points to them.
 func (w *walker) jobCauses(ctx context.Context, f *Finding, job client.Object, etcd string) {
-	if a, ok := storeAdviceIn(f.Message); ok {
-		later := f.remedy // such as skipping the safety snapshot that could not be stored
-		f.remedy = nil
-		w.apply(f, a, etcd, nil)
-		f.remedy = append(f.remedy, later...)
-	}
 	if slices.Contains(snapshotReasons, f.Reason) {
 		f.because(w.snapshotOf(ctx, job))
 	}
@@ -87,9 +81,6 @@ func (w *walker) jobCauses(ctx context.Context, f *Finding, job client.Object, e
 	}
 }
 
-// missingSecret matches the message of ReasonWaitingForCredentials.
-var missingSecret = regexp.MustCompile(`^Secret "([a-z0-9][-a-z0-9.]*)" with the (S3)?`)
-
 func (w *walker) backupJob(ctx context.Context, f *Finding, job *backupsv1alpha1.BackupJob) {
 	app := job.Spec.ApplicationRef
 	if !backupstrategy.IsEtcdApplication(app) {
@@ -97,21 +88,12 @@ func (w *walker) backupJob(ctx context.Context, f *Finding, job *backupsv1alpha1
 		return
 	}
 	again := []string{"backup", "--wait", "--etcd=" + app.Name, "--class=" + job.Spec.BackupClassName}
-	s := w.operation(ctx, f, operation{job, app.Name, again, jobAdviceFor})
-	switch secret := missingSecret.FindStringSubmatch(s.Message); {
+	s := w.operation(ctx, f, operation{job, app.Name, again, []map[string]advice{jobAdvice, storeAdvice}})
+	switch {
 	case s.Succeeded && job.Status.BackupRef != nil:
 		if backup := w.follow(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Status.BackupRef.Name}); backup.needsAttention() {
 			f.because(backup)
 		}
-	case s.Reason == backupsv1alpha1.ReasonWaitingForCredentials && secret != nil:
-		keys := []string{"--from-file=password=FILE"}
-		if secret[2] != "" {
-			keys = []string{"--from-literal=AWS_ACCESS_KEY_ID=ID", "--from-file=AWS_SECRET_ACCESS_KEY=FILE"}
-		}
-		missing := &Finding{Kind: "Secret", Name: secret[1], State: stateMissing}
-		missing.advise("Create the Secret from a file that does not end in a line break. The job then continues:",
-			w.Hints.Kubectl(append([]string{"create", "secret", "generic", secret[1]}, keys...)...))
-		f.because(missing)
 	case !s.Succeeded:
 		w.jobCauses(ctx, f, job, app.Name)
 	}
@@ -123,8 +105,8 @@ func notAnEtcd(f *Finding, kind, message string) {
 }
 
 func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha1.RestoreJob) {
-	op, backup := operation{Object: job, advice: restoreAdviceFor}, &backupsv1alpha1.Backup{}
-	if w.get(ctx, job.Spec.BackupRef.Name, backup) == nil {
+	op := operation{Object: job, advice: []map[string]advice{restoreAdvice, recoveryAdvice, jobAdvice, storeAdvice}}
+	if backup := (&backupsv1alpha1.Backup{}); w.get(ctx, job.Spec.BackupRef.Name, backup) == nil {
 		if !backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
 			notAnEtcd(f, backup.Spec.ApplicationRef.Kind, job.Status.Message)
 			return
@@ -168,7 +150,7 @@ func leftBehind(conditions []metav1.Condition) (lines []string) {
 
 func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOpsRequest) {
 	etcd := r.Spec.ClusterRef.Name
-	s := w.operation(ctx, f, operation{r, etcd, requestArgs(r), requestAdviceFor})
+	s := w.operation(ctx, f, operation{r, etcd, requestArgs(r), []map[string]advice{requestAdvice}})
 	w.disrupting = w.disrupting || s.Started && !s.Ended
 	if r.Status.WaitingSince != nil && w.Now.Sub(r.Status.WaitingSince.Time) > slow && !s.Ended {
 		f.Problem = true
@@ -178,7 +160,9 @@ func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOps
 		w.proposal(f, r)
 	case r.Status.Phase == opsv1alpha1.Skipped:
 		f.Problem, f.retry = false, nil
-		f.because(w.follow(ctx, operationIn(s.Message)))
+		f.because(w.requestOn(ctx, etcd, func(o *opsv1alpha1.EtcdOpsRequest) bool { // the one that has superseded it
+			return o.Spec.Type == r.Spec.Type && o.Status.Phase != opsv1alpha1.Skipped && !o.CreationTimestamp.Before(&r.CreationTimestamp)
+		}))
 	case edited && r.Status.Phase == opsv1alpha1.Failed:
 		f.retry = []hint.Step{{
 			Text: "Correct the values, or delete the request to retry them:", Command: w.Hints.Kubectl("delete", kinds.RefOf(r).Arg()),
@@ -188,10 +172,12 @@ func (w *walker) request(ctx context.Context, f *Finding, r *opsv1alpha1.EtcdOps
 	case f.Problem && s.Ended && f.retry == nil && requestArgs(r) == nil:
 		f.retry = []hint.Step{{Text: "A finished operation never runs again. Create another EtcdOpsRequest."}}
 	}
-	switch {
-	case s.Succeeded:
-	case r.Status.CarriedBy != "" && (s.Reason == opsv1alpha1.ReasonCarried || operationIn(s.Message).Name == r.Status.CarriedBy):
-		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Request, Name: r.Status.CarriedBy}))
+	if s.Succeeded {
+		return
+	}
+	switch carrier := w.follow(ctx, kinds.Ref{Kind: kinds.Request, Name: r.Status.CarriedBy}); {
+	case carrier != nil && carrier.State != string(opsv1alpha1.Successful):
+		f.because(carrier)
 	case r.Status.RestoreJob != "":
 		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.RestoreJob, Name: r.Status.RestoreJob}))
 	case slices.Contains(clusterReasons, s.Reason):
@@ -232,4 +218,22 @@ func requestArgs(r *opsv1alpha1.EtcdOpsRequest) []string {
 		args = append(args, "--apply="+strings.ToLower(string(r.Spec.Apply)))
 	}
 	return args
+}
+
+// requestOn explains one of an etcd's requests that match: the first in the order of a rollout. It returns nil if none matches.
+func (w *walker) requestOn(ctx context.Context, etcd string, match func(*opsv1alpha1.EtcdOpsRequest) bool) *Finding {
+	found, _ := list(ctx, w, kinds.Request.NewList(), func(r *opsv1alpha1.EtcdOpsRequest) bool {
+		return r.Spec.ClusterRef.Name == etcd && match(r)
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	return w.explain(ctx, slices.MinFunc(found, func(a, b *opsv1alpha1.EtcdOpsRequest) int {
+		return cmp.Or(specdiff.Rank(a.Spec.Type)-specdiff.Rank(b.Spec.Type), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+	}))
+}
+
+// rollsOut reports whether the controller has created a request, and it has not ended.
+func rollsOut(r *opsv1alpha1.EtcdOpsRequest) bool {
+	return r.Labels[opsv1alpha1.LabelEdited] != "" && !r.Status.Phase.Terminal()
 }

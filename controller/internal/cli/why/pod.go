@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -136,8 +137,8 @@ func (w *walker) containerLog(ctx context.Context, f *Finding, pod *corev1.Pod, 
 	if options.Previous {
 		args = append(args, "--previous")
 	}
-	switch {
-	case strings.Contains(f.Message, "OOMKilled"):
+	switch last := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); {
+	case f.Problem && last != nil && last.Reason == "OOMKilled":
 		f.advise(fmt.Sprintf("Container %s ran out of memory. Raise its limit.", c.Name), "")
 	case f.Problem:
 		f.fallback = []hint.Step{{Text: "Fix the error in the log of Pod " + pod.Name + ":", Command: w.Hints.In(pod.Namespace).Kubectl(args...)}}

@@ -4,7 +4,6 @@ package why
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -142,18 +141,6 @@ func (w *walker) explain(ctx context.Context, o client.Object) *Finding {
 		f.fallback = []hint.Step{{Text: fmt.Sprintf("Fix what the message of %s names. See %s in docs/reference/reasons.md.", ref, f.Reason)}}
 	}
 	return f
-}
-
-// quotedOperation matches how the controller's messages name another operation.
-var quotedOperation = regexp.MustCompile(`\b(BackupJob|RestoreJob|EtcdOpsRequest) "([a-z0-9][-a-z0-9.]*)"`)
-
-// operationIn returns the first operation that a message names, or an empty reference.
-func operationIn(message string) kinds.Ref {
-	m := quotedOperation.FindStringSubmatch(message)
-	if m == nil {
-		return kinds.Ref{}
-	}
-	return kinds.Ref{Kind: kinds.Lookup(m[1], kinds.Operations), Name: m[2]}
 }
 
 // get reads an object in the namespace, and records a failure.

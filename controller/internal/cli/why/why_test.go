@@ -186,12 +186,21 @@ func TestCausesAndRemedies(t *testing.T) {
 			scene: scene{objects: []string{waiter, lease("script")}},
 			arg:   "bjob/j", chain: "BackupJob/j Lease/etcd-lock.cozy-etcd.io", has: []string{`-p '{"spec":{"holderIdentity":null}}'`},
 		},
-		"operations that name each other": {
+		"the request that comes first in the queue": {
 			scene: scene{objects: []string{
-				request("a", "Restart", status("Pending", "WaitingForLock", `EtcdOpsRequest "b" is first`)),
-				request("b", "Restart", status("Pending", "WaitingForLock", `EtcdOpsRequest "a" is first`)),
+				request("a", "Restart", status("Pending", "WaitingForLock", "")),
+				request("b", "Reconfigure", `status: {phase: Pending, conditions: [`+ready("WaitingForSlot", "")+`]}`),
 			}},
 			arg: "etcdops/a", chain: "EtcdOpsRequest/a EtcdOpsRequest/b", fine: true,
+		},
+		"the request that the members wait for": {
+			scene: scene{objects: []string{
+				`EtcdCluster etcd {status: {clusterID: a, readyMembers: 3, conditions: [{type: Available, status: "True"}, ` +
+					`{type: MembersCurrent, status: "False", reason: Failed, observedGeneration: 2}]}}`,
+				request("earlier", "Reconfigure", `status: {phase: Failed, blocksGeneration: 1}`),
+				request("o", "Reconfigure", `status: {phase: Failed, blocksGeneration: 2, conditions: [`+ready("DatabaseFull", "")+`]}`),
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdOpsRequest/o",
 		},
 		"a snapshot's Pod": {
 			scene: scene{log: "1\n2\n3\n4\nupload failed: AWS_SECRET_ACCESS_KEY=hunter2", objects: []string{
@@ -206,9 +215,9 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"a missing credentials Secret": {
 			scene: scene{objects: []string{
-				backupJob("j", status("Running", "WaitingForCredentials", `Secret "creds" with the S3 credentials does not exist`)),
+				backupJob("j", status("Running", "WaitingForCredentials", "")),
 			}},
-			arg: "bjob/j", chain: "BackupJob/j Secret/creds", has: []string{"kubectl create secret generic creds", "AWS_SECRET_ACCESS_KEY"},
+			arg: "bjob/j", chain: "BackupJob/j", has: []string{"kubectl create secret generic NAME", "AWS_SECRET_ACCESS_KEY"},
 		},
 		"a crash-looping member": {
 			scene: scene{log: "panic: corrupt wal", objects: []string{
@@ -286,7 +295,7 @@ func TestCausesAndRemedies(t *testing.T) {
 				cluster(3, "True", "QuorumHealthy"),
 			}},
 			arg: "rjob/r", chain: "RestoreJob/r EtcdCluster/etcd",
-			has: []string{"Remedy:\n  Create the bucket", "restore b --control-plane=a/b --safety-snapshot=false -n", "b --control-plane=a/b -n"},
+			has: []string{"Remedy:\n  Fix the cause", "restore b --control-plane=a/b --safety-snapshot=false -n", "b --control-plane=a/b -n"},
 		},
 		"no retry that would drop an option": {
 			scene: scene{objects: []string{backup, restoreJob("r", "controlplane: a/b", status("Failed", "DeadlineExceeded", ""))}},
@@ -307,8 +316,9 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"a commit that waits for confirmation": {
 			scene: scene{objects: []string{
-				`Etcd etcd {status: {conditions: [` + ready("WaitingForConfirmation", `EtcdOpsRequest "o" waits`) + `]}}`,
-				`EtcdOpsRequest o {spec: {clusterRef: {name: etcd}, type: StorageMigration}, status: {phase: Proposed, ` +
+				`Etcd etcd {status: {conditions: [` + ready("WaitingForConfirmation", "") + `]}}`,
+				`EtcdOpsRequest o {metadata: {labels: {cozy-etcd.io/edited-cluster: etcd}}, ` +
+					`spec: {clusterRef: {name: etcd}, type: StorageMigration}, status: {phase: Proposed, ` +
 					`message: "would recreate. Stop writers, then confirm with: kubectl -n ns patch", ` +
 					`conditions: [` + ready("WaitingForApproval", "") + `]}}`,
 			}},
@@ -330,11 +340,11 @@ func TestCausesAndRemedies(t *testing.T) {
 	}
 }
 
-func TestALongQueueIsCutShort(t *testing.T) {
+func TestALongChainIsCutShort(t *testing.T) {
 	var s scene
 	for i := range 3 * maxObjects {
 		s.objects = append(s.objects,
-			request(fmt.Sprint("r", i), "Restart", status("Pending", "WaitingForLock", fmt.Sprintf(`EtcdOpsRequest "r%d" is first`, i+1))))
+			request(fmt.Sprint("r", i), "Restart", fmt.Sprintf(`status: {phase: Progressing, carriedBy: r%d}`, i+1)))
 	}
 	e, _ := s.explain(t, "etcdops/r0")
 	require.Len(t, strings.Fields(chain(e.Object)), maxObjects)
