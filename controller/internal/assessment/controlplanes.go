@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -88,4 +90,26 @@ func (l *loader) controlPlanesOf(etcd client.ObjectKey) (found []controlPlane) {
 		}
 	}
 	return found
+}
+
+// NameControlPlanes replaces the problems of control planes in stored assessments, which name none of another namespace. It lists
+// nothing unless there is such a problem.
+func (s Source) NameControlPlanes(ctx context.Context, stored []*Etcd) error {
+	down := func(p problem) bool { return p.Reason == string(protectionv1alpha1.ControlPlaneDown) }
+	l := &loader{Source: s}
+	read := sync.OnceValue(func() error { return l.readControlPlanes(ctx) })
+	for _, e := range stored {
+		first := slices.IndexFunc(e.Attention, down)
+		if first < 0 {
+			continue
+		}
+		if err := read(); err != nil {
+			return err
+		}
+		e.controlPlanes = l.controlPlanesOf(client.ObjectKey{Namespace: e.Namespace, Name: e.Name})
+		if named := in(protectionv1alpha1.AreaService, e.controlPlaneProblems()); len(named) > 0 {
+			e.Attention = slices.Insert(slices.DeleteFunc(e.Attention, down), first, named...)
+		}
+	}
+	return nil
 }

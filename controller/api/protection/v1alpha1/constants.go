@@ -1,7 +1,11 @@
 package v1alpha1
 
-// LeaseName is the Lease in the controller's namespace that is renewed while all EtcdProtections are current. Any user may get it.
+// LeaseName is the Lease in the controller's namespace that is renewed while the EtcdProtections are current. Any user may get it.
 const LeaseName = "cozy-etcd-protection"
+
+// AnnotationOutdated is set on that Lease while some namespaces have EtcdProtections that are missing or not current. For each of them
+// that has any, it lists the UID of one, separated by spaces. It has no names, because tenants must not learn of other namespaces.
+const AnnotationOutdated = Group + "/outdated"
 
 // Health is the state of an etcd's members.
 type Health string

@@ -81,14 +81,15 @@ func NewSource(env *command.Env) (Source, error) {
 // Load assesses the etcds of a namespace, or of all if it is empty. Those that need attention come first. Kinds that the user may not
 // list are added to omitted, unless that leaves nothing to show.
 func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omissions) ([]*Etcd, error) {
-	each := func(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error {
-		return command.Each(ctx, s.Reader, empty, visit, opts...)
-	}
-	assessed, err := assessment.Source{Each: each, EachBackup: s.EachBackup, Tolerate: omitted.Tolerate, Now: s.Now}.Assess(ctx, namespace)
+	assessed, err := assessment.Source{Each: s.each, EachBackup: s.EachBackup, Tolerate: omitted.Tolerate, Now: s.Now}.Assess(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
 	return s.complete(ctx, assessed)
+}
+
+func (s Source) each(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error {
+	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }
 
 // complete adds what only the plugin knows, and sorts the etcds.

@@ -4,6 +4,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -76,12 +77,12 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 	env.Progressf("Reading all namespaces…")
 	var omitted command.Omissions
 	probes := source.ReadProbes(ctx)
-	etcds, err := source.Stored(ctx, "")
-	noteUnused(env, err)
-	if len(etcds) == 0 {
-		if etcds, err = source.Load(ctx, "", &omitted); err != nil {
-			return err
-		}
+	etcds, err := assessAll(ctx, env, source, &omitted)
+	incomplete := errors.Is(err, fleet.ErrIncomplete)
+	if incomplete {
+		env.Notef("Not shown: some EtcdProtections: %s\n", err)
+	} else if err != nil {
+		return err
 	}
 	late, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
@@ -95,10 +96,25 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 		return err
 	}
 	env.NoteOmissions(&omitted)
-	if slices.ContainsFunc(etcds, (*fleet.Etcd).NeedsAttention) {
+	if incomplete || slices.ContainsFunc(etcds, (*fleet.Etcd).NeedsAttention) {
 		return command.Exit(command.ExitFailed)
 	}
 	return nil
+}
+
+// assessAll prefers the EtcdProtections, and reads the objects if any is missing or out of date. A user who may not do that gets the
+// current ones, with fleet.ErrIncomplete.
+func assessAll(ctx context.Context, env *command.Env, source fleet.Source, omitted *command.Omissions) ([]*fleet.Etcd, error) {
+	stored, storedErr := source.Stored(ctx, "")
+	if len(stored) > 0 && storedErr == nil {
+		return stored, nil
+	}
+	etcds, err := source.Load(ctx, "", omitted)
+	if len(stored) > 0 && (err != nil || slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete)) {
+		return stored, storedErr
+	}
+	noteUnused(env, storedErr)
+	return etcds, err
 }
 
 // noteUnused says why EtcdProtections are not shown, if there is an error.

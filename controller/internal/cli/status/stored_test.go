@@ -121,3 +121,32 @@ func TestATenantGetsTheCurrentHealthAndTheStoredControlPlanes(t *testing.T) {
 	require.Equal(t, protectionv1alpha1.ControlPlaneDown, e.Health)
 	require.Equal(t, []protectionv1alpha1.Problem{down}, e.Attention)
 }
+
+func TestTheFleetIncludesAnEtcdWithoutAnEtcdProtection(t *testing.T) {
+	forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "etcdclusters"}, "",
+		errors.New(`User "u" cannot list resource "etcdclusters" in API group "etcd-operator.cozystack.io" at the cluster scope`))
+	for _, mayList := range []bool{true, false} {
+		a := fleettest.NewTenant("a")
+		a.Others = stored(t, fleettest.NewTenant("a"), time.Second)
+		a.Others[1].SetAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdated: ""})
+		cluster := fleettest.Builder(a, fleettest.NewTenant("terminating")).WithInterceptorFuncs(interceptor.Funcs{
+			List: func(ctx context.Context, next client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+				if _, ok := list.(*etcdv1alpha2.EtcdClusterList); ok && !mayList {
+					return forbidden
+				}
+				return next.List(ctx, list, opts...)
+			},
+		}).Build()
+		var out strings.Builder
+		env := &command.Env{Terminal: terminal.New(strings.NewReader(""), &out, &out)}
+		etcds, err := assessAll(t.Context(), env, fleettest.Source(cluster), &command.Omissions{})
+		if mayList {
+			require.NoError(t, err)
+			require.Len(t, etcds, 2)
+		} else {
+			require.ErrorIs(t, err, fleet.ErrIncomplete)
+			require.Len(t, etcds, 1)
+		}
+		require.Equal(t, protectionv1alpha1.Healthy, etcds[0].Health)
+	}
+}

@@ -2,9 +2,11 @@ package protection
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,8 +25,8 @@ const (
 	leaseTimeout = 3 * time.Second
 )
 
-// renewLease keeps the Lease's renewTime at a moment before which every change has been stored. The leader's own Lease cannot show that:
-// it is also renewed before the first assessment, while writes fail, and by earlier versions of the controller.
+// renewLease keeps the Lease's renewTime at a moment before which every change has been stored, except in the namespaces that it marks
+// as outdated. The leader's own Lease cannot show that: it is also renewed before the first assessment, and by earlier versions.
 func (r *Reconciler) renewLease(ctx context.Context) error {
 	renewed := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
@@ -50,6 +52,25 @@ func (r *Reconciler) await(ctx context.Context, condition func() bool) bool {
 	}) == nil
 }
 
+// markOutdated annotates the Lease if the last reconcile of any namespace has failed.
+func (r *Reconciler) markOutdated(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) error {
+	r.mu.Lock()
+	failed := sets.List(r.failed)
+	r.mu.Unlock()
+	var uids []string
+	for _, namespace := range failed {
+		var list protectionv1alpha1.EtcdProtectionList
+		if err := r.Cache.List(ctx, &list, client.InNamespace(namespace), client.Limit(1)); err != nil {
+			return err
+		}
+		if len(list.Items) > 0 {
+			uids = append(uids, string(list.Items[0].UID))
+		}
+		lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdated: strings.Join(uids, " ")})
+	}
+	return nil
+}
+
 func (r *Reconciler) storedThrough(t time.Time) bool {
 	for _, since := range r.pending {
 		if !since.After(t) {
@@ -64,7 +85,11 @@ func (r *Reconciler) applyLease(ctx context.Context, spec *coordinationac.LeaseS
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	lease := coordinationac.Lease(protectionv1alpha1.LeaseName, r.Namespace).WithSpec(spec.WithLeaseDurationSeconds(leaseSeconds))
-	if err := r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership); err != nil {
+	err := r.markOutdated(ctx, lease)
+	if err == nil {
+		err = r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
+	}
+	if err != nil {
 		log.FromContext(ctx).Info("cannot write the Lease of the EtcdProtections", "cause", err.Error())
 	}
 }

@@ -1,4 +1,4 @@
-// Package protection stores the assessment of each etcd in an EtcdProtection, and renews a Lease while all of them are current.
+// Package protection stores the assessment of each etcd in an EtcdProtection, and renews a Lease that shows which of them are current.
 package protection
 
 import (
@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -35,6 +36,9 @@ const (
 	maxMessage = 1024
 )
 
+// storeTimeout limits the writes for one namespace, so that a webhook that hangs there does not delay the others for long.
+const storeTimeout = 10 * time.Second
+
 // Reconciler reconciles all EtcdProtections of a namespace at once, because Backups and RestoreJobs do not name their etcd in metadata.
 type Reconciler struct {
 	Writer client.Writer
@@ -51,6 +55,8 @@ type Reconciler struct {
 	started bool                               // all watches have synced
 	pending map[string]time.Time               // the oldest change in each namespace that is not stored yet
 	backups map[string]*assessment.BackupCache // by namespace
+	// failed has the namespaces whose last reconcile has failed. The Lease excludes them instead of waiting for them.
+	failed sets.Set[string]
 	// assessing is the entry of pending that the one running reconcile has taken.
 	assessing time.Time
 }
@@ -66,6 +72,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 		err = r.store(ctx, namespace, etcds)
 	}
 	r.end(namespace, len(etcds), err)
+	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) { // it accepts no new object, so a retry cannot help
+		return result, nil
+	}
 	if err != nil {
 		return result, err
 	}
@@ -80,6 +89,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 
 // store makes the namespace's EtcdProtections match its etcds.
 func (r *Reconciler) store(ctx context.Context, namespace string, etcds []*assessment.Etcd) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	var list protectionv1alpha1.EtcdProtectionList
 	if err := r.Cache.List(ctx, &list, client.InNamespace(namespace)); err != nil {
 		return fmt.Errorf("list EtcdProtections: %w", err)
@@ -118,9 +129,8 @@ func (r *Reconciler) write(ctx context.Context, stored *protectionv1alpha1.EtcdP
 	case !sameJSON(stored.Status, p.Status):
 		err = r.Writer.Patch(ctx, p, client.MergeFromWithOptions(stored, client.MergeFromWithOptimisticLock{}))
 	}
-	// If the cache is behind, its next event causes another reconcile. A namespace that is being deleted accepts no new object.
-	if err == nil || apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || apierrors.IsNotFound(err) ||
-		apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+	// If the cache is behind, its next event causes another reconcile.
+	if err == nil || apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil
 	}
 	return fmt.Errorf("write EtcdProtection %s: %w", p.Name, err)

@@ -9,9 +9,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/uuid"
+	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -23,6 +29,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -33,7 +40,7 @@ type fixture struct {
 	r           *Reconciler
 	now         time.Time
 	backupLists int
-	refusal     error // of each creation
+	refusal     error // of each write in namespace "a"
 }
 
 func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
@@ -45,17 +52,24 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 		Cache: c, Namespace: "system", Now: func() time.Time { return f.now },
 		Writer: interceptor.NewClient(c, interceptor.Funcs{
 			Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
-				if f.refusal != nil {
+				if f.refusal != nil && o.GetNamespace() == "a" {
 					return f.refusal
 				}
+				o.SetUID(uuid.NewUUID())
 				return c.Create(ctx, o)
+			},
+			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, _ ...client.PatchOption) error {
+				if f.refusal != nil && o.GetNamespace() == "a" {
+					return f.refusal
+				}
+				return c.Patch(ctx, o, p)
 			},
 		}),
 		EachBackup: func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 			f.backupLists++
 			return fleettest.Source(c).EachBackup(ctx, namespace, visit)
 		},
-		pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{},
+		pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{}, failed: sets.New[string](),
 	}
 	return f
 }
@@ -154,13 +168,20 @@ func TestControlPlanesOfOtherNamespacesAreNotNamed(t *testing.T) {
 		p.Spec.DataStore, p.Status.Kubernetes.Version.Status = "s", "NotReady"
 		a.Others = append(a.Others, p)
 	}
-	p, _ := newFixture(t, a).reconcile()
+	f := newFixture(t, a)
+	p, _ := f.reconcile()
 	require.Equal(t, protectionv1alpha1.ControlPlaneDown, p.Status.Health)
 	require.Len(t, p.Status.Attention, 2)
 	stored, err := yaml.Marshal(p)
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)Control plane a/own has no.*A control plane in another namespace`, string(stored))
 	require.NotRegexp(t, "neighbor|private", string(stored))
+
+	f.r.applyLease(t.Context(), coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(f.now)))
+	all, err := fleettest.Source(f).Stored(t.Context(), "")
+	require.NoError(t, err)
+	require.Regexp(t, `plane a/own has no.*plane neighbor/private has no.*plane other-neighbor/private has no`, fmt.Sprint(all[0].Attention),
+		"the plugin names them to a user who may list them")
 }
 
 func TestATenantCannotMakeItLargeOrInvalid(t *testing.T) {
@@ -195,15 +216,58 @@ func TestAClusterWithAnInvalidFieldIsStillAssessed(t *testing.T) {
 	require.Equal(t, []any{protectionv1alpha1.Healthy, protectionv1alpha1.Protected}, []any{p.Status.Health, p.Status.Protection})
 }
 
-func TestAFailedWriteHoldsBackTheLease(t *testing.T) {
-	f := newFixture(t, fleettest.NewTenant("a"))
-	f.refusal = errors.New("refused")
-	_, err := f.r.Reconcile(t.Context(), request)
-	require.ErrorIs(t, err, f.refusal)
-	require.False(t, f.r.storedThrough(f.now))
-	f.refusal = nil
-	f.reconcile()
-	require.True(t, f.r.storedThrough(f.now))
+func TestAFailedWriteAffectsOnlyItsNamespace(t *testing.T) {
+	terminating := apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("terminating"))
+	terminating.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
+	for name, c := range map[string]struct {
+		refusal         error
+		exists, retried bool
+	}{
+		"a quota": {errors.New("refused"), false, true}, "a policy": {errors.New("refused"), true, true},
+		"a Terminating namespace": {terminating, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, ctx := fleettest.NewTenant("a"), t.Context()
+			a.Others = append(a.Others, fleettest.NewTenant("b").Cluster)
+			f := newFixture(t, a)
+			current := func(namespace string) (namespaces string, _ error) {
+				require.True(t, f.r.storedThrough(f.now), "the Lease can be renewed")
+				f.r.applyLease(ctx, coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(f.now)))
+				etcds, err := fleettest.Source(f).Stored(ctx, namespace)
+				for _, e := range etcds {
+					namespaces += e.Namespace
+				}
+				return namespaces, err
+			}
+			_, err := f.r.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "b"}})
+			require.NoError(t, err)
+			if c.exists {
+				f.reconcile()
+				require.NoError(t, f.Delete(ctx, a.Plan))
+			}
+			f.refusal = c.refusal
+			_, err = f.r.Reconcile(ctx, request)
+			require.Equal(t, c.retried, err != nil)
+
+			got, err := current("")
+			require.ErrorIs(t, err, fleet.ErrIncomplete)
+			require.Equal(t, "b", got)
+			got, _ = current("a")
+			require.Empty(t, got)
+			got, err = current("b")
+			require.NoError(t, err, "a tenant is told nothing of other namespaces")
+			require.Equal(t, "b", got)
+			lease := &coordinationv1.Lease{}
+			require.NoError(t, f.Get(ctx, client.ObjectKey{Namespace: "system", Name: protectionv1alpha1.LeaseName}, lease))
+			require.Regexp(t, `^([-0-9a-f]{36})?$`, lease.Annotations[protectionv1alpha1.AnnotationOutdated])
+
+			f.refusal = nil
+			f.reconcile()
+			got, err = current("")
+			require.NoError(t, err)
+			require.Equal(t, "ba", got)
+		})
+	}
 }
 
 func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -40,6 +41,7 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 // SetupWithManager adds the controller and the renewal of the Lease.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.unserved, r.pending, r.backups = map[string]error{}, map[string]time.Time{}, map[string]*assessment.BackupCache{}
+	r.failed = sets.New[string]()
 	enqueue := handler.Funcs{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { r.changed(ctx, q, e.Object) },
 		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { r.changed(ctx, q, e.ObjectOld, e.ObjectNew) },
@@ -123,8 +125,8 @@ func (r *Reconciler) end(namespace string, etcds int, err error) {
 	if etcds == 0 {
 		delete(r.backups, namespace)
 	}
-	if err != nil {
-		r.pending[namespace] = r.assessing
+	if r.failed.Delete(namespace); err != nil {
+		r.failed.Insert(namespace)
 	}
 	r.assessing = time.Time{}
 }
