@@ -74,17 +74,12 @@ func (s *session) listRequests(ctx context.Context, all bool) error {
 }
 
 func (s *session) printRequests(requests []*opsv1alpha1.EtcdOpsRequest, all bool) {
-	first := 1
-	if all {
-		first = 0
-	}
-	table := s.Table([]any{"NAMESPACE", "NAME", "ETCD", "TYPE", "PHASE", "MEMBERS", "AGE", "MESSAGE"}[first:]...)
+	table := s.Table("NAMESPACE", "NAME", "ETCD", "TYPE", "PHASE", "MEMBERS", "AGE", "MESSAGE")
 	for _, r := range requests {
-		table.Row([]any{
-			r.Namespace, r.Name, r.Spec.ClusterRef.Name, r.Spec.Type, coloredPhase(r.Status.Phase), cmp.Or(r.Status.Done, "-"),
-			terminal.Age(s.Now(), r.CreationTimestamp.Time), text.Truncate(kinds.Proposal(r), messageWidth),
-		}[first:]...)
+		table.Row(r.Namespace, r.Name, r.Spec.ClusterRef.Name, r.Spec.Type, coloredPhase(r.Status.Phase), cmp.Or(r.Status.Done, "-"),
+			terminal.Age(s.Now(), r.CreationTimestamp.Time), text.Truncate(kinds.Proposal(r), messageWidth))
 	}
+	table.KeepColumnIf("NAMESPACE", all)
 	table.Print()
 	if waiting := slices.DeleteFunc(requests, func(r *opsv1alpha1.EtcdOpsRequest) bool { return !kinds.Approvable(r) }); len(waiting) > 0 {
 		next, names := waiting[0], []string{waiting[0].Name}

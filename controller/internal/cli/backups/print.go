@@ -23,30 +23,15 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		t.Notef("No Backups found in namespace %s.\n", namespace)
 		return
 	}
-	several := slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd })
-	mirrored := slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" })
-	logged := slices.ContainsFunc(items, func(b item) bool { return b.Base != nil })
-	table := t.Table()
-	row := func(ofNamespace, ofEtcd, mirror string, log any, cells ...any) {
-		if logged {
-			cells = slices.Insert(cells, len(cells)-2, log)
-		}
-		if mirrored {
-			cells = slices.Insert(cells, len(cells)-2, any(mirror))
-		}
-		if several {
-			cells = slices.Insert(cells, 0, any(ofEtcd))
-		}
-		if namespace == "" {
-			cells = slices.Insert(cells, 0, any(ofNamespace))
-		}
-		table.Row(cells...)
-	}
-	row("NAMESPACE", "ETCD", "MIRROR", "CHANGE LOG", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "LINEAGE", "RETENTION")
+	table := t.Table("NAMESPACE", "ETCD", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "CHANGE LOG", "MIRROR", "LINEAGE", "RETENTION")
 	for _, b := range items {
-		row(b.Namespace, b.Etcd, cmp.Or(b.Mirror, "-"), b.changeLog(), b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt),
-			text.Size(b.SizeBytes), b.verification(), b.lineage(), b.retention(now))
+		table.Row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes),
+			b.verification(), b.changeLog(), cmp.Or(b.Mirror, "-"), b.lineage(), b.retention(now))
 	}
+	table.KeepColumnIf("NAMESPACE", namespace == "")
+	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd }))
+	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(items, func(b item) bool { return b.Base != nil }))
+	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" }))
 	table.Print()
 }
 

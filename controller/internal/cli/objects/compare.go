@@ -3,7 +3,6 @@ package objects
 import (
 	"context"
 	"fmt"
-	"io"
 	"iter"
 	"reflect"
 	"strings"
@@ -62,12 +61,11 @@ func content(p catalog.ControlPlane, e keyspace.Entry) (*manifest.Object, error)
 func (d *diff) unified(p catalog.Pair, c keyspace.Change) (string, error) {
 	ref := catalog.RefOf(c.Key)
 	var (
-		objects [2]*manifest.Object
-		texts   [2]strings.Builder
-		labels  [2]string
+		objects       [2]*manifest.Object
+		texts, labels [2]string
+		err           error
 	)
 	for i, side := range []catalog.ControlPlane{p.Old, p.New} {
-		var err error
 		if objects[i], err = content(side, []keyspace.Entry{c.Now, c.Then}[i]); err != nil {
 			d.warn(ref, fmt.Sprintf("differs, but cannot be read from %s: %v", d.sources[i], err))
 			return "", nil
@@ -82,11 +80,11 @@ func (d *diff) unified(p catalog.Pair, c keyspace.Change) (string, error) {
 			continue
 		}
 		d.warn(fmt.Sprintf("%v of %s", ref, d.sources[i]), o.Losses...)
-		if err := terminal.New(nil, &texts[i], io.Discard).YAML(o.Object); err != nil {
+		if texts[i], err = terminal.EncodeYAML(o.Object); err != nil {
 			return "", err
 		}
 	}
-	out := string(textdiff.Diff(labels[0], []byte(texts[0].String()), labels[1], []byte(texts[1].String())))
+	out := string(textdiff.Diff(labels[0], []byte(texts[0]), labels[1], []byte(texts[1])))
 	_, withoutCommand, _ := strings.Cut(out, "\n")
 	return withoutCommand, nil
 }

@@ -222,14 +222,11 @@ func (s *session) printRelease(t *tenant) error {
 
 // printCommented prints YAML that "kubectl apply" must not act on.
 func (s *session) printCommented(v any) error {
-	var encoded strings.Builder
-	if err := terminal.New(strings.NewReader(""), &encoded, &encoded).YAML(v); err != nil {
-		return err
-	}
-	for line := range strings.Lines(encoded.String()) {
+	encoded, err := terminal.EncodeYAML(v)
+	for line := range strings.Lines(encoded) {
 		s.comment("%s", strings.TrimSuffix(line, "\n"))
 	}
-	return nil
+	return err
 }
 
 // printResult prints one line for each etcd, and returns the command's error.

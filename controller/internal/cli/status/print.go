@@ -36,37 +36,26 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 		}
 		return terminal.Age(now, b.TakenAt.Time)
 	}
-	table, mirrored := t.Table(), slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.Mirror != nil })
-	logged := slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.ChangeLog != nil })
-	row := func(mirror, log any, cells ...any) {
-		if logged {
-			cells = slices.Insert(cells, len(cells)-2, log)
-		}
-		if mirrored {
-			cells = slices.Insert(cells, len(cells)-2, mirror)
-		}
-		table.Row(cells...)
-	}
-	row("MIRROR LAG", "CHANGE LOG",
-		"NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "NEXT", "OPERATIONS")
+	table := t.Table("NAMESPACE", "NAME", "HEALTH", "READY", "VERSION", "PROTECTION", "BACKUP", "VERIFIED", "CHANGE LOG", "MIRROR LAG",
+		"NEXT", "OPERATIONS")
+	var problems []string
 	for _, e := range etcds {
 		next := none
 		if e.NextRun != nil {
 			next = terminal.Duration(e.NextRun.Time.Sub(now))
 		}
-		row(mirrorLag(e.Mirror, now), logSummary(e.ChangeLog, now), e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none),
-			protection(e.Protection), age(e.NewestBackup), age(e.NewestVerifiedBackup), next, operations(e))
+		table.Row(e.Namespace, e.Name, health(e.Health), ready(e), cmp.Or(e.Version, none), protection(e.Protection), age(e.NewestBackup),
+			age(e.NewestVerifiedBackup), logSummary(e.ChangeLog, now), mirrorLag(e.Mirror, now), next, operations(e))
+		if e.NeedsAttention() {
+			problems = append(problems, e.Namespace+"/"+e.Name+": "+e.Describe(e.Attention[0]))
+		}
 	}
+	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.ChangeLog != nil }))
+	table.KeepColumnIf("MIRROR LAG", slices.ContainsFunc(etcds, func(e *fleet.Etcd) bool { return e.Mirror != nil }))
 	table.Print()
-	troubled := slices.DeleteFunc(slices.Clone(etcds), func(e *fleet.Etcd) bool { return !e.NeedsAttention() })
-	if len(troubled) > 0 {
-		t.Printf("\n%s\n", terminal.Red("Needs attention:"))
-	}
-	for _, e := range troubled[:min(len(troubled), maxRows)] {
-		t.Printf("- %s/%s: %s\n", e.Namespace, e.Name, e.Describe(e.Attention[0]))
-	}
-	if len(troubled) > maxRows {
-		t.Printf("… and %d more\n", len(troubled)-maxRows)
+	terminal.PrintProblems(t.Printf, problems[:min(len(problems), maxRows)])
+	if len(problems) > maxRows {
+		t.Printf("… and %d more\n", len(problems)-maxRows)
 	}
 }
 
@@ -106,14 +95,11 @@ func health(h protectionv1alpha1.Health) any {
 	return h
 }
 
-func protection(p protectionv1alpha1.Protection) any {
-	switch {
-	case p == protectionv1alpha1.Protected:
-		return terminal.Green(string(p))
-	case p.Bad():
+func protection(p protectionv1alpha1.Protection) terminal.Colored {
+	if p.Bad() {
 		return terminal.Red(string(p))
 	}
-	return p
+	return terminal.Green(string(p))
 }
 
 func ready(e *fleet.Etcd) string {
@@ -156,12 +142,7 @@ func (s *report) print(t *terminal.Terminal, now time.Time) {
 		}
 		t.Printf("To approve: %s\n", s.Command(args...))
 	}
-	if len(s.Problems) > 0 {
-		t.Printf("\n%s\n", terminal.Red("Needs attention:"))
-	}
-	for _, problem := range s.Problems {
-		t.Printf("- %s\n", problem)
-	}
+	terminal.PrintProblems(t.Printf, s.Problems)
 }
 
 func (s *report) printSummary(t *terminal.Terminal, now time.Time) {

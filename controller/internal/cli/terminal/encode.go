@@ -24,7 +24,7 @@ func (t *Terminal) JSON(v any) error {
 
 // YAML prints v to stdout as one document, by its JSON field names. Like JSON, it is safe on a terminal and loses nothing.
 func (t *Terminal) YAML(v any) error {
-	s, err := encodeYAML(v)
+	s, err := EncodeYAML(v)
 	if err != nil {
 		return fmt.Errorf("encode as YAML: %w", err)
 	}
@@ -47,7 +47,8 @@ func encodeJSON(v any) (string, error) {
 	}), nil
 }
 
-func encodeYAML(v any) (string, error) {
+// EncodeYAML returns what YAML prints.
+func EncodeYAML(v any) (string, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
 		return "", err

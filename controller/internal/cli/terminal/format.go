@@ -28,3 +28,13 @@ func ShellQuote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// PrintProblems prints a list of what needs attention, unless it is empty.
+func PrintProblems(printf func(format string, args ...any), problems []string) {
+	if len(problems) > 0 {
+		printf("\n%s\n", Red("Needs attention:"))
+	}
+	for _, problem := range problems {
+		printf("- %s\n", problem)
+	}
+}

@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -37,6 +38,18 @@ func (t *Table) Row(values ...any) {
 		t.widths[i] = max(t.widths[i], row[i].width)
 	}
 	t.rows = append(t.rows, row)
+}
+
+// KeepColumnIf removes the column with this header unless keep is set. Call it after the last row was added.
+func (t *Table) KeepColumnIf(header string, keep bool) {
+	at := slices.IndexFunc(t.rows[0], func(c cell) bool { return c.text == header })
+	if keep || at < 0 {
+		return
+	}
+	t.widths = slices.Delete(t.widths, at, at+1)
+	for i := range t.rows {
+		t.rows[i] = slices.Delete(t.rows[i], at, at+1)
+	}
 }
 
 // Print prints the table.

@@ -98,12 +98,7 @@ func explanationOf(root *Finding, unreadable []string) Explanation {
 // Print prints the chain of causes, and then the remedy.
 func (e Explanation) Print(printf func(format string, args ...any)) {
 	e.Object.print(printf, "", "  ")
-	if len(e.Problems) > 0 {
-		printf("\n%s\n", terminal.Red("Needs attention:"))
-	}
-	for _, problem := range e.Problems {
-		printf("- %s\n", problem)
-	}
+	terminal.PrintProblems(printf, e.Problems)
 	if len(e.Unreadable) > 0 {
 		printf("\n%s\n", terminal.Bold("Could not check:"))
 		for _, line := range e.Unreadable {
