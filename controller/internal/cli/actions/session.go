@@ -178,11 +178,7 @@ func (s *session) explainer() why.Explainer {
 		return log, result.Error() // unlike that of Raw, this error has the API server's message
 	}
 	alarms := func(ctx context.Context, etcd string) (map[string]string, error) {
-		config, err := s.RESTConfig()
-		if err != nil {
-			return nil, err
-		}
-		return status.Alarms(ctx, s.client, config, client.ObjectKey{Namespace: s.namespace, Name: etcd})
+		return status.Alarms(ctx, s.Env, s.client, client.ObjectKey{Namespace: s.namespace, Name: etcd})
 	}
 	etcds := func(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
 		source, err := fleet.NewSource(s.Env)

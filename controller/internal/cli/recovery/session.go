@@ -60,11 +60,7 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 	}
 	s := &session{Env: env, options: o, client: c}
 	s.countKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
-		config, err := env.RESTConfig()
-		if err != nil {
-			return 0, err
-		}
-		return status.CountKeys(ctx, c, config, etcd)
+		return status.CountKeys(ctx, env, c, etcd)
 	}
 	if o.credentials != "" {
 		namespace, name, _ := strings.Cut(o.credentials, "/")

@@ -168,12 +168,8 @@ func runOne(ctx context.Context, env *command.Env, o options) error {
 	if err != nil {
 		return err
 	}
-	config, err := env.RESTConfig()
-	if err != nil {
-		return err
-	}
 	env.Progressf("Reading the status of %s/%s…", namespace, name)
-	r := &reader{Reader: c, config: config, now: source.Now}
+	r := &reader{Reader: c, config: env.RESTConfig, now: source.Now}
 	etcd, err := assess(ctx, env, source, client.ObjectKey{Namespace: namespace, Name: name}, &r.omitted)
 	if err != nil {
 		return err

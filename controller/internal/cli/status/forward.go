@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/client-go/transport/spdy"
 	"k8s.io/streaming/pkg/httpstream"
@@ -26,8 +25,8 @@ import (
 const forwardTimeout = 4 * time.Second
 
 // forward calls use with a dialer that reaches the member through the API server. The member's certificate is verified as usual.
-func forward(ctx context.Context, config *rest.Config, namespace string, m *member, use func(etcd.NetDialer) error) error {
-	dialer, err := forwardDialer(config, namespace, m.pod)
+func (r *reader) forward(ctx context.Context, m *member, use func(etcd.NetDialer) error) error {
+	dialer, err := r.forwardDialer(m.pod)
 	if err != nil {
 		return err
 	}
@@ -68,14 +67,17 @@ func typed(err error) error {
 }
 
 // forwardDialer tries WebSockets first and then SPDY, as kubectl does: proxies often pass only one of them.
-func forwardDialer(config *rest.Config, namespace, pod string) (httpstream.Dialer, error) {
-	config = rest.CopyConfig(config)
+func (r *reader) forwardDialer(pod string) (httpstream.Dialer, error) {
+	config, err := r.config()
+	if err != nil {
+		return nil, err
+	}
 	config.Timeout = 0
 	core, err := corev1client.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
-	url := core.RESTClient().Post().Namespace(namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
+	url := core.RESTClient().Post().Namespace(r.cluster.GetNamespace()).Resource("pods").Name(pod).SubResource("portforward").URL()
 	websocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, config)
 	if err != nil {
 		return nil, err

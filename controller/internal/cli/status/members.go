@@ -5,12 +5,16 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -30,12 +34,12 @@ func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructure
 	if !r.ok(what, err) {
 		return
 	}
-	connector := members.Connector{Reader: r}
-	connector.TLS = func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return config, nil }
+	r.cluster, r.connector = cluster, members.Connector{Reader: r}
+	r.connector.TLS = func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return config, nil }
 	answers, failures := make([]observed.MemberStatus, len(running)), make([]error, len(running))
 	members.InParallel(len(running), func(i int) {
-		failures[i] = forward(ctx, r.config, s.Namespace, running[i], func(dialer etcd.NetDialer) error {
-			c := connector
+		failures[i] = r.forward(ctx, running[i], func(dialer etcd.NetDialer) error {
+			c := r.connector
 			c.Dialer = dialer
 			if answers[i] = c.Statuses(ctx, cluster, []string{running[i].host})[0]; !answers[i].Responded() {
 				return errors.New(answers[i].Error)
@@ -51,7 +55,19 @@ func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructure
 	for i, m := range running {
 		s.record(m, answers[i], failures[i])
 	}
-	r.ok("key counts", r.countKeys(ctx, s, connector, cluster, running[answered]))
+	if len(s.ControlPlanes) == 0 {
+		return
+	}
+	prefixes := []string{""}
+	for _, p := range s.ControlPlanes {
+		prefixes = append(prefixes, p.prefix)
+	}
+	if counts, err := r.countKeys(ctx, running[answered], prefixes...); r.ok("key counts", err) {
+		s.Keys = counts[0]
+		for i, p := range s.ControlPlanes {
+			p.Keys = &counts[i+1]
+		}
+	}
 }
 
 // record adds a member's answer to the report.
@@ -77,30 +93,48 @@ func (s *report) record(m *member, answer observed.MemberStatus, failure error) 
 	}
 }
 
-// countKeys counts each control plane's keys on one member.
-func (r *reader) countKeys(ctx context.Context, s *report, c members.Connector, cluster *unstructured.Unstructured, m *member) error {
-	if len(s.ControlPlanes) == 0 {
-		return nil
-	}
-	prefixes := []string{""}
-	for _, p := range s.ControlPlanes {
-		prefixes = append(prefixes, p.prefix)
-	}
-	target, err := c.AdminTarget(ctx, cluster, m.host)
+// countKeys counts the keys below each prefix on one member.
+func (r *reader) countKeys(ctx context.Context, m *member, prefixes ...string) (counts []int64, err error) {
+	target, err := r.connector.AdminTarget(ctx, r.cluster, m.host)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return forward(ctx, r.config, s.Namespace, m, func(dialer etcd.NetDialer) error {
+	err = r.forward(ctx, m, func(dialer etcd.NetDialer) error {
 		ctx, cancel := context.WithTimeout(ctx, countTimeout)
 		defer cancel()
-		counts, err := dialer.CountPrefixes(ctx, target, prefixes)
-		if err != nil {
-			return err
-		}
-		s.Keys = counts[0]
-		for i, p := range s.ControlPlanes {
-			p.Keys = &counts[i+1]
-		}
-		return nil
+		counts, err = dialer.CountPrefixes(ctx, target, prefixes)
+		return err
 	})
+	return counts, err
+}
+
+// CountKeys returns the number of keys on the first member that has any. It returns zero only if every member has answered so.
+func CountKeys(ctx context.Context, env *command.Env, c client.Reader, name client.ObjectKey) (int64, error) {
+	r, s := &reader{Reader: c, config: env.RESTConfig}, &report{Etcd: fleet.New(name.Namespace, name.Name)}
+	if r.readCluster(ctx, s); r.firstError != nil || len(s.Members) == 0 {
+		return 0, cmp.Or(r.firstError, errors.New("it has no members"))
+	}
+	return firstCount(s.Members, func(m *member) (int64, error) {
+		counts, err := r.countKeys(ctx, m, "")
+		if err != nil {
+			return 0, err
+		}
+		return counts[0], nil
+	})
+}
+
+// firstCount passes over members that are down, because the others may have data. If none has, it returns the first failure.
+func firstCount(all []*member, count func(*member) (int64, error)) (_ int64, failure error) {
+	for _, m := range all {
+		if m.pod == "" {
+			failure = cmp.Or(failure, fmt.Errorf("member %s is not running", m.Name))
+			continue
+		}
+		keys, err := count(m)
+		if keys > 0 {
+			return keys, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return 0, failure
 }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -97,12 +99,15 @@ const (
 // reader adds the details to a summary. None of them is essential, so each failure only leaves a note.
 type reader struct {
 	client.Reader
-	config  *rest.Config
+	config  func() (*rest.Config, error)
 	now     time.Time
 	omitted command.Omissions
 	errors  []string
 	// firstError is the cause of the first omission or error.
 	firstError error
+	// cluster and connector are set once the members have been asked.
+	cluster   *unstructured.Unstructured
+	connector members.Connector
 }
 
 // ok records an error, and reports whether there was none.
@@ -126,8 +131,8 @@ func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
 }
 
 // Alarms asks the members of an etcd for its alarms. It maps each type to a member that it was raised for, or to "" if it names none.
-func Alarms(ctx context.Context, c client.Reader, config *rest.Config, etcd client.ObjectKey) (map[string]string, error) {
-	r, s := &reader{Reader: c, config: config}, &report{Etcd: fleet.New(etcd.Namespace, etcd.Name)}
+func Alarms(ctx context.Context, env *command.Env, c client.Reader, etcd client.ObjectKey) (map[string]string, error) {
+	r, s := &reader{Reader: c, config: env.RESTConfig}, &report{Etcd: fleet.New(etcd.Namespace, etcd.Name)}
 	r.readCluster(ctx, s)
 	alarms := map[string]string{}
 	for _, a := range s.Alarms {
@@ -146,13 +151,13 @@ func (r *reader) readCluster(ctx context.Context, s *report) {
 		return
 	}
 	in := []client.ListOption{client.InNamespace(s.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: s.Name}}
-	members, podList := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}
-	if !r.ok("members", r.List(ctx, members, in...)) {
+	memberList, podList := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}
+	if !r.ok("members", r.List(ctx, memberList, in...)) {
 		return
 	}
 	podsKnown := r.ok("nodes, leader, sizes and alarms", r.List(ctx, podList, in...))
-	for i := range members.Items {
-		m := specdiff.Member{EtcdMember: &members.Items[i]}
+	for i := range memberList.Items {
+		m := specdiff.Member{EtcdMember: &memberList.Items[i]}
 		if !metav1.IsControlledBy(m, cluster) || m.Spec.Dormant {
 			continue
 		}
