@@ -31,6 +31,7 @@ import (
 
 // Set has the usable Backups of one etcd.
 type Set struct {
+	Client          client.Client
 	Namespace, Etcd string
 	// Backups are sorted by age, oldest first.
 	Backups []*backupsv1alpha1.Backup
@@ -45,7 +46,7 @@ func Load(ctx context.Context, env *command.Env, etcd string) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{Namespace: namespace, hints: hint.NewScope(env.Flags, namespace)}
+	s := &Set{Client: c, Namespace: namespace, hints: hint.NewScope(env.Flags, namespace)}
 	if s.Etcd, err = command.FindEtcd(ctx, c, namespace, etcd); err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (s *selection) needsSources(sources, others int, what string) cobra.Positio
 	}
 }
 
-// inputs returns a command's sources, and the arguments after them. The caller must call close.
+// inputs returns a command's sources, and the arguments after them.
 //
 // With --at, a source is optional. A command with one input takes it as the base. One with two compares it with the moment, and
 // compares a single moment with the end of the log.
@@ -121,6 +121,9 @@ func (s *selection) backupNamed(arg string) *backupsv1alpha1.Backup {
 }
 
 func (s *selection) close() {
+	for _, c := range slices.Backward(s.opened) {
+		_ = c.Close()
+	}
 	if s.log != nil {
 		s.log.Close()
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -45,10 +46,11 @@ type selection struct {
 	output       command.Output
 	at           []string
 
-	verb  string   // the command's name
-	again []string // the arguments and flags after the base, for suggested commands
-	flags *pflag.FlagSet
-	log   *source.Log // nil unless the change log is read
+	verb   string   // the command's name
+	again  []string // the arguments and flags after the base, for suggested commands
+	flags  *pflag.FlagSet
+	log    *source.Log // nil unless the change log is read
+	opened []io.Closer
 }
 
 // addFlags adds the flags and the completion of a command whose arguments are some sources and a query.
@@ -111,34 +113,34 @@ func completeSource(env *command.Env) cobra.CompletionFunc {
 	}
 }
 
-// query parses the arguments after the sources.
-func (s *selection) query(inputs []input, args []string) (catalog.Query, error) {
+// parse returns a command's inputs, and the query in the arguments after them. The caller must call close.
+func (s *selection) parse(ctx context.Context, args []string, count int) (inputs []input, q catalog.Query, err error) {
+	if inputs, args, err = s.inputs(ctx, args, count); err != nil {
+		return nil, q, err
+	}
 	onlyFiles := !slices.ContainsFunc(inputs, func(in input) bool { return !in.target.IsZero() || !source.IsFile(in.arg) })
 	if n := *s.env.Flags.Namespace; onlyFiles && n != "" && len(s.namespaces) == 0 {
-		return catalog.Query{}, command.Errorf(command.ExitUsage, "-n is the tenant's namespace on the management cluster, "+
+		return nil, q, command.Errorf(command.ExitUsage, "-n is the tenant's namespace on the management cluster, "+
 			"which does not apply to a file. For objects in a namespace of the control plane, use -N %s", terminal.ShellQuote(n))
 	}
-	q, err := catalog.ParseQuery(args, s.namespaces)
-	if err != nil {
-		return q, command.Errorf(command.ExitUsage, "%w", err)
+	if q, err = catalog.ParseQuery(args, s.namespaces); err != nil {
+		return nil, q, command.Errorf(command.ExitUsage, "%w", err)
 	}
-	return q, nil
+	return inputs, q, nil
 }
 
-// open reads and verifies an input. The caller must call done.
-func (s *selection) open(ctx context.Context, in input, q catalog.Query) (c *catalog.Catalog, done func(), err error) {
+// open reads and verifies an input. It stays open until close.
+func (s *selection) open(ctx context.Context, in input, q catalog.Query) (*catalog.Catalog, error) {
 	snapshot, err := s.snapshotOf(ctx, in)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if c, err = s.read(ctx, snapshot, in.String(), q); err != nil {
-		snapshot.Close()
-		return nil, nil, err
+	s.opened = append(s.opened, snapshot.File)
+	c, err := s.read(ctx, snapshot, in.String(), q)
+	if err == nil {
+		s.opened = append(s.opened, c)
 	}
-	return c, func() {
-		_ = c.Close()
-		snapshot.Close()
-	}, nil
+	return c, err
 }
 
 func (s *selection) read(ctx context.Context, snapshot *source.Snapshot, name string, q catalog.Query) (c *catalog.Catalog, err error) {

@@ -53,23 +53,16 @@ The exit code is 0 without differences and 3 with differences. Any other code is
 
 func (d *diff) run(ctx context.Context, args []string) error {
 	defer d.close()
-	inputs, args, err := d.inputs(ctx, args, 2)
-	if err != nil {
-		return err
-	}
-	q, err := d.query(inputs, args)
+	inputs, q, err := d.parse(ctx, args, 2)
 	if err != nil {
 		return err
 	}
 	var catalogs [2]*catalog.Catalog
 	for i, in := range inputs {
 		d.sources = append(d.sources, in.String())
-		c, done, err := d.open(ctx, in, q)
-		if err != nil {
+		if catalogs[i], err = d.open(ctx, in, q); err != nil {
 			return err
 		}
-		defer done()
-		catalogs[i] = c
 	}
 	pairs, err := catalog.Pairs(catalogs[0], catalogs[1], d.controlPlane)
 	if err != nil {

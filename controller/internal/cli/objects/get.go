@@ -50,22 +50,17 @@ Warnings about an object go to stderr.`,
 
 func (g *get) run(ctx context.Context, args []string) error {
 	defer g.close()
-	inputs, args, err := g.inputs(ctx, args, 1)
-	if err != nil {
-		return err
-	}
-	q, err := g.query(inputs, args)
+	inputs, q, err := g.parse(ctx, args, 1)
 	if err != nil {
 		return err
 	}
 	if len(q.Terms) == 0 {
 		return command.Errorf(command.ExitUsage, "get needs a type such as configmap")
 	}
-	c, done, err := g.open(ctx, inputs[0], q)
+	c, err := g.open(ctx, inputs[0], q)
 	if err != nil {
 		return err
 	}
-	defer done()
 	p, err := c.Select(g.controlPlane)
 	if err != nil {
 		return err

@@ -154,7 +154,7 @@ func (h *history) suggest(o catalog.Object, found timeline.History) *suggestion 
 	s, before, p := &suggestion{}, found.Deletion.Before, h.controlPlaneAt(o.Prefix)
 	args := []string{"restore"}
 	if s.Time = before.Time; s.Time.IsZero() {
-		s.Revision, s.Backup = before.Revision, h.spans[before.Window].baseOf(before.Revision)
+		s.Revision, s.Backup = before.Revision, baseOf(h.spans[before.Window], before.Revision)
 		args = append(args, s.Backup, "--to-revision", fmt.Sprint(s.Revision))
 	} else {
 		args = append(args, "--to", moment.Format(s.Time))

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -25,18 +23,15 @@ type history struct {
 	selection
 	since time.Time
 
-	spans         []span // one for each of the recorder's windows
+	spans         []logstate.Window // the recorder's windows, each from the base at which reading starts
 	recorder      *timeline.Recorder
 	known         []backupstrategy.ManifestControlPlane
 	endUnverified bool
 	inBase        map[int]map[catalog.Object]bool // by window, once its base has been read
 }
 
-// span is a window from the base at which reading starts.
-type span struct{ logstate.Window }
-
 // baseOf returns the newest base that does not have more than a revision.
-func (s span) baseOf(revision int64) string {
+func baseOf(s logstate.Window, revision int64) string {
 	name := s.Bases[0].Backup
 	for _, b := range s.Bases {
 		if b.Revision <= revision {
@@ -47,7 +42,7 @@ func (s span) baseOf(revision int64) string {
 }
 
 // findSpans returns the windows that reach into the time asked for. Imported Backups add theirs from the signed base records.
-func (h *history) findSpans(ctx context.Context) (spans []span, err error) {
+func (h *history) findSpans(ctx context.Context) (spans []logstate.Window, err error) {
 	recorded := h.log.Recorded()
 	for _, b := range h.log.Imported() {
 		reader, err := h.log.From(ctx, b)
@@ -70,7 +65,7 @@ func (h *history) findSpans(ctx context.Context) (spans []span, err error) {
 		for len(w.Bases) > 1 && !w.Bases[1].Start.After(h.since) {
 			w.Bases = w.Bases[1:]
 		}
-		spans = append(spans, span{w})
+		spans = append(spans, w)
 	}
 	if len(spans) == 0 {
 		return nil, command.Errorf(command.ExitFailed, "the change log ends at %s, before --since", moment.Format(windows[len(windows)-1].End))
@@ -95,7 +90,7 @@ func (h *history) readLogs(ctx context.Context, q catalog.Query) (err error) {
 }
 
 // readLog reads a log to its end, or up to the part that is missing or failed its audit.
-func (h *history) readLog(ctx context.Context, s span) error {
+func (h *history) readLog(ctx context.Context, s logstate.Window) error {
 	reader, err := h.log.From(ctx, h.log.Backup(s.Bases[0].Backup))
 	if err != nil {
 		return err
@@ -221,8 +216,8 @@ func (h *history) candidates(q catalog.Query) (found []catalog.Object) {
 		}
 	}
 	t, selected := q.Terms[0], h.controlPlanes().Matching(h.controlPlane)
-	for _, o := range slices.Collect(maps.Keys(kinds)) {
-		isType := o.Resource == t.Resource || t.Resource == "" && namesResource(t.Type, o.Resource, kinds[o])
+	for o, kind := range kinds {
+		isType := o.Resource == t.Resource || t.Resource == "" && namesResource(t.Type, o.Resource, kind)
 		if isType && o.Name == t.Name && slices.ContainsFunc(selected, func(p catalog.ControlPlane) bool { return p.Prefix == o.Prefix }) {
 			found = append(found, o)
 		}
@@ -256,7 +251,12 @@ func (h *history) ambiguous(q catalog.Query, found []catalog.Object) error {
 
 // readBase records the objects in the base of a window. It returns the query with its type resolved, if the base knows that type.
 func (h *history) readBase(ctx context.Context, window int, q catalog.Query) (catalog.Query, error) {
-	c, err := h.openBase(ctx, h.log.Backup(h.spans[window].Bases[0].Backup), q)
+	base := h.log.Backup(h.spans[window].Bases[0].Backup)
+	snapshot, err := h.log.Download(ctx, base)
+	if err != nil {
+		return q, err
+	}
+	c, err := h.read(ctx, snapshot, base.Name, q)
 	if err != nil {
 		return q, err
 	}
@@ -282,12 +282,4 @@ func (h *history) readBase(ctx context.Context, window int, q catalog.Query) (ca
 		}
 	}
 	return q, nil
-}
-
-func (h *history) openBase(ctx context.Context, b *backupsv1alpha1.Backup, q catalog.Query) (*catalog.Catalog, error) {
-	snapshot, err := h.log.Download(ctx, b)
-	if err != nil {
-		return nil, err
-	}
-	return h.read(ctx, snapshot, b.Name, q)
 }

@@ -64,19 +64,14 @@ type objectInfo struct {
 
 func (l *ls) run(ctx context.Context, args []string) error {
 	defer l.close()
-	inputs, args, err := l.inputs(ctx, args, 1)
+	inputs, q, err := l.parse(ctx, args, 1)
 	if err != nil {
 		return err
 	}
-	q, err := l.query(inputs, args)
+	c, err := l.open(ctx, inputs[0], q)
 	if err != nil {
 		return err
 	}
-	c, done, err := l.open(ctx, inputs[0], q)
-	if err != nil {
-		return err
-	}
-	defer done()
 	controlPlanes, err := c.SelectAll(l.controlPlane)
 	if err != nil {
 		return err

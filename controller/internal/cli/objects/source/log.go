@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
@@ -40,7 +39,6 @@ type Log struct {
 
 	options   Options
 	env       *command.Env
-	client    client.Client
 	downloads map[string]*Snapshot // by Backup
 }
 
@@ -50,11 +48,7 @@ func (o Options) OpenLog(ctx context.Context, env *command.Env) (*Log, error) {
 		return nil, err
 	}
 	set, err := bases.Load(ctx, env, o.Etcd)
-	if err != nil {
-		return nil, err
-	}
-	c, err := env.Client()
-	return &Log{Set: set, options: o, env: env, client: c, downloads: map[string]*Snapshot{}}, err
+	return &Log{Set: set, options: o, env: env, downloads: map[string]*Snapshot{}}, err
 }
 
 // Close closes the downloaded Backups.
@@ -67,7 +61,7 @@ func (l *Log) Close() {
 // Download returns a Backup's snapshot, which stays open until Close. It downloads each Backup once.
 func (l *Log) Download(ctx context.Context, b *backupsv1alpha1.Backup) (*Snapshot, error) {
 	if l.downloads[b.Name] == nil {
-		s, err := l.options.fetch(ctx, l.env, l.client, b)
+		s, err := l.options.fetch(ctx, l.env, l.Client, b)
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +72,7 @@ func (l *Log) Download(ctx context.Context, b *backupsv1alpha1.Backup) (*Snapsho
 
 // ControlPlanes returns the control planes that a Backup knows by name.
 func (l *Log) ControlPlanes(ctx context.Context, b *backupsv1alpha1.Backup) []backupstrategy.ManifestControlPlane {
-	return controlPlanesOf(ctx, l.client, b)
+	return controlPlanesOf(ctx, l.Client, b)
 }
 
 // Reader reads the change log that follows one base.
@@ -98,7 +92,7 @@ type Reader struct {
 func (l *Log) From(ctx context.Context, b *backupsv1alpha1.Backup) (*Reader, error) {
 	recorded, _ := logstate.BaseOf(b)
 	controller := cmp.Or(l.options.controllerNamespace, recorded.Controller, defaultControllerNamespace)
-	keys, err := logstate.TrustedKeys(ctx, l.client, controller)
+	keys, err := logstate.TrustedKeys(ctx, l.Client, controller)
 	if err != nil {
 		return nil, fmt.Errorf("read the public keys of the change log: %w", err)
 	}
@@ -107,7 +101,7 @@ func (l *Log) From(ctx context.Context, b *backupsv1alpha1.Backup) (*Reader, err
 			"Pass the controller's namespace with --controller-namespace", controller, logstate.KeysConfigMap)
 	}
 	r := &Reader{Backup: b, log: l, keys: keys}
-	if r.bucket, err = l.options.openBucket(ctx, l.client, b); err != nil {
+	if r.bucket, err = l.options.openBucket(ctx, l.Client, b); err != nil {
 		return nil, err
 	}
 	r.archive = changelog.Beside(r.bucket, r.bucket.key)
@@ -115,7 +109,7 @@ func (l *Log) From(ctx context.Context, b *backupsv1alpha1.Backup) (*Reader, err
 	if r.Base, err = changelog.FindBase(ctx, r.archive, keys, b.Namespace, checksum); err != nil {
 		return nil, r.explain(err)
 	}
-	state, _, err := logstate.Get(ctx, l.client, controller, b.Namespace, b.Spec.ApplicationRef.Name)
+	state, _, err := logstate.Get(ctx, l.Client, controller, b.Namespace, b.Spec.ApplicationRef.Name)
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("read the head of the change log: %w", err)
 	}
