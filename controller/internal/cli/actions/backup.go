@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -71,7 +72,7 @@ func (s *session) backup(ctx context.Context, etcd, class string) error {
 		return err
 	}
 	job := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Name: s.nameOr("backup")},
+		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName("backup"))},
 		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: app, BackupClassName: class},
 	}
 	if _, err := s.get(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Name}); err == nil {

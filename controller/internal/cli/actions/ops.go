@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -52,11 +53,16 @@ func opsCommand(env *command.Env) *cobra.Command {
 			Example: "  kubectl cozy-etcd ops defrag -n tenant-a",
 		}),
 		requestCommand(env, opsv1alpha1.ReplaceMember, &cobra.Command{
-			Use:               "replace-member MEMBER",
-			Short:             "Replace a member and its volume",
-			Long:              "Delete a member together with its volume. The operator adds a new member, which gets its data from the others.",
-			Example:           "  kubectl cozy-etcd ops replace-member etcd-x7k2p -n tenant-a",
-			Args:              oneArg("the member to replace", "status"),
+			Use:     "replace-member MEMBER",
+			Short:   "Replace a member and its volume",
+			Long:    "Delete a member together with its volume. The operator adds a new member, which gets its data from the others.",
+			Example: "  kubectl cozy-etcd ops replace-member etcd-x7k2p -n tenant-a",
+			Args: func(_ *cobra.Command, args []string) error {
+				if len(args) != 1 {
+					return fmt.Errorf("give exactly one argument: the member to replace. '%s status' lists the choices", command.Name)
+				}
+				return nil
+			},
 			ValidArgsFunction: command.FirstArg(env.CompleteNames(&etcdv1alpha2.EtcdMemberList{})),
 		}))
 	return cmd
@@ -139,6 +145,6 @@ func (s *session) request(ctx context.Context, prefix string, spec opsv1alpha1.E
 	if spec.ClusterRef.Name, err = command.FindEtcd(ctx, s.client, s.namespace, spec.ClusterRef.Name); err != nil {
 		return err
 	}
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: s.nameOr(prefix)}, Spec: spec}
+	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName(prefix))}, Spec: spec}
 	return s.start(ctx, request, fmt.Sprintf(" for %s/%s", s.namespace, spec.ClusterRef.Name))
 }

@@ -107,16 +107,6 @@ func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (r
 		command.Name)
 }
 
-// oneArg requires one argument, and names the command that lists the choices.
-func oneArg(what, lister string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return fmt.Errorf("give exactly one argument: %s. '%s %s' lists the choices", what, command.Name, lister)
-		}
-		return nil
-	}
-}
-
 func fixed(values ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 }
@@ -147,7 +137,7 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 		return err
 	}
 	delete(r.jobOptions, restoreflags.DryRun)
-	job, err := r.newJob(r.nameOr("restore"), r.jobOptions)
+	job, err := r.newJob(cmp.Or(r.name, r.newName("restore")), r.jobOptions)
 	if err != nil {
 		return err
 	}

@@ -189,11 +189,3 @@ func (s *session) explainer() why.Explainer {
 	}
 	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Etcds: etcds, Hints: s.hints, Now: s.Now()}
 }
-
-// nameOr returns the value of --name, or else a new name.
-func (s *session) nameOr(prefix string) string {
-	if s.name != "" {
-		return s.name
-	}
-	return s.newName(prefix)
-}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
@@ -89,7 +90,8 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	}
 	tenants := slices.SortedFunc(maps.Values(byName), func(a, b *tenant) int { return strings.Compare(a.name.String(), b.name.String()) })
 	s.Progressf("Examining the tenants…")
-	each(tenants, plannedAtOnce, func(t *tenant) {
+	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
+		t := tenants[i]
 		t.err = s.planTenant(ctx, t)
 		t.items = nil // those of all etcds would fill the memory
 	})

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -150,8 +150,8 @@ func (s *session) run(ctx context.Context) error {
 		if err := s.confirm(ctx, tenants); err != nil {
 			return err
 		}
-		each(tenants, s.parallel, func(t *tenant) {
-			if t.err == nil {
+		workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
+			if t := tenants[i]; t.err == nil {
 				t.err = s.recover(ctx, t)
 			}
 		})
@@ -162,19 +162,6 @@ func (s *session) run(ctx context.Context) error {
 		return errors.Join(err, command.Exit(command.ExitInterrupted))
 	}
 	return errors.Join(err, s.printManifests(tenants), s.printResult(tenants))
-}
-
-// each calls do for all tenants, for a limited number at once.
-func each(tenants []*tenant, limit int, do func(*tenant)) {
-	var group errgroup.Group
-	group.SetLimit(limit)
-	for _, t := range tenants {
-		group.Go(func() error {
-			do(t)
-			return nil
-		})
-	}
-	_ = group.Wait() // errors are kept in the tenants
 }
 
 // confirm asks once for the plan, and once for each etcd that has data. An etcd whose name is not typed is left out.
