@@ -14,6 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // inputs is what retention depends on, beside the Backups.
@@ -30,8 +31,7 @@ func readInputs(ctx context.Context, r client.Reader, namespace string, omitted 
 		clusters: map[client.ObjectKey]*unstructured.Unstructured{}, plans: map[string][]backupsv1alpha1.Plan{},
 		restores: map[string][]backupsv1alpha1.RestoreJob{}, classes: map[string]backupsv1alpha1.BackupClass{},
 	}
-	in, clusters := client.InNamespace(namespace), &unstructured.UnstructuredList{}
-	clusters.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	in, clusters := client.InNamespace(namespace), apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	errs := []error{
 		command.Each(ctx, r, clusters, func(c *unstructured.Unstructured) {
 			c.SetManagedFields(nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -94,8 +95,7 @@ func (c *checker) checkCACopies(ctx context.Context, r *result, controller *apps
 	for _, e := range etcds {
 		missing.Insert(e.Namespace)
 	}
-	copies := &metav1.PartialObjectMetadataList{}
-	copies.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMapList"))
+	copies := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	options := []client.ListOption{client.MatchingFields{"metadata.name": storeca.ConfigMapName}}
 	if missing.Len() == 1 {
 		options = append(options, client.InNamespace(etcds[0].Namespace))

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // problems returns those of the object's etcd that concern the object. An operation is not blamed for what is expected while it runs.
@@ -46,9 +46,7 @@ func (w *walker) problems(ctx context.Context, ref kinds.Ref, o client.Object) (
 	etcds, err := w.Etcds(ctx, &omitted)
 	_ = w.record(err)
 	for _, each := range omitted.List() {
-		if line := "you lack the RBAC permission to " + each.Permission; !slices.Contains(w.unreadable, line) {
-			w.unreadable = append(w.unreadable, line)
-		}
+		w.noteUnreadable(lacksPermission + each.Permission)
 	}
 	if i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name }); i >= 0 {
 		for _, p := range etcds[i].Attention {
@@ -70,8 +68,7 @@ func (w *walker) terminating(ctx context.Context) *Finding {
 	for _, kind := range []schema.GroupVersionKind{
 		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"), corev1.SchemeGroupVersion.WithKind("Secret"),
 	} {
-		all := &metav1.PartialObjectMetadataList{}
-		all.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		all := apis.MetadataList(kind)
 		_ = w.record(w.Reader.List(ctx, all, client.InNamespace(namespace.Name)))
 		for _, o := range all.Items {
 			if slices.ContainsFunc(o.Finalizers, func(name string) bool { return strings.HasPrefix(name, "finalizer.kamaji.clastix.io") }) {

@@ -166,17 +166,21 @@ func list[T client.Object](
 
 // record notes a failed read, and returns its error. What does not exist is not a failure.
 func (w *walker) record(err error) error {
-	if err == nil || apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return err
+	switch permission := command.MissingPermission(err); {
+	case permission != "":
+		w.noteUnreadable(lacksPermission + permission)
+	case client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err):
+		w.noteUnreadable(err.Error())
 	}
-	line := err.Error()
-	if permission := command.MissingPermission(err); permission != "" {
-		line = "you lack the RBAC permission to " + permission
-	}
+	return err
+}
+
+const lacksPermission = "you lack the RBAC permission to "
+
+func (w *walker) noteUnreadable(line string) {
 	if !slices.Contains(w.unreadable, line) {
 		w.unreadable = append(w.unreadable, line)
 	}
-	return err
 }
 
 // newest returns the object that was created last. It returns nil for an empty list.

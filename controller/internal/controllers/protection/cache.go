@@ -9,8 +9,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -19,6 +17,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Indexes of the cache. With them, a reconcile reads only the DataStores and control planes of its own namespace's etcds.
@@ -73,8 +72,7 @@ func (r *Reconciler) list(ctx context.Context, list client.ObjectList, opts ...c
 
 // clusters converts the EtcdClusters, which are cached as unstructured objects. One invalid field must not hide the rest.
 func (r *Reconciler) clusters(ctx context.Context, namespace string) ([]runtime.Object, error) {
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdClusterList"))
+	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	items, err := r.list(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
 	for i, o := range items {
 		cluster := &etcdv1alpha2.EtcdCluster{}
@@ -101,8 +99,7 @@ func (r *Reconciler) controlPlanes(ctx context.Context, namespace string) (all [
 
 // eachBackup asks the API server only if the namespace has Backups.
 func (r *Reconciler) eachBackup(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
-	cached := &metav1.PartialObjectMetadataList{}
-	cached.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
+	cached := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	if err := r.Cache.List(ctx, cached, client.InNamespace(namespace), client.Limit(1)); err != nil || len(cached.Items) == 0 {
 		return err
 	}

@@ -26,8 +26,6 @@ var (
 		"namespace", "application", "type", "request")
 )
 
-const conditionMembersCurrent = requests.ConditionMembersCurrent
-
 type request = opsv1alpha1.EtcdOpsRequest
 
 // collectRequests emits at most one series per metric, cluster and type or phase, however many requests a tenant creates.
@@ -94,7 +92,7 @@ func membersCurrent(cluster *unstructured.Unstructured) metav1.Condition {
 	conditions, _ := field.([]any)
 	for _, item := range conditions {
 		var c metav1.Condition
-		if raw, _ := item.(map[string]any); raw["type"] == conditionMembersCurrent &&
+		if raw, _ := item.(map[string]any); raw["type"] == requests.ConditionMembersCurrent &&
 			runtime.DefaultUnstructuredConverter.FromUnstructured(raw, &c) == nil {
 			return c
 		}
