@@ -7,11 +7,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -59,12 +57,9 @@ func (s *session) backup(ctx context.Context, etcd, class string) error {
 	if err != nil {
 		return err
 	}
-	app := corev1.TypedLocalObjectReference{
-		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: etcd,
-	}
 	origin := ""
 	if class == "" {
-		if class, origin, err = s.chooseClass(ctx, app); err != nil {
+		if class, origin, err = s.chooseClass(ctx, etcd); err != nil {
 			return err
 		}
 	}
@@ -73,7 +68,7 @@ func (s *session) backup(ctx context.Context, etcd, class string) error {
 	}
 	job := &backupsv1alpha1.BackupJob{
 		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName("backup"))},
-		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: app, BackupClassName: class},
+		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: command.Application(etcd), BackupClassName: class},
 	}
 	if _, err := s.get(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Name}); err == nil {
 		return command.Errorf(command.ExitUsage, "Backup %s already exists, and is never overwritten: choose another --name", job.Name)
@@ -100,59 +95,55 @@ func (s *session) checkClass(ctx context.Context, name string) error {
 }
 
 // chooseClass returns the class for an etcd, and a remark on where it comes from. A source that the user cannot list is skipped.
-func (s *session) chooseClass(ctx context.Context, app corev1.TypedLocalObjectReference) (class, origin string, err error) {
+func (s *session) chooseClass(ctx context.Context, etcd string) (class, origin string, err error) {
 	for _, source := range []struct {
 		origin string
-		find   func(context.Context, corev1.TypedLocalObjectReference) (sets.Set[string], error)
+		find   func(context.Context, string) (sets.Set[string], error)
 	}{
 		{" (as in its Plan)", s.classesOfPlans}, {" (as in its last backup)", s.classOfLastJob}, {"", s.classesForEtcd},
 	} {
 		var names sets.Set[string]
-		switch names, err = source.find(ctx, app); {
+		switch names, err = source.find(ctx, etcd); {
 		case err != nil && !apierrors.IsForbidden(err):
 			return "", "", fmt.Errorf("choose a BackupClass: %w", err)
 		case len(names) == 1:
 			return sets.List(names)[0], source.origin, nil
 		case len(names) > 1:
 			return "", "", command.Errorf(command.ExitUsage, "several BackupClasses apply to %s/%s: %s. Select one with --class",
-				s.namespace, app.Name, strings.Join(sets.List(names), ", "))
+				s.namespace, etcd, strings.Join(sets.List(names), ", "))
 		}
 	}
 	if err != nil {
 		return "", "", command.Errorf(command.ExitUsage, "%s/%s has no Plan or earlier backup that names a BackupClass, and you may not list "+
-			"the classes. Ask an administrator for the name, and pass it with --class", s.namespace, app.Name)
+			"the classes. Ask an administrator for the name, and pass it with --class", s.namespace, etcd)
 	}
 	return "", "", command.Errorf(command.ExitNotFound, "no BackupClass backs up etcds. Ask an administrator to create one")
 }
 
-func sameEtcd(ref, app corev1.TypedLocalObjectReference) bool {
-	return backupstrategy.IsEtcdApplication(ref) && ref.Name == app.Name
-}
-
-func (s *session) classesOfPlans(ctx context.Context, app corev1.TypedLocalObjectReference) (sets.Set[string], error) {
+func (s *session) classesOfPlans(ctx context.Context, etcd string) (sets.Set[string], error) {
 	names := sets.New[string]()
 	return names, command.Each(ctx, s.client, kinds.Plan.NewList(), func(p *backupsv1alpha1.Plan) {
-		if sameEtcd(p.Spec.ApplicationRef, app) {
+		if command.RefersTo(p.Spec.ApplicationRef, etcd) {
 			names.Insert(p.Spec.BackupClassName)
 		}
 	}, client.InNamespace(s.namespace))
 }
 
 // classOfLastJob looks at jobs, because a Backup does not record its class.
-func (s *session) classOfLastJob(ctx context.Context, app corev1.TypedLocalObjectReference) (names sets.Set[string], err error) {
+func (s *session) classOfLastJob(ctx context.Context, etcd string) (names sets.Set[string], err error) {
 	var last metav1.Time
 	err = command.Each(ctx, s.client, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) {
-		if sameEtcd(j.Spec.ApplicationRef, app) && j.Status.BackupRef != nil && !j.CreationTimestamp.Before(&last) {
+		if command.RefersTo(j.Spec.ApplicationRef, etcd) && j.Status.BackupRef != nil && !j.CreationTimestamp.Before(&last) {
 			names, last = sets.New(j.Spec.BackupClassName), j.CreationTimestamp
 		}
 	}, client.InNamespace(s.namespace))
 	return names, err
 }
 
-func (s *session) classesForEtcd(ctx context.Context, app corev1.TypedLocalObjectReference) (sets.Set[string], error) {
+func (s *session) classesForEtcd(ctx context.Context, etcd string) (sets.Set[string], error) {
 	names := sets.New[string]()
 	return names, command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(c *backupsv1alpha1.BackupClass) {
-		if entry, err := backupstrategy.Resolve(c, app); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+		if entry, err := backupstrategy.Resolve(c, command.Application(etcd)); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
 			names.Insert(c.Name)
 		}
 	})

@@ -70,7 +70,7 @@ func (in *inputs) verdicts(
 	}
 	for i := range f.Plans {
 		p := &f.Plans[i]
-		if ref := p.Spec.ApplicationRef; !backupstrategy.IsEtcdApplication(ref) || ref.Name != etcd.Name || !p.DeletionTimestamp.IsZero() {
+		if !command.RefersTo(p.Spec.ApplicationRef, etcd.Name) || !p.DeletionTimestamp.IsZero() {
 			continue
 		}
 		var err error

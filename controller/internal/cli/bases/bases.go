@@ -55,8 +55,7 @@ func Load(ctx context.Context, env *command.Env, etcd string) (*Set, error) {
 
 func (s *Set) read(ctx context.Context, c client.Client) error {
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		ours := backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) && b.Spec.ApplicationRef.Name == s.Etcd
-		if ours && deletionmark.IsUsable(b) {
+		if command.RefersTo(b.Spec.ApplicationRef, s.Etcd) && deletionmark.IsUsable(b) {
 			s.Backups = append(s.Backups, b.DeepCopy())
 		}
 	}, client.InNamespace(s.Namespace))

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -43,11 +44,8 @@ func (c *checker) checkChangeLogs(ctx context.Context, r *result) error {
 
 func (c *checker) checkWriter(ctx context.Context, r *result) (shards int, err error) {
 	controller, err := c.controller()
-	if err != nil {
-		return 0, err
-	}
-	if controller == nil {
-		return 0, skip("needs the controller's Deployment")
+	if controller == nil || err != nil {
+		return 0, cmp.Or(err, error(skip("needs the controller's Deployment")))
 	}
 	err = command.Each(ctx, c, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
 		shards++

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -18,6 +17,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -26,12 +26,6 @@ import (
 type store struct {
 	parameters map[string]string
 	strategy   *strategyv1alpha1.Etcd // nil if it is missing or invalid
-}
-
-func application(name string) corev1.TypedLocalObjectReference {
-	return corev1.TypedLocalObjectReference{
-		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: name,
-	}
 }
 
 func (c *checker) checkStore(ctx context.Context, r *result) error {
@@ -74,7 +68,7 @@ func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]store
 	stores := map[string]store{}
 	for i := range classes.Items {
 		class := &classes.Items[i]
-		entry, err := backupstrategy.Resolve(class, application(""))
+		entry, err := backupstrategy.Resolve(class, command.Application(""))
 		if err != nil {
 			continue
 		}
@@ -107,7 +101,7 @@ func checkDestinations(r *result, e *fleet.Etcd, stores map[string]store) (secre
 		if s.strategy == nil {
 			continue
 		}
-		object := backupstrategy.Application(application(e.Name), e.Namespace, nil)
+		object := backupstrategy.Application(command.Application(e.Name), e.Namespace, nil)
 		to, err := backupstrategy.Render(s.strategy.Spec.Template, object, s.parameters)
 		if err != nil {
 			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, p.Name, err, s.strategy.Name)

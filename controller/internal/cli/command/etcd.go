@@ -77,3 +77,15 @@ func etcdNames(ctx context.Context, r client.Reader, namespace string) ([]string
 	}
 	return nil, skipped
 }
+
+// Application returns the reference to an etcd, as BackupJobs and Plans have it.
+func Application(etcd string) corev1.TypedLocalObjectReference {
+	return corev1.TypedLocalObjectReference{
+		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: etcd,
+	}
+}
+
+// RefersTo reports whether an application is the etcd with this name.
+func RefersTo(app corev1.TypedLocalObjectReference, etcd string) bool {
+	return backupstrategy.IsEtcdApplication(app) && app.Name == etcd
+}

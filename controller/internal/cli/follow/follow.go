@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -47,7 +48,7 @@ func (f Follower) Until(ctx context.Context, o client.Object, done func(kinds.St
 		defer stop()
 	}
 	w := watcher{client: f.Client, target: o, updates: make(chan update)}
-	go w.run(ctx)
+	go wait.NonSlidingUntilWithContext(ctx, w.readAndWatch, retryAfter)
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	r := &run{Follower: f, last: o, timeline: timeline{printf: f.Printf}}

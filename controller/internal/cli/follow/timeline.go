@@ -40,7 +40,7 @@ func (t *timeline) tick(now time.Time) {
 // finish prints the current phase with its time.
 func (t *timeline) finish(now time.Time) {
 	if t.phase != "" {
-		t.printf("%8s  %s\n", Elapsed(now.Sub(t.phaseSince)), t.phase)
+		t.printf("%8s  %s\n", elapsed(now.Sub(t.phaseSince)), t.phase)
 	}
 }
 
@@ -49,8 +49,8 @@ func (t *timeline) progress(now time.Time) string {
 	return fmt.Sprintf("%8s  %s: %s", now.Sub(t.phaseSince).Round(time.Second), t.phase, t.message)
 }
 
-// Elapsed formats the time that a phase or an operation took.
-func Elapsed(d time.Duration) string {
+// elapsed formats the time that a phase took.
+func elapsed(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.1fs", max(d, 0).Seconds())
 	}

@@ -7,7 +7,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -37,11 +36,7 @@ type watcher struct {
 	updates chan update
 }
 
-// run sends updates until the context ends. Each watch starts from a fresh read, so no resource version can expire.
-func (w watcher) run(ctx context.Context) {
-	wait.NonSlidingUntilWithContext(ctx, w.readAndWatch, retryAfter)
-}
-
+// readAndWatch sends updates until one watch ends. Each starts from a fresh read, so no resource version can expire.
 func (w watcher) readAndWatch(parent context.Context) {
 	send := func(u update) {
 		select {

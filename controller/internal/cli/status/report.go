@@ -249,10 +249,9 @@ func (r *reader) readSizes(ctx context.Context, s *report) {
 // readFailedJobs finds the last backup that failed after the newest Backup. The summary has already reported the error of this list.
 func (r *reader) readFailedJobs(ctx context.Context, s *report) {
 	_ = command.Each(ctx, r, &backupsv1alpha1.BackupJobList{}, func(j *backupsv1alpha1.BackupJob) {
-		ours := backupstrategy.IsEtcdApplication(j.Spec.ApplicationRef) && j.Spec.ApplicationRef.Name == s.Name
 		superseded := s.NewestBackup != nil && !j.CreationTimestamp.After(s.NewestBackup.TakenAt.Time) ||
 			s.failedBackup != nil && j.CreationTimestamp.Before(&s.failedBackup.CreationTimestamp)
-		if ours && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
+		if command.RefersTo(j.Spec.ApplicationRef, s.Name) && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
 			s.failedBackup = j.DeepCopy()
 		}
 	}, client.InNamespace(s.Namespace))

@@ -6,9 +6,9 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -88,12 +88,11 @@ func (w *walker) worksOn(ctx context.Context, o client.Object, etcd string) bool
 	case *opsv1alpha1.EtcdOpsRequest:
 		return o.Spec.ClusterRef.Name == etcd && kinds.StateOf(o).Reason != opsv1alpha1.ReasonCarried
 	case *backupsv1alpha1.BackupJob: // it takes the lock only for its snapshot
-		return backupstrategy.IsEtcdApplication(o.Spec.ApplicationRef) && o.Spec.ApplicationRef.Name == etcd &&
+		return command.RefersTo(o.Spec.ApplicationRef, etcd) &&
 			kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored).Type != ""
 	case *backupsv1alpha1.RestoreJob:
 		backup := &backupsv1alpha1.Backup{}
-		return w.get(ctx, o.Spec.BackupRef.Name, backup) != nil ||
-			backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) && backup.Spec.ApplicationRef.Name == etcd
+		return w.get(ctx, o.Spec.BackupRef.Name, backup) != nil || command.RefersTo(backup.Spec.ApplicationRef, etcd)
 	}
 	return false
 }

@@ -42,7 +42,7 @@ func cluster(conditions ...metav1.Condition) *etcdv1alpha2.EtcdCluster {
 // notCurrent returns a cluster whose members have differed from its spec since the given time.
 func notCurrent(since int64, message string) *etcdv1alpha2.EtcdCluster {
 	return cluster(metav1.Condition{Type: "Available", Status: metav1.ConditionTrue},
-		metav1.Condition{Type: conditionMembersCurrent, Status: metav1.ConditionFalse, LastTransitionTime: *at(since), Message: message})
+		metav1.Condition{Type: "MembersCurrent", Status: metav1.ConditionFalse, LastTransitionTime: *at(since), Message: message})
 }
 
 // upgrade returns a request that, as far as its phase says, started a second after its creation and ended a second later.
@@ -121,7 +121,7 @@ func TestClusters(t *testing.T) {
 
 func TestAFailureIsReportedUntilItIsResolved(t *testing.T) {
 	const failed, denied, successful = opsv1alpha1.Failed, opsv1alpha1.Denied, opsv1alpha1.Successful
-	current := cluster(metav1.Condition{Type: conditionMembersCurrent, Status: metav1.ConditionTrue})
+	current := cluster(metav1.Condition{Type: "MembersCurrent", Status: metav1.ConditionTrue})
 	type objects = []client.Object
 	for name, c := range map[string]struct {
 		objects  objects
