@@ -108,7 +108,7 @@ func TestJSONAndYAMLAreSafeAndLoseNothing(t *testing.T) {
 	}
 	for range 3000 {
 		value := map[string]any{"k": map[string]any{word(): []any{word(), 1.5, true, nil, map[string]any{}}}, "s": word()}
-		for format, encode := range map[string]func(any) (string, error){"json": encodeJSON, "yaml": encodeYAML} {
+		for format, encode := range map[string]func(any) (string, error){"json": encodeJSON, "yaml": EncodeYAML} {
 			text, err := encode(value)
 			require.NoError(t, err)
 			require.True(t, utf8.ValidString(text) && !strings.ContainsFunc(text, unsafeInLines), "%q", text)
@@ -125,7 +125,7 @@ func TestJSONAndYAMLAreSafeAndLoseNothing(t *testing.T) {
 }
 
 func TestYAMLLooksLikeThatOfKubectl(t *testing.T) {
-	text, err := encodeYAML(map[string]any{"b": []any{map[string]any{"n": int64(1) << 60}}, "a": "one\ntwo\n"})
+	text, err := EncodeYAML(map[string]any{"b": []any{map[string]any{"n": int64(1) << 60}}, "a": "one\ntwo\n"})
 	require.NoError(t, err)
 	require.Equal(t, "a: |\n  one\n  two\nb:\n- \"n\": 1152921504606846976\n", text)
 }

@@ -34,3 +34,13 @@ func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
 		require.NotContains(t, text, "quotaBackendBytes", name)
 	}
 }
+
+func TestAnAutoscalerLeadsToTheRequestThatItWaitsFor(t *testing.T) {
+	for reason, want := range map[string]string{"Defragmenting": "EtcdAutoscaler/a EtcdOpsRequest/o", "Watching": "EtcdAutoscaler/a"} {
+		e, text := scene{objects: []string{
+			`EtcdAutoscaler a {spec: {etcdRef: {name: etcd}}, status: {conditions: [` + ready(reason, "") + `]}}`,
+			`EtcdOpsRequest o {metadata: {labels: {cozy-etcd.io/edited-cluster: etcd}}, spec: {clusterRef: {name: etcd}, type: Defragment}}`,
+		}}.explain(t, "etcdas/a")
+		require.Equal(t, want, chain(e.Object), text)
+	}
+}
