@@ -178,11 +178,7 @@ func (s *session) explainer() why.Explainer {
 		return log, result.Error() // unlike that of Raw, this error has the API server's message
 	}
 	alarms := func(ctx context.Context, etcd string) (map[string]string, error) {
-		config, err := s.RESTConfig()
-		if err != nil {
-			return nil, err
-		}
-		return status.Alarms(ctx, s.client, config, client.ObjectKey{Namespace: s.namespace, Name: etcd})
+		return status.Alarms(ctx, s.Env, s.client, client.ObjectKey{Namespace: s.namespace, Name: etcd})
 	}
 	etcds := func(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
 		source, err := fleet.NewSource(s.Env)
@@ -192,12 +188,4 @@ func (s *session) explainer() why.Explainer {
 		return source.Load(ctx, s.namespace, omitted)
 	}
 	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Etcds: etcds, Hints: s.hints, Now: s.Now()}
-}
-
-// nameOr returns the value of --name, or else a new name.
-func (s *session) nameOr(prefix string) string {
-	if s.name != "" {
-		return s.name
-	}
-	return s.newName(prefix)
 }

@@ -4,7 +4,6 @@ package why
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -144,18 +143,6 @@ func (w *walker) explain(ctx context.Context, o client.Object) *Finding {
 	return f
 }
 
-// quotedOperation matches how the controller's messages name another operation.
-var quotedOperation = regexp.MustCompile(`\b(BackupJob|RestoreJob|EtcdOpsRequest) "([a-z0-9][-a-z0-9.]*)"`)
-
-// operationIn returns the first operation that a message names, or an empty reference.
-func operationIn(message string) kinds.Ref {
-	m := quotedOperation.FindStringSubmatch(message)
-	if m == nil {
-		return kinds.Ref{}
-	}
-	return kinds.Ref{Kind: kinds.Lookup(m[1], kinds.Operations), Name: m[2]}
-}
-
 // get reads an object in the namespace, and records a failure.
 func (w *walker) get(ctx context.Context, name string, o client.Object) error {
 	if !backupsv1alpha1.PossibleName(name) {
@@ -179,17 +166,21 @@ func list[T client.Object](
 
 // record notes a failed read, and returns its error. What does not exist is not a failure.
 func (w *walker) record(err error) error {
-	if err == nil || apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return err
+	switch permission := command.MissingPermission(err); {
+	case permission != "":
+		w.noteUnreadable(lacksPermission + permission)
+	case client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err):
+		w.noteUnreadable(err.Error())
 	}
-	line := err.Error()
-	if permission := command.MissingPermission(err); permission != "" {
-		line = "you lack the RBAC permission to " + permission
-	}
+	return err
+}
+
+const lacksPermission = "you lack the RBAC permission to "
+
+func (w *walker) noteUnreadable(line string) {
 	if !slices.Contains(w.unreadable, line) {
 		w.unreadable = append(w.unreadable, line)
 	}
-	return err
 }
 
 // newest returns the object that was created last. It returns nil for an empty list.
