@@ -51,7 +51,7 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 		}
 		return rc.checkReturn(next)
 	}
-	if rc.hooks.CopyValues == nil {
+	if rc.handler.CopyValues == nil {
 		return nil, nil
 	}
 	return rc.checkReturn(s.order()...)
@@ -63,8 +63,8 @@ func (rc *reconcileContext) checkReturn(members ...*Member) (*Refusal, error) {
 	for _, member := range members {
 		m := rc.Member(member.Name)
 		values, metadata := m.Values(), m.Spec.AdditionalMetadata
-		if rc.hooks.CopyValues != nil && member.Restart == nil {
-			rc.hooks.CopyValues(&values, new(rc.desired()))
+		if rc.handler.CopyValues != nil && member.Restart == nil {
+			rc.handler.CopyValues(&values, new(rc.desired()))
 			metadata = rc.Cluster.Spec.AdditionalMetadata
 		}
 		if !member.Crashing { // a node that is gone costs it nothing more

@@ -88,9 +88,9 @@ func (rc *reconcileContext) sharesRestart(other opsv1alpha1.Type) bool {
 	return specdiff.SharesRestart(rc.Request.Spec.Type, version, members) && specdiff.SharesRestart(other, version, members)
 }
 
-// combineHooks extends the request to the values of those that it carries. A member that is restarting is completed or rolled back with
+// combineHandlers extends the request to the values of those that it carries. A member that is restarting is completed or rolled back with
 // the changes that it was given, even if a request has been deleted since, or spec.version has become another minor version.
-func (rc *reconcileContext) combineHooks() {
+func (rc *reconcileContext) combineHandlers() {
 	rc.carried = slices.DeleteFunc(rc.carried, func(t opsv1alpha1.Type) bool { return !rc.sharesRestart(t) })
 	for _, n := range rc.restarts {
 		if rc.carried = n.Carries; len(n.Carries) > 0 && n.Desired != nil && n.Desired.Version != "" &&
@@ -103,11 +103,11 @@ func (rc *reconcileContext) combineHooks() {
 		return
 	}
 	slices.SortFunc(rc.carried, byRank)
-	var all []handler.Hooks
+	var all []handler.Handler
 	for _, t := range slices.SortedFunc(slices.Values(append([]opsv1alpha1.Type{rc.Request.Spec.Type}, rc.carried...)), byRank) {
-		all = append(all, handlers[t].Hooks())
+		all = append(all, handlers[t])
 	}
-	rc.hooks = handler.Combine(all...)
+	rc.handler = handler.Combine(all...)
 }
 
 func byRank(a, b opsv1alpha1.Type) int { return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b)) }
@@ -152,7 +152,7 @@ func (rc *reconcileContext) mayCarry(o *opsv1alpha1.EtcdOpsRequest) bool {
 	if taken || !unfinished(o) || o.Status.StartedAt != nil || o.AwaitsWord() && !o.SharesSlot() || !rc.sharesRestart(o.Spec.Type) {
 		return false
 	}
-	current := handlers[o.Spec.Type].Hooks().Current
+	current := handlers[o.Spec.Type].Current
 	return equality.Semantic.DeepEqual(settings, own.Spec) && o.Labels[opsv1alpha1.LabelEdited] == own.Labels[opsv1alpha1.LabelEdited] &&
 		slices.ContainsFunc(rc.Members, func(m *handler.Member) bool { return !current(&rc.Context, m) })
 }
@@ -163,6 +163,6 @@ func (rc *reconcileContext) carryRefusal(o *opsv1alpha1.EtcdOpsRequest) (*Refusa
 		return refusal, nil
 	}
 	as := *rc
-	as.Request, as.hooks = o, handlers[o.Spec.Type].Hooks()
+	as.Request, as.handler = o, handlers[o.Spec.Type]
 	return firstRefusal(as.healthRefusal, as.handlerRefusal, as.restartBlocker)
 }

@@ -81,13 +81,13 @@ var disturbances = []disturbance{
 	{name: "a member never comes back", once: true, ends: []string{"Successful", "MemberNotBack", "NotInTime", "OthersNotHealthy"},
 		at: func(f *fakeCluster, opType opsv1alpha1.Type, _ int) {
 			start := f.now
-			if handlers[opType].Hooks().InPlace != nil {
+			if handlers[opType].Apply != nil {
 				f.downUntil["etcd-01"] = f.now.Add(24 * time.Hour)
 			}
 			f.neverStarts = func(pod *corev1.Pod) bool { // only with the new values, if there are any
 				c := pod.Spec.Containers[0]
 				unchanged := pod.Annotations["version"] == "3.6.11" && c.Resources.Limits.Memory().String() == "512Mi" && len(c.Command) == 1
-				return pod.CreationTimestamp.After(start) && (!unchanged || handlers[opType].Hooks().CopyValues == nil)
+				return pod.CreationTimestamp.After(start) && (!unchanged || handlers[opType].CopyValues == nil)
 			}
 		}},
 	{name: "edit reverted", ends: []string{"Successful", "Overruled", "VolumeLarger"},

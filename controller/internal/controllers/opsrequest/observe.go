@@ -27,7 +27,7 @@ import (
 // reconcileContext holds the objects that one reconcile has read, for use by its action.
 type reconcileContext struct {
 	handler.Context
-	hooks    handler.Hooks
+	handler  handler.Handler
 	locks    *lock.Store
 	ctx      context.Context
 	lock     *lock.Lock
@@ -46,7 +46,7 @@ const defaultTimeout = 10 * time.Minute
 func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) (Observed, *reconcileContext, error) {
 	rc := &reconcileContext{
 		Context: handler.Context{Dependencies: r.Dependencies, Request: request, Now: r.Now()},
-		hooks:   handlers[request.Spec.Type].Hooks(), locks: r.Locks, ctx: ctx, restarts: map[string]*restartRecord{},
+		handler: handlers[request.Spec.Type], locks: r.Locks, ctx: ctx, restarts: map[string]*restartRecord{},
 	}
 	s := &rc.state
 	s.Now, s.Timeout, s.DowntimeAllowed = rc.Now, defaultTimeout, request.Spec.AllowDowntime
@@ -55,9 +55,9 @@ func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRe
 	}
 	s.Deleting, s.HasFinalizer = !request.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
 	rc.Timeout = s.Timeout
-	s.Ended, s.InPlace, s.Outcome = request.Status.Phase.Terminal(), rc.hooks.InPlace != nil, rc.hooks.Outcome
-	s.Online, s.IfInterrupted, s.Replaces = rc.hooks.Online, rc.hooks.IfInterrupted, rc.hooks.Replaces
-	s.Concurrent = rc.hooks.Concurrent
+	s.Ended, s.InPlace, s.Outcome = request.Status.Phase.Terminal(), rc.handler.Apply != nil, rc.handler.Outcome
+	s.Online, s.Replaces = rc.handler.Impact == handler.Online, rc.handler.Impact == handler.Removes
+	s.IfInterrupted, s.Concurrent = rc.handler.IfInterrupted, rc.handler.Concurrent
 	if r.Uninstalling != nil && !s.Ended {
 		s.Uninstalling = r.Uninstalling(ctx)
 	}
@@ -115,7 +115,7 @@ func (rc *reconcileContext) observeAdmission() (err error) {
 	if c := rc.Request.ApprovalWithheld(); c != nil {
 		s.Withheld = &Refusal{Reason: c.Reason, Message: c.Message}
 	}
-	if rc.Request.AwaitsWord() && (!rc.hooks.ScalesDown || s.Refused == nil) { // do not ask to approve a refused recreation
+	if rc.Request.AwaitsWord() && (!rc.handler.ScalesDown || s.Refused == nil) { // do not ask to approve a refused recreation
 		s.Proposal = new(rc.proposal())
 	}
 	return nil
@@ -186,24 +186,24 @@ func (rc *reconcileContext) observeMembers() error {
 		rc.Members = append(rc.Members, &handler.Member{Member: m, Done: recorded.Current, SizeBefore: recorded.DBSizeBefore})
 		if n := restartRecordOf(m.EtcdMember, rc.Request.UID); n != nil {
 			rc.restarts[m.Name] = n
-			rc.state.CanRollBack = n.Previous != nil && (rc.hooks.Desired != nil || !equality.Semantic.DeepEqual(n.Previous, n.Desired))
+			rc.state.CanRollBack = n.Previous != nil && (rc.handler.Desired != nil || !equality.Semantic.DeepEqual(n.Previous, n.Desired))
 		}
 	}
-	rc.combineHooks()
+	rc.combineHandlers()
 	if err := rc.observeHealth(); err != nil {
 		return err
 	}
-	if rc.hooks.Desired != nil {
-		rc.state.Desired = rc.hooks.Desired(rc.Cluster.Spec)
+	if rc.handler.Desired != nil {
+		rc.state.Desired = rc.handler.Desired(rc.Cluster.Spec)
 	}
-	if rc.hooks.ClusterStep != nil {
-		rc.state.ClusterStep = rc.hooks.ClusterStep.Due(&rc.Context)
+	if rc.handler.ClusterStep != nil {
+		rc.state.ClusterStep = rc.handler.ClusterStep.Due(&rc.Context)
 	}
-	if rc.hooks.Overruled != nil && !rc.state.Started.IsZero() {
-		rc.state.Overruled = rc.hooks.Overruled(&rc.Context)
+	if rc.handler.Overruled != nil && !rc.state.Started.IsZero() {
+		rc.state.Overruled = rc.handler.Overruled(&rc.Context)
 	}
-	if rc.hooks.Aborted != nil && !rc.state.Started.IsZero() {
-		rc.state.Aborted = rc.hooks.Aborted(&rc.Context)
+	if rc.handler.Aborted != nil && !rc.state.Started.IsZero() {
+		rc.state.Aborted = rc.handler.Aborted(&rc.Context)
 	}
 	rc.limitToApprovedMinor()
 	for _, m := range rc.Members {
@@ -228,10 +228,10 @@ func (rc *reconcileContext) observeHealth() (err error) {
 		}
 	}
 	s.Alarms, s.Full = rc.AlarmNames(), rc.NoSpace()
-	if alarm := rc.ResolvedAlarm(); alarm != nil && !rc.hooks.ScalesDown { // a restore clears alarms itself
+	if alarm := rc.ResolvedAlarm(); alarm != nil && !rc.handler.ScalesDown { // a restore clears alarms itself
 		s.ResolvedAlarm = alarm.Type
 	}
-	if rc.hooks.WhenFull == handler.FreesSpace {
+	if rc.handler.WhenFull == handler.FreesSpace {
 		s.StillFull = rc.DatabaseFull()
 	}
 	return nil
@@ -239,7 +239,7 @@ func (rc *reconcileContext) observeHealth() (err error) {
 
 // observeControlPlanes reads the control planes that the request scales to zero.
 func (rc *reconcileContext) observeControlPlanes() error {
-	if !rc.hooks.ScalesDown {
+	if !rc.handler.ScalesDown {
 		return nil
 	}
 	err := rc.LoadControlPlanes(rc.ctx)
@@ -265,16 +265,16 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized &&
 			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, rc.crashLoops)
 	}
-	f.Current = (rc.state.InPlace || m.Pod != nil && !f.Terminating && !f.Ended) && rc.hooks.Current(&rc.Context, m)
+	f.Current = (rc.state.InPlace || m.Pod != nil && !f.Terminating && !f.Ended) && rc.handler.Current(&rc.Context, m)
 	if r := rc.state.Restore; r != nil && r.Succeeded {
 		f.Current = true // the restore created it with the new spec
 	}
 	switch {
 	case f.Current:
-	case rc.hooks.NeedsRestart != nil && rc.hooks.NeedsRestart(&rc.Context, m):
+	case rc.handler.NeedsRestart != nil && rc.handler.NeedsRestart(&rc.Context, m):
 		f.NeedsRestart = true
-	case rc.hooks.WaitingFor != nil:
-		f.WaitingFor = rc.hooks.WaitingFor(&rc.Context, m)
+	case rc.handler.WaitingFor != nil:
+		f.WaitingFor = rc.handler.WaitingFor(&rc.Context, m)
 	case !rc.state.Started.IsZero() && m.CreationTimestamp.After(rc.state.Started):
 		f.WaitingFor = f.Problem // it was created with the new values, so a restart would not help
 	}
@@ -288,8 +288,8 @@ func (rc *reconcileContext) restartState(n *restartRecord) *RestartState {
 	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches}
 	u.Kept, u.Cause = n.Kept.notice(), n.Cause
 	u.Outdated = n.Desired != nil && !equality.Semantic.DeepEqual(*n.Desired, rc.desired())
-	if n.Previous != nil && rc.hooks.Irreversible != nil {
-		u.Irreversible = rc.hooks.Irreversible(&rc.Context, *n.Previous)
+	if n.Previous != nil && rc.handler.Irreversible != nil {
+		u.Irreversible = rc.handler.Irreversible(&rc.Context, *n.Previous)
 	}
 	return u
 }

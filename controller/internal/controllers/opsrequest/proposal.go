@@ -34,8 +34,8 @@ func propose(s Observed) Decision {
 
 // proposal describes what the request will do once it is approved: to which members, in which order, and for how long.
 func (rc *reconcileContext) proposal() (p handler.Proposal) {
-	if rc.hooks.Propose != nil {
-		return rc.hooks.Propose(&rc.Context)
+	if rc.handler.Propose != nil {
+		return rc.handler.Propose(&rc.Context)
 	}
 	var names []string
 	var duration time.Duration
@@ -47,7 +47,7 @@ func (rc *reconcileContext) proposal() (p handler.Proposal) {
 	if rc.state.Online {
 		effect = "restarts no members"
 	}
-	if rc.hooks.NeedsRestart != nil {
+	if rc.handler.NeedsRestart != nil {
 		effect += ", unless a file system only grows when it is mounted again"
 	}
 	p.Summary = fmt.Sprintf("would roll out %s, which %s", cmp.Or(rc.state.Desired, "the committed change"), effect)

@@ -89,7 +89,7 @@ func actionCause(rc *reconcileContext, d Decision) string {
 // onActionError ends a request whose action has been failing for spec.timeout, because no backup runs while it holds the lock. Restarts,
 // RestoreJobs and scaled-down control planes have their own limits.
 func onActionError(s Observed, rc *reconcileContext, _ Decision, err error) (Decision, bool) {
-	expired := s.deadlineExceeded() && !s.Ended && s.restarting() == nil && s.Restore == nil && !rc.hooks.ScalesDown
+	expired := s.deadlineExceeded() && !s.Ended && s.restarting() == nil && s.Restore == nil && !rc.handler.ScalesDown
 	return noProgress(s, err.Error()), expired
 }
 
@@ -104,7 +104,7 @@ func observeDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 func abandon(s Observed, rc *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
 	const cause = "cannot read the state of the cluster for %s: %v. "
 	switch {
-	case rc.hooks.ScalesDown && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
+	case rc.handler.ScalesDown && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
 		return Decision{}, false
 	case u.Deleting && (u.Ended || s.Started.IsZero()):
 		return removeFinalizer(s), s.HasFinalizer

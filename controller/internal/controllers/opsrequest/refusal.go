@@ -54,17 +54,17 @@ func firstRefusal(checks ...func() (*Refusal, error)) (*Refusal, error) {
 }
 
 func (rc *reconcileContext) handlerRefusal() (*Refusal, error) {
-	if rc.hooks.Admit == nil {
+	if rc.handler.Admit == nil {
 		return nil, nil
 	}
-	return rc.hooks.Admit(rc.ctx, &rc.Context)
+	return rc.handler.Admit(rc.ctx, &rc.Context)
 }
 
 func (rc *reconcileContext) scales() bool { return rc.Request.Spec.HorizontalScaling != nil }
 
 func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 	switch {
-	case rc.state.Replicas == 0 && (rc.scales() || rc.state.IfInterrupted != "" || rc.hooks.ScalesDown):
+	case rc.state.Replicas == 0 && (rc.scales() || rc.state.IfInterrupted != "" || rc.handler.ScalesDown):
 		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
 			"the cluster is scaled to zero (spec.replicas is 0): scale it up first, by setting replicas to 1 in the release"), nil
 	case rc.state.Replicas == 0:
@@ -78,7 +78,7 @@ func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 
 // gitRefusal denies a manual request that would succeed without effect, because the value in Git is not on the EtcdCluster.
 func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
-	if rc.hooks.Desired == nil || rc.state.next() != nil || rc.Request.Labels[opsv1alpha1.LabelEdited] != "" {
+	if rc.handler.Desired == nil || rc.state.next() != nil || rc.Request.Labels[opsv1alpha1.LabelEdited] != "" {
 		return nil, nil
 	}
 	desired, err := rc.GitSpec(rc.ctx)
@@ -97,14 +97,14 @@ func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
 // healthRefusal denies a request that cannot succeed until a user has repaired the cluster.
 func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
 	rejected := slices.IndexFunc(rc.Members, func(m *handler.Member) bool { return m.Answer.Unauthorized })
-	if rejected >= 0 && rc.state.healthy() == 0 && (!rc.state.Online || rc.hooks.ScalesDown) {
+	if rejected >= 0 && rc.state.healthy() == 0 && (!rc.state.Online || rc.handler.ScalesDown) {
 		return handler.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
 			"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names", rc.Members[rejected].Answer.Error), nil
 	}
-	if corrupt := rc.Corruption(); corrupt != nil && !rc.state.Replaces && (!rc.state.Online || rc.hooks.ScalesDown) {
+	if corrupt := rc.Corruption(); corrupt != nil && !rc.state.Replaces && (!rc.state.Online || rc.handler.ScalesDown) {
 		return corrupt, nil
 	}
-	if rc.state.Online || rc.hooks.WhenFull != handler.DeniedWhenFull {
+	if rc.state.Online || rc.handler.WhenFull != handler.DeniedWhenFull {
 		return nil, nil
 	}
 	return rc.DatabaseFull(), nil

@@ -36,7 +36,7 @@ var progressRules = []Rule{
 	on("AwaitLock", func(s Observed) bool { return !s.Lock.Held }, awaitLock),
 	on("Carry", func(s Observed) bool { return len(s.Joining) > 0 }, carry),
 	on("ClusterStep", func(s Observed) bool { return s.ClusterStep != "" && s.Blocked == nil }, func(s Observed) Decision {
-		step := action("ClusterStep", func(rc *reconcileContext) error { return rc.hooks.ClusterStep.Do(rc.ctx, &rc.Context) })
+		step := action("ClusterStep", func(rc *reconcileContext) error { return rc.handler.ClusterStep.Do(rc.ctx, &rc.Context) })
 		return decide.Do(step, opsv1alpha1.ReasonChangingMember, "%s", s.ClusterStep)
 	}),
 	on("NotInTime", func(s Observed) bool { return s.waitingFor() != "" && s.deadlineExceeded() }, func(s Observed) Decision {
@@ -54,7 +54,7 @@ var progressRules = []Rule{
 	on("MoveLeader", func(s Observed) bool { return s.disrupts(s.next()) && s.next().Leader && s.nextLeader() != nil }, moveLeader),
 	on("InPlace", func(s Observed) bool { return s.InPlace && !s.next().NeedsRestart }, func(s Observed) Decision {
 		apply := action("InPlace", func(rc *reconcileContext) error {
-			return rc.hooks.InPlace(rc.ctx, &rc.Context, rc.Member(s.next().Name))
+			return rc.handler.Apply(rc.ctx, &rc.Context, rc.Member(s.next().Name))
 		})
 		return decide.Do(apply, opsv1alpha1.ReasonChangingMember, "working on member %s; %s", s.next().Name, s.progress()).
 			With(effects{changesInPlace: true})

@@ -148,7 +148,7 @@ func (rc *reconcileContext) restarting() (*handler.Member, restartRecord) {
 
 // desired returns those of the EtcdCluster's current values that the request rolls out.
 func (rc *reconcileContext) desired() (values handler.Values) {
-	rc.hooks.CopyValues(&values, new(rc.Values()))
+	rc.handler.CopyValues(&values, new(rc.Values()))
 	return values
 }
 
@@ -159,11 +159,11 @@ func (rc *reconcileContext) beginRestart() error {
 	if m.Pod != nil {
 		record.Pod = m.Pod.UID
 	}
-	if rc.hooks.CopyValues == nil {
+	if rc.handler.CopyValues == nil {
 		return rc.patchMember(m, record, nil)
 	}
 	record.Previous, record.Desired = &handler.Values{}, new(rc.desired())
-	rc.hooks.CopyValues(record.Previous, new(m.Values()))
+	rc.handler.CopyValues(record.Previous, new(m.Values()))
 	return rc.patchMember(m, record, record.Desired)
 }
 
@@ -209,7 +209,7 @@ func (rc *reconcileContext) patchMember(m *handler.Member, record *restartRecord
 	before := m.EtcdMember.DeepCopy()
 	if from != nil {
 		values := m.Values()
-		rc.hooks.CopyValues(&values, from)
+		rc.handler.CopyValues(&values, from)
 		m.SetValues(values)
 		m.Spec.AdditionalMetadata = rc.Cluster.Spec.AdditionalMetadata // not rolled back: a policy may require it
 	}

@@ -35,7 +35,7 @@ type Observed struct {
 	Joining           []opsv1alpha1.CarriedRequest // the requests that this one can carry from the next member on
 	FailureUnreported bool                         // this request has failed, and one that it carries has not ended yet
 
-	// These fields come from the request's handler.Hooks.
+	// These fields come from the request's handler.Handler.
 	Desired, Outcome          string
 	InPlace, Online, Replaces bool
 	Concurrent                bool

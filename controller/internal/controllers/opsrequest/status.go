@@ -53,8 +53,8 @@ func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContex
 		o.Status.Carries = append(o.Status.Carries, s.Joining...)
 	}
 	updateMembers(o, s, rc, d)
-	if d.Starts && rc.hooks.OnStart != nil {
-		rc.hooks.OnStart(&rc.Context, &o.Status)
+	if d.Starts && rc.handler.OnStart != nil {
+		rc.handler.OnStart(&rc.Context, &o.Status)
 	}
 	if s.TargetReplicas > 0 && s.Overruled == "" {
 		o.Status.Replicas = int32(s.Replicas)
@@ -73,7 +73,7 @@ func updateMembers(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileConte
 	for i := range s.Members {
 		m := &s.Members[i]
 		if d.Detail.changesInPlace {
-			m.Current = rc.hooks.Current(&rc.Context, rc.Members[i])
+			m.Current = rc.handler.Current(&rc.Context, rc.Members[i])
 		}
 		since := &metav1.Time{Time: s.Now}
 		if old := recordedStatus(o, m.Name); old.Current == m.Current && old.Since != nil {

@@ -15,7 +15,7 @@ func (rc *reconcileContext) limitToApprovedMinor() {
 	for _, n := range rc.restarts {
 		if n.Desired != nil {
 			rc.Cluster.Spec.Version = n.Desired.Version
-			rc.state.Desired = rc.hooks.Desired(rc.Cluster.Spec)
+			rc.state.Desired = rc.handler.Desired(rc.Cluster.Spec)
 			return
 		}
 	}

@@ -58,7 +58,7 @@ func (s Observed) continues() bool {
 // observeWithReaders adds the reader Pods to the observed state.
 func (r *Reconciler) observeWithReaders(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) (Observed, *reconcileContext, error) {
 	s, rc, err := r.observe(ctx, request)
-	if err != nil || rc.hooks.Volumes == nil || rc.Readers == nil {
+	if err != nil || rc.handler.Volumes == nil || rc.Readers == nil {
 		return s, rc, err
 	}
 	readers, err := rc.Readers.List(ctx, request)
@@ -67,7 +67,7 @@ func (r *Reconciler) observeWithReaders(ctx context.Context, request *opsv1alpha
 	}
 	var needed handler.VolumePlan
 	if !s.Ended && s.Restore == nil && rc.Cluster != nil && s.ClusterGone == "" {
-		rc.volumes.plan = new(rc.hooks.Volumes(&rc.Context))
+		rc.volumes.plan = new(rc.handler.Volumes(&rc.Context))
 		if s.continues() {
 			needed = *rc.volumes.plan
 		}

@@ -15,9 +15,9 @@ import (
 
 // Compact compacts to spec.revision, or to the revision at the start of the request. The call to the first member compacts all of them.
 // The calls to the others wait until they have deleted the old revisions.
-var Compact = handler.NewInPlace(handler.InPlace{
-	Goal:   handler.Outcome("were compacted"),
-	Impact: handler.Online,
+var Compact = handler.Handler{
+	Outcome: "were compacted",
+	Impact:  handler.Online,
 	Admit: func(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 		if now := highestRevision(h); h.Request.Spec.Revision > now {
 			return handler.Refuse(opsv1alpha1.ReasonRevisionAhead, "spec.revision is %d, and etcd is at %d", h.Request.Spec.Revision, now), nil
@@ -32,7 +32,7 @@ var Compact = handler.NewInPlace(handler.InPlace{
 	Current:    func(_ *handler.Context, m *handler.Member) bool { return m.Done },
 	Apply:      compactMember,
 	WaitingFor: handler.Unresponsive,
-})
+}
 
 func highestRevision(h *handler.Context) int64 {
 	var highest int64

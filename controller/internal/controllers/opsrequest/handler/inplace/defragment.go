@@ -18,8 +18,8 @@ import (
 )
 
 // Defragment defragments one member at a time, and verifies that its file has shrunk.
-var Defragment = handler.NewInPlace(handler.InPlace{
-	Goal:       handler.Outcome("were defragmented"),
+var Defragment = handler.Handler{
+	Outcome:    "were defragmented",
 	Impact:     handler.Pauses,
 	WhenFull:   handler.FreesSpace,
 	Admit:      admitDefragment,
@@ -27,7 +27,7 @@ var Defragment = handler.NewInPlace(handler.InPlace{
 	Apply:      defragmentMember,
 	WaitingFor: handler.Unresponsive,
 	Aborted:    outOfMemory,
-})
+}
 
 const (
 	recheckBusy = 2 * time.Second

@@ -20,16 +20,16 @@ import (
 
 // HorizontalScaling moves spec.replicas to the next odd number at a time, and waits until that many members vote. The operator adds and
 // removes the members; this handler makes sure that each step keeps the quorum.
-var HorizontalScaling = handler.NewScaling(handler.Scaling{
-	Goal:  handler.Outcome("vote"),
-	Admit: admitScaling,
+var HorizontalScaling = handler.Handler{
+	Outcome: "vote",
+	Admit:   admitScaling,
 	Current: func(h *handler.Context, m *handler.Member) bool {
 		return h.Problem(m) == "" && slices.Index(byAge(h), m) < targetReplicas(h)
 	},
-	WaitingFor: scalingWaitReason,
-	Step:       handler.ClusterStep{Due: nextScalingStep, Do: scale},
-	Overruled:  scalingOverruled,
-})
+	WaitingFor:  scalingWaitReason,
+	ClusterStep: &handler.ClusterStep{Due: nextScalingStep, Do: scale},
+	Overruled:   scalingOverruled,
+}
 
 func targetReplicas(h *handler.Context) int { return int(h.Request.Spec.HorizontalScaling.Replicas) }
 

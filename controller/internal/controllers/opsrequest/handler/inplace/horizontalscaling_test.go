@@ -76,7 +76,7 @@ func TestScalingRestartsNoMember(t *testing.T) {
 		}
 		h := scalingContext(1+rng.Intn(7), 1+2*rng.Intn(4), healthy...)
 		for _, m := range h.Members {
-			require.True(t, HorizontalScaling.Hooks().Current(h, m) || HorizontalScaling.Hooks().WaitingFor(h, m) != "")
+			require.True(t, HorizontalScaling.Current(h, m) || HorizontalScaling.WaitingFor(h, m) != "")
 		}
 	}
 }

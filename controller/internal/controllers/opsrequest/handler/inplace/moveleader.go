@@ -7,9 +7,9 @@ import (
 )
 
 // MoveLeader makes the member that spec.member names the leader.
-var MoveLeader = handler.NewInPlace(handler.InPlace{
-	Goal:   handler.Outcome("lead or follow as requested"),
-	Impact: handler.Online,
+var MoveLeader = handler.Handler{
+	Outcome: "lead or follow as requested",
+	Impact:  handler.Online,
 	Admit: func(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 		_, refusal := h.RequestedMember()
 		return refusal, nil
@@ -31,7 +31,7 @@ var MoveLeader = handler.NewInPlace(handler.InPlace{
 	Apply: func(ctx context.Context, h *handler.Context, _ *handler.Member) error {
 		return h.MoveLeader(ctx, leaderOf(h), h.Member(h.Request.Spec.Member))
 	},
-})
+}
 
 func leaderOf(h *handler.Context) *handler.Member {
 	return h.FindMember(func(m *handler.Member) bool { return m.Answer.IsLeader })

@@ -18,8 +18,8 @@ import (
 
 // ReplaceMember deletes the EtcdMember that spec.member names. The operator removes it from etcd, and creates a new member with an empty
 // volume that gets its data from the others.
-var ReplaceMember = handler.NewInPlace(handler.InPlace{
-	Goal:    handler.Outcome("are in place"),
+var ReplaceMember = handler.Handler{
+	Outcome: "are in place",
 	Impact:  handler.Removes,
 	Admit:   admitReplacement,
 	Current: func(h *handler.Context, m *handler.Member) bool { return m.Name != h.Request.Spec.Member },
@@ -30,7 +30,7 @@ var ReplaceMember = handler.NewInPlace(handler.InPlace{
 		return "the etcd-operator is removing it"
 	},
 	Apply: deleteMember,
-})
+}
 
 // deleteMember deletes exactly the version that was read, after exempting it from the operator's policy against deleting members.
 func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) error {

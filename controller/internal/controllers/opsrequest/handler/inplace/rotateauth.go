@@ -27,8 +27,8 @@ import (
 
 // RotateAuth changes root's password in etcd first and then in the Secret; in the other order, an interruption would lock clients out.
 // The new password is staged in the Secret beforehand, so it is never lost, and after a crash a login shows whether etcd has it.
-var RotateAuth = handler.NewInPlace(handler.InPlace{
-	Goal:          handler.Outcome("accept the password that is now in the Secret"),
+var RotateAuth = handler.Handler{
+	Outcome:       "accept the password that is now in the Secret",
 	Impact:        handler.Online,
 	IfInterrupted: "If the Secret has a key " + keyNext + ", etcd may already use that password: another RotateAuth finishes the change",
 	Admit:         admitRotation,
@@ -40,7 +40,7 @@ var RotateAuth = handler.NewInPlace(handler.InPlace{
 		return ""
 	},
 	Apply: func(ctx context.Context, h *handler.Context, _ *handler.Member) error { return rotate(ctx, h) },
-})
+}
 
 const (
 	// root is the only user that the operator creates, regardless of the user name in the Secret.

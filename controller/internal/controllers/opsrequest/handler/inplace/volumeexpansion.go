@@ -21,10 +21,10 @@ import (
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get
 
 // VolumeExpansion applies spec.storage.size to the volumes. Members keep serving, unless a file system only grows when it is remounted.
-var VolumeExpansion = handler.NewInPlace(handler.InPlace{
-	Goal: handler.RunWith(func(spec etcdv1alpha2.EtcdClusterSpec) string {
+var VolumeExpansion = handler.Handler{
+	Desired: func(spec etcdv1alpha2.EtcdClusterSpec) string {
 		return "spec.storage.size " + spec.Storage.Size.String()
-	}),
+	},
 	Impact:     handler.Online,
 	Concurrent: true,
 	Admit:      admitExpansion,
@@ -34,7 +34,7 @@ var VolumeExpansion = handler.NewInPlace(handler.InPlace{
 	WaitingFor:   expansionWaitReason,
 	Apply:        expand,
 	NeedsRestart: needsRestart,
-})
+}
 
 // onlineResize is how long the kubelet gets to grow a mounted file system. It does so at its periodic Pod sync, if the driver allows it.
 const onlineResize = 3 * time.Minute

@@ -18,21 +18,22 @@ import (
 // RecoverFromQuorumLoss recreates a cluster from its most up-to-date surviving member, or from that member's volume. The operator can
 // neither start a member with --force-new-cluster nor remove one without a quorum. A user confirms by naming the survivor; only the
 // RestoreJob deletes anything.
-var RecoverFromQuorumLoss = handler.NewRecreate(handler.Recreate{
-	Goal:       handler.Outcome("are healthy"),
+var RecoverFromQuorumLoss = handler.Handler{
+	Outcome:    "are healthy",
+	Impact:     handler.Online,
 	Admit:      admitRecovery,
 	Propose:    proposeRecovery,
 	Current:    func(h *handler.Context, m *handler.Member) bool { return h.Problem(m) == "" },
 	WaitingFor: describeMember,
 	Volumes:    planVolumes,
 	Overruled:  recoveryOverruled,
-	Step: handler.ClusterStep{Due: nextRecoveryStep, Do: func(ctx context.Context, h *handler.Context) error {
+	ClusterStep: &handler.ClusterStep{Due: nextRecoveryStep, Do: func(ctx context.Context, h *handler.Context) error {
 		if taken, err := ensureBackup(ctx, h, h.Member(h.Request.Spec.Member)); err != nil || taken {
 			return err
 		}
 		return createRestoreJob(ctx, h, map[string]any{})
 	}},
-})
+}
 
 // position is how far a member's data goes.
 type position struct {

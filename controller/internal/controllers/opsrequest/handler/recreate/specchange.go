@@ -39,11 +39,12 @@ func (c specChange) handler() handler.Handler {
 		}
 		return "recreating the cluster with " + c.describe(h)
 	}
-	return handler.NewRecreate(handler.Recreate{
-		Goal: handler.Outcome(c.outcome), ScalesDown: true, Admit: c.admit, Propose: c.propose, Step: handler.ClusterStep{Due: due, Do: c.do},
-		Current:    func(*handler.Context, *handler.Member) bool { return false },
-		WaitingFor: func(*handler.Context, *handler.Member) string { return "there is no healthy member to back up" },
-	})
+	return handler.Handler{
+		Outcome: c.outcome, Impact: handler.Online, ScalesDown: true, Admit: c.admit, Propose: c.propose,
+		ClusterStep: &handler.ClusterStep{Due: due, Do: c.do},
+		Current:     func(*handler.Context, *handler.Member) bool { return false },
+		WaitingFor:  func(*handler.Context, *handler.Member) string { return "there is no healthy member to back up" },
+	}
 }
 
 func (c specChange) do(ctx context.Context, h *handler.Context) error {

@@ -14,35 +14,35 @@ import (
 )
 
 // Restart restarts each member once, with the placement of the EtcdCluster. That of the Pod is not compared: policies often rewrite it.
-var Restart = handler.NewRolling(handler.Rolling{
-	Goal:       handler.Outcome("were restarted"),
+var Restart = handler.Handler{
+	Outcome:    "were restarted",
 	CopyValues: func(to, from *handler.Values) { to.Placement = from.Placement },
 	Current: func(h *handler.Context, m *handler.Member) bool {
 		started := h.Request.Status.StartedAt
 		return started != nil && m.Pod.CreationTimestamp.After(started.Time) &&
 			equality.Semantic.DeepEqual(m.Values().Placement, h.Values().Placement)
 	},
-})
+}
 
 // VerticalScaling rolls out spec.resources.
-var VerticalScaling = handler.NewRolling(handler.Rolling{
-	Goal:     handler.RunWith(func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" }),
+var VerticalScaling = handler.Handler{
+	Desired:  func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" },
 	WhenFull: handler.RunsWhenFull, // a larger quota may need more memory first
 	Admit: func(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 		return handler.DenyUnlessAdmitted(h.Preflight.CheckResources(ctx, h.Cluster, h.SpecMembers(), h.Cluster.Spec.Resources))
 	},
 	Current:    func(h *handler.Context, m *handler.Member) bool { return m.HasResources(h.Cluster.Spec.Resources) },
 	CopyValues: func(to, from *handler.Values) { to.Resources = from.Resources },
-})
+}
 
 // Reconfigure rolls out spec.options.
-var Reconfigure = handler.NewRolling(handler.Rolling{
-	Goal:       handler.RunWith(func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.options of the EtcdCluster" }),
+var Reconfigure = handler.Handler{
+	Desired:    func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.options of the EtcdCluster" },
 	WhenFull:   handler.FreesSpace,
 	Admit:      admitQuota,
 	Current:    func(h *handler.Context, m *handler.Member) bool { return m.HasOptions(h.Cluster.Spec.Options) },
 	CopyValues: func(to, from *handler.Values) { to.Options = from.Options },
-})
+}
 
 func admitQuota(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 	quota := specdiff.Quota(h.Cluster.Spec.Options)

@@ -13,8 +13,8 @@ import (
 )
 
 // UpdateVersion rolls out spec.version.
-var UpdateVersion = handler.NewRolling(handler.Rolling{
-	Goal: handler.RunWith(func(spec etcdv1alpha2.EtcdClusterSpec) string { return "spec.version " + spec.Version }),
+var UpdateVersion = handler.Handler{
+	Desired: func(spec etcdv1alpha2.EtcdClusterSpec) string { return "spec.version " + spec.Version },
 	Current: func(h *handler.Context, m *handler.Member) bool {
 		return m.Spec.Version == h.Cluster.Spec.Version && m.Answer.Version == h.Cluster.Spec.Version
 	},
@@ -27,7 +27,7 @@ var UpdateVersion = handler.NewRolling(handler.Rolling{
 		}
 		return ""
 	},
-})
+}
 
 // upgraded explains why an earlier minor version can no longer start on the members' data. It is empty while it can.
 // etcd upgrades the data once all members have run the new minor version, however briefly.
