@@ -26,7 +26,7 @@ func (d NetDialer) DialBackend(t Target) (Backend, error) { return dialAs[Backen
 // AwaitCompaction repeats the compaction. etcd rejects that, but for a physical compaction only after the earlier ones have finished.
 func (r *conn) AwaitCompaction(ctx context.Context, revision int64) error {
 	_, err := r.c.Compact(ctx, revision, clientv3.WithCompactPhysical())
-	if err == nil || errors.Is(err, rpctypes.ErrCompacted) {
+	if errors.Is(err, rpctypes.ErrCompacted) {
 		return nil
 	}
 	return r.wrap("compaction", err)
@@ -35,8 +35,6 @@ func (r *conn) AwaitCompaction(ctx context.Context, revision int64) error {
 // Defragment logs before the call, which often times out while the member continues.
 func (r *conn) Defragment(ctx context.Context) error {
 	r.logAction(ctx, actionlog.Defragment, "defragmenting")
-	if _, err := r.c.Defragment(ctx, r.endpoint); err != nil {
-		return r.wrap("defragmentation", err)
-	}
-	return nil
+	_, err := r.c.Defragment(ctx, r.endpoint)
+	return r.wrap("defragmentation", err)
 }

@@ -27,10 +27,8 @@ var _ Dialer = NetDialer{}
 type capabilities interface {
 	Reader
 	History
-	Leader
 	Login
 	Maintenance
-	Snapshots
 	KeySpace
 	Backend
 }
@@ -68,10 +66,7 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*conn, error) {
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{
 			grpc.WithNoProxy(), // HTTPS_PROXY is for S3
-			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-				var nd net.Dialer
-				return nd.DialContext(ctx, "tcp", d.Resolve.Address(addr))
-			}),
+			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return d.connect(ctx, "tcp", address) }),
 		},
 		DialKeepAliveTime:    10 * time.Second,
 		DialKeepAliveTimeout: 5 * time.Second,
@@ -80,6 +75,11 @@ func (d NetDialer) dialWithin(t Target, login time.Duration) (*conn, error) {
 		return nil, fmt.Errorf("etcd endpoint %s: %w", endpoint, err)
 	}
 	return &conn{c: c, host: t.Host, endpoint: endpoint}, nil
+}
+
+// connect opens a network connection to the address that Resolve selects.
+func (d NetDialer) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, d.Resolve.Address(address))
 }
 
 // loginTimeout limits a password login.
@@ -134,6 +134,10 @@ func (r *conn) logAction(ctx context.Context, action actionlog.Action, message s
 	actionlog.Log(ctx, action, target, message+" "+target)
 }
 
+// wrap names the call and the member in an error. It returns nil for nil.
 func (r *conn) wrap(what string, err error) error {
+	if err == nil {
+		return nil
+	}
 	return fmt.Errorf("etcd %s of %s: %w", what, r.endpoint, err)
 }

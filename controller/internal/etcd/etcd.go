@@ -28,16 +28,12 @@ type Dialer interface {
 	DialHistory(target Target) (History, error)
 	// DialKeys opens a connection to list keys.
 	DialKeys(target Target) (Keys, error)
-	// DialLeader opens a connection to transfer the leadership.
-	DialLeader(target Target) (Leader, error)
 	// DialLogin opens a connection to test credentials. With a password it logs in immediately, which takes a few seconds at most.
 	DialLogin(target Target) (Login, error)
-	// DialMaintenance opens a connection to repair a cluster and verify the result.
+	// DialMaintenance opens a connection to repair or copy a cluster, or to transfer its leadership.
 	DialMaintenance(target Target) (Maintenance, error)
 	// DialPasswords opens a connection to change passwords. It returns ErrLoginRefused if the target's credentials are rejected.
 	DialPasswords(ctx context.Context, target Target) (Passwords, error)
-	// DialSnapshot opens a connection to copy a member's database.
-	DialSnapshot(target Target) (Snapshots, error)
 	// RejectsCA reports whether a member rejects the CA of the target's client certificate. It is false for any other failure.
 	RejectsCA(ctx context.Context, target Target) bool
 	// DialBackend opens a connection to maintain a member's database file.

@@ -75,10 +75,7 @@ func (r *conn) firstWrite(ctx context.Context, revision int64) (int64, error) {
 	if status.Code(err) == codes.ResourceExhausted { // treat a history larger than one page as unavailable
 		err = ErrCompacted
 	}
-	if err != nil {
-		return 0, r.wrap("read of the history", err)
-	}
-	return at, nil
+	return at, r.wrap("read of the history", err)
 }
 
 // scanHistory uses the gRPC API directly, because only there can the size of a watch response be limited.

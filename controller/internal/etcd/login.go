@@ -19,8 +19,6 @@ func (d NetDialer) DialLogin(t Target) (Login, error) { return dialAs[Login](d, 
 
 func (r *conn) ReadOne(ctx context.Context) error {
 	// The range is open-ended, because a denied read of one fixed key would not show whether the user exists.
-	if _, err := r.c.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithLimit(1), clientv3.WithKeysOnly()); err != nil {
-		return r.wrap("read of a key", err)
-	}
-	return nil
+	_, err := r.c.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
+	return r.wrap("read of a key", err)
 }

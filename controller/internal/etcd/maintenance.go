@@ -2,7 +2,9 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// Maintenance repairs a cluster through one member.
+// Maintenance repairs, copies or rearranges a cluster through one member.
 type Maintenance interface {
 	// DisarmNoSpace clears all NOSPACE alarms, including those of removed members, and no others. It needs quorum, and succeeds if
 	// there are none.
@@ -24,6 +26,10 @@ type Maintenance interface {
 	AwaitIdle(ctx context.Context) error
 	// RefreshUsage brings Status.DBInUse up to date. It lags by a few commits, and a cluster under an alarm commits nothing.
 	RefreshUsage(ctx context.Context) error
+	// MoveTo transfers the leadership to another voter. Only the leader accepts this request.
+	MoveTo(ctx context.Context, member uint64) error
+	// Snapshot writes the member's database, followed by etcd's SHA-256 checksum. It needs no quorum.
+	Snapshot(ctx context.Context, to io.Writer) error
 	Close() error
 }
 
@@ -68,18 +74,14 @@ func (r *conn) disarm(ctx context.Context, member uint64, alarm pb.AlarmType) er
 
 // ProbeWrite grants a lease, which expires after a few seconds.
 func (r *conn) ProbeWrite(ctx context.Context) error {
-	if _, err := r.c.Grant(ctx, 1); err != nil {
-		return r.wrap("test write", err)
-	}
-	return nil
+	_, err := r.c.Grant(ctx, 1)
+	return r.wrap("test write", err)
 }
 
 // AwaitIdle reads from the local database, which a defragmentation locks. The status of etcd 3.5 does not wait for that lock.
 func (r *conn) AwaitIdle(ctx context.Context) error {
-	if _, err := r.c.Get(ctx, "health", clientv3.WithSerializable(), clientv3.WithCountOnly()); err != nil {
-		return r.wrap("local read", err)
-	}
-	return nil
+	_, err := r.c.Get(ctx, "health", clientv3.WithSerializable(), clientv3.WithCountOnly())
+	return r.wrap("local read", err)
 }
 
 // usageLag is the number of commits after which freed pages count as free.
@@ -103,4 +105,18 @@ func (r *conn) openSnapshot(ctx context.Context) error {
 		_, err = stream.Recv()
 	}
 	return err
+}
+
+func (r *conn) MoveTo(ctx context.Context, member uint64) error {
+	_, err := r.c.MoveLeader(ctx, member)
+	return r.wrap("leadership transfer", err)
+}
+
+func (r *conn) Snapshot(ctx context.Context, to io.Writer) error {
+	from, err := r.c.Snapshot(ctx)
+	if err != nil {
+		return r.wrap("snapshot", err)
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(r.wrap("snapshot", err), from.Close())
 }

@@ -29,9 +29,6 @@ func (r Resolver) Address(hostPort string) string {
 }
 
 func matches(pattern, host string) bool {
-	if pattern == "*" {
-		return true
-	}
 	if suffix, ok := strings.CutPrefix(pattern, "*"); ok {
 		return strings.HasSuffix(host, suffix)
 	}

@@ -31,11 +31,7 @@ func (d NetDialer) RejectsCA(ctx context.Context, t Target) bool {
 	config := t.TLS.Clone()
 	// Send the certificate even if the server lists other CAs.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &config.Certificates[0], nil }
-	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
-	transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var nd net.Dialer
-		return nd.DialContext(ctx, "tcp", d.Resolve.Address(address))
-	}
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: d.connect}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/version", nil)
 	if err != nil {
 		return false

@@ -42,9 +42,7 @@ func (d NetDialer) Usage(ctx context.Context, t Target) (Usage, error) {
 	// A bare transport uses no proxy and follows no redirect. It continues a handshake after the request has ended, unless it is told not to.
 	transport := &http.Transport{
 		TLSClientConfig: t.TLS, DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxHeaderBytes,
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, d.Resolve.Address(addr))
-		},
+		DialContext: d.connect,
 	}
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)

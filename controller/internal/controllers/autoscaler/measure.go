@@ -129,19 +129,13 @@ func (rc *reconcileContext) usages(ctx context.Context, running []etcdv1alpha2.E
 func (rc *reconcileContext) refreshUsage(ctx context.Context, running []etcdv1alpha2.EtcdMember) {
 	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
-	refresh := func(host string) error {
-		target, err := rc.Members.AdminTarget(ctx, rc.raw, host)
-		if err != nil {
-			return err
-		}
-		c, err := rc.Members.Dialer.DialMaintenance(target)
-		if err != nil {
-			return err
-		}
-		return errors.Join(c.RefreshUsage(ctx), c.Close())
-	}
+	refresh := func(ctx context.Context, c etcd.Maintenance) error { return c.RefreshUsage(ctx) }
 	members.InParallel(len(running), func(i int) {
-		if err := refresh(running[i].Host()); err != nil { // the autoscaler then only overestimates the data
+		target, err := rc.Members.AdminTarget(ctx, rc.raw, running[i].Host())
+		if err == nil {
+			err = members.Call(ctx, rc.Members.Dialer.DialMaintenance, target, refresh)
+		}
+		if err != nil { // the autoscaler then only overestimates the data
 			log.FromContext(ctx).V(1).Info("could not refresh the usage", "member", running[i].Name, "cause", err.Error())
 		}
 	})

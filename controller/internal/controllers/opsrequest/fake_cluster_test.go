@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -398,7 +399,7 @@ func (f *fakeCluster) Dial(t etcd.Target) (etcd.Reader, error) {
 	return fakeReader{fakeConn: f.dial(t)}, nil
 }
 func (f *fakeCluster) DialBackend(t etcd.Target) (etcd.Backend, error) { return f.dial(t), nil }
-func (f *fakeCluster) DialLeader(t etcd.Target) (etcd.Leader, error)   { return f.dial(t), nil }
+func (fakeConn) Snapshot(context.Context, io.Writer) error             { return errors.ErrUnsupported }
 func (*fakeCluster) RejectsCA(context.Context, etcd.Target) bool       { return false }
 func (o fakeConn) AwaitCompaction(context.Context, int64) error {
 	return cmp.Or(o.etcdError, o.reachable())

@@ -13,7 +13,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -41,9 +40,9 @@ type TLSConfig func(ctx context.Context, cluster *unstructured.Unstructured) (*t
 // FromSecrets returns a TLSConfig that reads the Secrets in a cluster's spec. reader should be uncached.
 func FromSecrets(reader client.Reader) TLSConfig {
 	return func(ctx context.Context, u *unstructured.Unstructured) (*tls.Config, error) {
-		cluster := &etcdv1alpha2.EtcdCluster{}
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, cluster); err != nil {
-			return nil, fmt.Errorf("read EtcdCluster %q: %w", u.GetName(), err)
+		cluster, err := etcdv1alpha2.ClusterOf(u)
+		if err != nil {
+			return nil, err
 		}
 		access, err := etcd.LoadClientTLS(ctx, reader, cluster)
 		return access.TLS, err

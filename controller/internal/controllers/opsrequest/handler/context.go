@@ -2,7 +2,6 @@ package handler
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -129,21 +128,12 @@ type Restores interface {
 
 // MoveLeader transfers the leadership, so that clients do not have to wait for an election. Only the leader itself can do that.
 func (h *Context) MoveLeader(ctx context.Context, leader, successor *Member) error {
-	target, err := h.Target(ctx, leader)
-	if err != nil {
-		return err
-	}
-	l, err := h.Dialer.DialLeader(target)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
-	defer cancel()
-	if err = l.MoveTo(ctx, successor.Answer.MemberID); err == nil {
-		actionlog.Log(ctx, actionlog.MoveLeader, actionlog.Member(target.Host),
+	err := h.Maintain(ctx, leader, func(ctx context.Context, c etcd.Maintenance) error { return c.MoveTo(ctx, successor.Answer.MemberID) })
+	if err == nil {
+		actionlog.Log(ctx, actionlog.MoveLeader, actionlog.Member(leader.Host()),
 			fmt.Sprintf("moved the leadership from member %s to %s", leader.Name, successor.Name))
 	}
-	return errors.Join(err, l.Close())
+	return err
 }
 
 // Member returns the member with this name, or nil.

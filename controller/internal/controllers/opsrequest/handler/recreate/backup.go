@@ -100,7 +100,7 @@ func openSource(ctx context.Context, h *handler.Context, m *handler.Member) (sna
 	return snapshotSource{
 		size: m.Answer.DBSize, version: m.Answer.Version, close: func() error { return nil },
 		stream: func(ctx context.Context, to io.Writer) error {
-			s, err := h.Dialer.DialSnapshot(target)
+			s, err := h.Dialer.DialMaintenance(target)
 			if err != nil {
 				return err
 			}
