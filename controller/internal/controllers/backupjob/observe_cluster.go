@@ -143,13 +143,13 @@ func (r *Reconciler) observeSnapshotSource(ctx context.Context, job *backupsv1al
 
 // observeQueue counts the snapshots in progress and finds the job's position in the queue for the lock.
 func (r *Reconciler) observeQueue(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	snapshots, err := r.snapshots(ctx)
-	if err != nil {
+	// Invalid parameters do not block a backup. The strategy's Ready condition reports them.
+	if schedule, err := backupstrategy.ParseSchedule(o.entry.Parameters, nil); err == nil && schedule.MaxRunning > 0 {
+		o.state.Limits.MaxPerStore, o.state.Queue.Store = schedule.MaxRunning, o.destination.Endpoint
+	}
+	if err := r.countSlots(ctx, snapshotKey(job, o), &o.state, false); err != nil {
 		return err
 	}
-	own := snapshotKey(job, o)
-	o.state.Queue.Running = r.slots.count(own, snapshots, o.state.Limits.MaxRunning, o.state.Now)
-	r.observeStore(own, snapshots, o)
 	return r.observeLock(ctx, job, o)
 }
 

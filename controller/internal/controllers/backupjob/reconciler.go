@@ -68,7 +68,6 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	slots       slots
-	stores      stores
 	lastBackups lastbackup.Tracker
 	secretCache credentials.SecretCache
 	// flux and apps report whether HelmReleases and Cozystack's application API are served.

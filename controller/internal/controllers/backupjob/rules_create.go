@@ -135,15 +135,14 @@ func (p *reconcileContext) createSnapshot(ctx context.Context) error {
 		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "%s", noSpaceMessage)
 	}
 	key := snapshotKey(job, o)
-	ok, err := r.reserve(ctx, key, o)
-	switch {
+	switch err := r.countSlots(ctx, key, &o.state, true); {
 	case err != nil:
 		return err
-	case !ok:
+	case o.state.slotsFull():
 		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, noSlotMessage, o.state.Limits.MaxRunning)
 	}
 	if err := r.acquireLock(ctx, job, o); err != nil {
-		r.release(key, o)
+		r.slots.release(key)
 		return err
 	}
 	if err = r.submitSnapshot(ctx, job, o, facts); err == nil {
@@ -156,7 +155,7 @@ func (p *reconcileContext) createSnapshot(ctx context.Context) error {
 	case readErr != nil:
 		return errors.Join(err, readErr)
 	}
-	r.release(key, o)
+	r.slots.release(key)
 	// Do not block others while this job waits. If releasing fails, the job continues with the lock.
 	return errors.Join(err, r.releaseLock(ctx, o))
 }

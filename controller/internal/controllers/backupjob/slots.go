@@ -1,11 +1,16 @@
 package backupjob
 
 import (
+	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
@@ -19,39 +24,61 @@ const slotTTL = 10 * time.Minute
 // slowAfter is when a snapshot counts as slow. Tenants with an unresponsive store must not take all slots.
 const slowAfter = time.Minute
 
-// slots enforces the limit for jobs that start at the same time, by remembering the snapshots that are not in the cache yet.
+// slots enforces the limits for jobs that start at the same time, by remembering the snapshots that are not in the cache yet.
 type slots struct {
 	mu      sync.Mutex
-	pending map[types.NamespacedName]time.Time
+	pending map[types.NamespacedName]reservation
 }
 
-// count returns the number of slots taken by snapshots other than own.
-func (s *slots) count(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, limit int, now time.Time) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.countLocked(own, cached, limit, now)
+type reservation struct {
+	at    time.Time
+	store string // the S3 endpoint, if the job's class limits the snapshots to it
 }
 
-func (s *slots) countLocked(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, limit int, now time.Time) int {
+// observe sets the number of slots that snapshots other than own take, in all and for the job's store. With reserve, it also takes a
+// slot unless a limit is reached. It lists under the mutex: an older list could miss a snapshot whose reservation was just dropped.
+func (t *slots) observe(own types.NamespacedName, s *Observed, reserve bool, list func() ([]etcdv1alpha2.EtcdSnapshot, error)) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cached, err := list()
+	if err != nil {
+		return err
+	}
+	for i := range cached {
+		delete(t.pending, client.ObjectKeyFromObject(&cached[i]))
+	}
+	maps.DeleteFunc(t.pending, func(_ types.NamespacedName, p reservation) bool { return s.Now.Sub(p.at) > reservationTTL })
+	s.Queue.Running = t.taken(own, cached, "", s.Limits.MaxRunning, s.Now)
+	if limit, store := s.Limits.MaxPerStore, s.Queue.Store; limit > 0 {
+		s.Queue.RunningToStore = t.taken(own, snapshotsTo(store, cached), store, limit, s.Now)
+	}
+	if reserve && !s.slotsFull() {
+		if t.pending == nil {
+			t.pending = map[types.NamespacedName]reservation{}
+		}
+		t.pending[own] = reservation{s.Now, s.Queue.Store}
+	}
+	return nil
+}
+
+func (r *Reconciler) countSlots(ctx context.Context, own types.NamespacedName, s *Observed, reserve bool) error {
+	return r.slots.observe(own, s, reserve, func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.snapshots(ctx) })
+}
+
+// taken counts the cached snapshots that hold a slot, and the reservations for a store, or for any store if that is empty.
+func (t *slots) taken(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time) int {
 	quick, slow := 0, 0
 	for i := range cached {
-		name := types.NamespacedName{Namespace: cached[i].Namespace, Name: cached[i].Name}
-		delete(s.pending, name)
-		age := now.Sub(cached[i].CreationTimestamp.Time)
-		switch {
-		case !inProgress(&cached[i]) || name == own || age >= slotTTL:
+		switch age := now.Sub(cached[i].CreationTimestamp.Time); {
+		case !inProgress(&cached[i]) || client.ObjectKeyFromObject(&cached[i]) == own || age >= slotTTL:
 		case age >= slowAfter:
 			slow++
 		default:
 			quick++
 		}
 	}
-	for name, at := range s.pending {
-		if now.Sub(at) > reservationTTL {
-			delete(s.pending, name)
-			continue
-		}
-		if name != own {
+	for name, p := range t.pending {
+		if name != own && (store == "" || p.store == store) {
 			quick++
 		}
 	}
@@ -61,27 +88,16 @@ func (s *slots) countLocked(own types.NamespacedName, cached []etcdv1alpha2.Etcd
 // fastSlots returns how many slots slow snapshots cannot take: a fifth, and at least one if the limit is two or more.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
-type listFunc func() ([]etcdv1alpha2.EtcdSnapshot, error)
-
-// reserve takes a slot unless the limit is reached. It calls list under the mutex: an older list could miss a snapshot whose reservation a
-// concurrent count has just dropped.
-func (s *slots) reserve(own types.NamespacedName, limit int, now time.Time, list listFunc) (bool, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cached, err := list()
-	if err != nil || s.countLocked(own, cached, limit, now) >= limit {
-		return false, err
-	}
-	if s.pending == nil {
-		s.pending = map[types.NamespacedName]time.Time{}
-	}
-	s.pending[own] = now
-	return true, nil
+// release frees the slot of a snapshot that was not created.
+func (t *slots) release(own types.NamespacedName) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.pending, own)
 }
 
-// release frees the slot of a snapshot that was not created.
-func (s *slots) release(own types.NamespacedName) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.pending, own)
+func snapshotsTo(endpoint string, snapshots []etcdv1alpha2.EtcdSnapshot) []etcdv1alpha2.EtcdSnapshot {
+	return slices.DeleteFunc(slices.Clone(snapshots), func(s etcdv1alpha2.EtcdSnapshot) bool {
+		d, ok := backupstrategy.DestinationOf(s.Spec)
+		return !ok || d.Endpoint != endpoint
+	})
 }
