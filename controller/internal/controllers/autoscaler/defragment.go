@@ -88,10 +88,7 @@ func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	if rc.latest != nil {
 		previous = rc.latest.Name
 	}
-	request, err := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}.Request(rc.cluster)
-	if err != nil {
-		return err
-	}
+	request := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}.Request(rc.cluster)
 	if rc.automatic() {
 		metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")
 	}

@@ -190,11 +190,7 @@ func (r *Reconciler) desiredStateOf(
 				continue
 			}
 		}
-		request, err := edit.Request(cluster, existing...)
-		if err != nil {
-			return want, err
-		}
-		want.requests = append(want.requests, request)
+		want.requests = append(want.requests, edit.Request(cluster, existing...))
 	}
 	return want, nil
 }

@@ -120,13 +120,9 @@ func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRe
 		return nil, err
 	}
 	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.policy(), p.etcd.Generation}}
-	first, err := edit.Request(p.cluster)
-	if err != nil {
-		return nil, err
-	}
-	request, err := edit.Request(p.cluster, p.requests...)
-	if err == nil && request.UID == "" && request.Name == first.Name && p.policy() == "" {
+	request := edit.Request(p.cluster, p.requests...)
+	if request.UID == "" && request.Name == edit.Request(p.cluster).Name && p.policy() == "" {
 		autoApprove(request)
 	}
-	return request, err
+	return request, nil
 }

@@ -34,6 +34,7 @@ type reconcileContext struct {
 	members       []specdiff.Member
 	requests      []opsv1alpha1.EtcdOpsRequest // owned by this cluster or this Etcd, oldest first
 	next          *part
+	later         []part // written together with next
 	fieldRequests []fieldRequest
 	request       *opsv1alpha1.EtcdOpsRequest // the one to create for the next step
 	obsolete      *opsv1alpha1.EtcdOpsRequest

@@ -97,8 +97,7 @@ func TestScalingUpFromZeroDoesNotWaitForARollout(t *testing.T) {
 func deniedUpdate(t *testing.T, replicas int32, reason string) *fakePlatform {
 	p := running(t, newEtcd(replicas, nil))
 	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.6.16" })
-	request, err := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
-	require.NoError(t, err)
+	request := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
 	require.NoError(t, p.Create(t.Context(), request))
 	request.Status.Phase, request.Status.Conditions = opsv1alpha1.Denied, []metav1.Condition{{Type: "Ready", Reason: reason}}
 	require.NoError(t, p.Status().Update(t.Context(), request))

@@ -57,12 +57,12 @@ func (p *reconcileContext) recreation(ctx context.Context, spec opsv1alpha1.Etcd
 			return r, nil
 		}
 	}
-	request, err := specdiff.Edit{Type: spec.Type, Wanted: change(spec)}.Request(p.cluster, p.requests...)
-	if err == nil && request.UID == "" {
+	request := specdiff.Edit{Type: spec.Type, Wanted: change(spec)}.Request(p.cluster, p.requests...)
+	if request.UID == "" {
 		spec.ClusterRef = request.Spec.ClusterRef
 		request.Spec = spec
 	}
-	return request, err
+	return request, nil
 }
 
 // backupClass returns the BackupClass that the Etcd names, or else the only one for etcd. If it returns "", noBackupClass explains why.

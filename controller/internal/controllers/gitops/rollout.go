@@ -21,12 +21,8 @@ import (
 // writePart writes the next part and those that share its rolling restart at once, so that their requests are approved together.
 func writePart(s Observed) Decision {
 	return do("WritePart", func(p *reconcileContext, ctx context.Context) error {
-		later, err := p.laterParts()
-		if err != nil {
-			return err
-		}
 		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
-			for _, pt := range append(later, *p.next) {
+			for _, pt := range append(p.later, *p.next) {
 				if err := pt.copy(p.desired, u); err != nil {
 					return err
 				}

@@ -20,35 +20,29 @@ func (p *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
 }
 
 // scaling returns the scaling request of the current commit. Each commit has its own, so that a new commit retries a failed one.
-func (p *reconcileContext) scaling() (*opsv1alpha1.EtcdOpsRequest, error) {
+func (p *reconcileContext) scaling() *opsv1alpha1.EtcdOpsRequest {
 	to := specdiff.Replicas(p.etcd.Spec)
 	edit := specdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(to), p.etcd.Generation}}
-	request, err := edit.Request(p.cluster, p.requests...)
-	if err == nil && request.UID == "" {
+	request := edit.Request(p.cluster, p.requests...)
+	if request.UID == "" {
 		request.Spec.HorizontalScaling, request.Spec.AllowDowntime = &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}, to == 1
 		autoApprove(request)
 	}
-	return request, err
+	return request
 }
 
 // observeScaling makes that request the next step.
-func (p *reconcileContext) observeScaling(step *Step) (err error) {
-	if p.request, err = p.scaling(); err != nil {
-		return err
-	}
-	if step.NeedsRequest = true; p.request.UID != "" {
+func (p *reconcileContext) observeScaling(step *Step) {
+	p.request, step.NeedsRequest = p.scaling(), true
+	if p.request.UID != "" {
 		step.Request = requestOf(p.request)
 	}
-	return nil
 }
 
 // supersededScaling reports whether a request is the scaling of an earlier commit that still waits for approval.
 func (p *reconcileContext) supersededScaling(r *opsv1alpha1.EtcdOpsRequest) bool {
-	if r.Spec.Type != opsv1alpha1.HorizontalScaling || !r.AwaitsWord() || r.Status.Phase.Terminal() || !r.DeletionTimestamp.IsZero() {
-		return false
-	}
-	current, err := p.scaling()
-	return err == nil && current.Name != r.Name
+	return r.Spec.Type == opsv1alpha1.HorizontalScaling && r.AwaitsWord() && !r.Status.Phase.Terminal() && r.DeletionTimestamp.IsZero() &&
+		r.Name != p.scaling().Name
 }
 
 // autoApprove marks a request as authorized by the commit. It is approved like any automatic change, when a slot is free.

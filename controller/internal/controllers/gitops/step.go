@@ -30,19 +30,16 @@ func (p *reconcileContext) observeStep(ctx context.Context) error {
 			return err
 		}
 		if at >= 0 {
-			if err := p.observeEdit(step, edits[at]); err != nil {
-				return err
-			}
+			p.observeEdit(step, edits[at])
 		}
 		if pt.field == "replicas" && !step.Written && p.scales(want.Spec) {
-			if err := p.observeScaling(step); err != nil {
-				return err
-			}
+			p.observeScaling(step)
 		}
 		if at >= 0 || !step.Written {
 			p.state.Cluster.Next, p.next = step, &parts[i]
 			p.migrateInstead()
-			return p.observeSharedRestart(step)
+			p.observeSharedRestart(step, want, edits)
+			return nil
 		}
 	}
 	p.observeRemaining()
@@ -50,52 +47,43 @@ func (p *reconcileContext) observeStep(ctx context.Context) error {
 }
 
 // observeSharedRestart extends the step by the later parts that are written with it.
-func (p *reconcileContext) observeSharedRestart(step *Step) error {
-	if step.Request != nil && step.Request.Failed {
-		return nil
+func (p *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) {
+	if step.Request != nil && step.Request.Failed || !specdiff.Restarts(p.next.requestType) {
+		return
 	}
-	later, err := p.laterParts()
-	if err != nil || len(later) == 0 {
-		return err
+	if p.later = p.laterParts(want, edits); len(p.later) == 0 {
+		return
 	}
 	var names []string
 	if !step.Written {
 		names = append(names, step.Part)
 	}
-	for _, pt := range later {
+	for _, pt := range p.later {
 		names = append(names, pt.String())
 	}
 	step.Part, step.Written = text.List(names), false
-	return nil
 }
 
 // laterParts returns the parts that the EtcdCluster lacks, and that one rolling restart can apply together with the next part. They keep
 // their order: none overtakes a part that has failed, or a change of replicas.
-func (p *reconcileContext) laterParts() (later []part, err error) {
-	want, err := etcdv1alpha2.ClusterOf(p.desired)
-	if err != nil || !specdiff.Restarts(p.next.requestType) {
-		return nil, err
-	}
-	edits := p.edits(want)
+func (p *reconcileContext) laterParts(want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) (later []part) {
 	for _, pt := range p.partsAfterNext() {
 		step := &Step{}
 		if at := slices.IndexFunc(edits, func(e specdiff.Edit) bool { return e.Type == pt.requestType }); at >= 0 {
-			if err := p.observeEdit(step, edits[at]); err != nil {
-				return nil, err
-			}
+			p.observeEdit(step, edits[at])
 		}
 		waits := pt.requestType == opsv1alpha1.UpdateVersion && p.upgrades(want) && p.state.incomplete()
 		switch {
 		case step.Request != nil && step.Request.Failed:
-			return later, nil
+			return later
 		case pt.same(want.Spec, p.cluster.Spec):
 		case waits || !specdiff.SharesRestart(pt.requestType, want.Spec.Version, p.members):
-			return later, nil
+			return later
 		default:
 			later = append(later, pt)
 		}
 	}
-	return later, nil
+	return later
 }
 
 func (p *reconcileContext) partsAfterNext() []part {
@@ -165,12 +153,8 @@ func (p *reconcileContext) editOf(ctx context.Context, requestType opsv1alpha1.T
 }
 
 // observeEdit reads the state of an edit's request, and whether the members share a previous value.
-func (p *reconcileContext) observeEdit(step *Step, edit specdiff.Edit) error {
-	request, err := edit.Request(p.cluster, p.requests...)
-	if err != nil {
-		return err
-	}
-	switch {
+func (p *reconcileContext) observeEdit(step *Step, edit specdiff.Edit) {
+	switch request := edit.Request(p.cluster, p.requests...); {
 	case request.UID == "":
 		step.Request = p.recentDenial(request.Name)
 	case request.Status.Phase == opsv1alpha1.Denied &&
@@ -182,7 +166,6 @@ func (p *reconcileContext) observeEdit(step *Step, edit specdiff.Edit) error {
 	}
 	step.Policy = p.policy()
 	_, step.Uniform = p.runningSpec(edit.Type)
-	return nil
 }
 
 func requestOf(r *opsv1alpha1.EtcdOpsRequest) *Request {

@@ -63,8 +63,7 @@ func TestAFailedSharedRestartIsRevertedUntilAValueIsCorrected(t *testing.T) {
 	edits, _ := p.unapplied()
 	var requests []*opsv1alpha1.EtcdOpsRequest
 	for i, edit := range edits {
-		r, err := edit.Request(p.cluster())
-		require.NoError(t, err)
+		r := edit.Request(p.cluster())
 		require.NoError(t, p.Create(t.Context(), r))
 		r.Status.Phase, requests = opsv1alpha1.Failed, append(requests, r)
 		if carrier := requests[0]; i > 0 {

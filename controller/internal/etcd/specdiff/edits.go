@@ -20,8 +20,6 @@ type Edit struct {
 	Type opsv1alpha1.Type
 	// Wanted is the desired value in canonical form. Its JSON is hashed into request names.
 	Wanted any
-	// Members are the names of the members that lack it.
-	Members []string
 
 	spec map[opsv1alpha1.Type]any // the desired value of every type, whether the members have it or not
 }
@@ -42,14 +40,8 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 		{opsv1alpha1.UpdateVersion, want.Version, func(m Member) bool { return m.hasVersion(want.Version) }},
 	} {
 		spec[part.what] = part.wanted
-		edit := Edit{Type: part.what, Wanted: part.wanted, spec: spec}
-		for _, m := range members {
-			if !part.has(m) {
-				edit.Members = append(edit.Members, m.Name)
-			}
-		}
-		if len(edit.Members) > 0 {
-			edits = append(edits, edit)
+		if slices.ContainsFunc(members, func(m Member) bool { return !part.has(m) }) {
+			edits = append(edits, Edit{Type: part.what, Wanted: part.wanted, spec: spec})
 		}
 	}
 	return edits
@@ -60,31 +52,28 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 // Its name is derived from the cluster's UID, the type, the desired value and the attempt. So no request is created twice, a restored
 // cluster gets its own requests, and an edit that is reverted and repeated gets a new one. A denied or failed request keeps representing
 // its edit until it is deleted, or until a request that failed together with it is deleted or corrected.
-func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest) (*opsv1alpha1.EtcdOpsRequest, error) {
+func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	for attempt := 0; ; attempt++ {
-		name, err := requestName(cluster, e.Type, e.Wanted, attempt)
-		if err != nil {
-			return nil, err
-		}
+		name := requestName(cluster, e.Type, e.Wanted, attempt)
 		i := slices.IndexFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == name })
 		if i < 0 {
-			return e.newRequest(cluster, name), nil
+			return e.newRequest(cluster, name)
 		}
 		if r := &existing[i]; r.Status.Phase != opsv1alpha1.Successful && r.Status.Phase != opsv1alpha1.Skipped &&
 			!e.worthRetrying(cluster, r, existing) {
-			return r, nil
+			return r
 		}
 	}
 }
 
-func requestName(cluster *etcdv1alpha2.EtcdCluster, t opsv1alpha1.Type, wanted any, attempt int) (string, error) {
+func requestName(cluster *etcdv1alpha2.EtcdCluster, t opsv1alpha1.Type, wanted any, attempt int) string {
 	parts := []any{cluster.UID, t, wanted}
 	if attempt > 0 {
 		parts = append(parts, attempt)
 	}
-	raw, err := json.Marshal(parts)
+	raw, _ := json.Marshal(parts) // strings, numbers and API types always encode
 	sum := sha256.Sum256(raw)
-	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(t)), hex.EncodeToString(sum[:4])), err
+	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(t)), hex.EncodeToString(sum[:4]))
 }
 
 // worthRetrying reports whether a request failed in a shared rolling restart, of which another part has been deleted or has a new value.
@@ -110,7 +99,7 @@ func (e Edit) worthRetrying(cluster *etcdv1alpha2.EtcdCluster, r *opsv1alpha1.Et
 // stillWanted reports whether a request is one of the first attempts to roll out the value that the spec has now.
 func (e Edit) stillWanted(cluster *etcdv1alpha2.EtcdCluster, c opsv1alpha1.CarriedRequest, attempts int) bool {
 	for attempt := range attempts {
-		if name, err := requestName(cluster, c.Type, e.spec[c.Type], attempt); err == nil && name == c.Name {
+		if requestName(cluster, c.Type, e.spec[c.Type], attempt) == c.Name {
 			return true
 		}
 	}

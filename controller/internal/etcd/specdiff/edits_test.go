@@ -64,10 +64,8 @@ func TestEditsComeInOrder(t *testing.T) {
 	names := map[string]bool{}
 	for _, e := range edits {
 		order = append(order, e.Type)
-		require.Equal(t, []string{"etcd-a"}, e.Members)
 		for _, uid := range []types.UID{"before", "restored"} {
-			r, err := e.Request(&etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: uid}})
-			require.NoError(t, err)
+			r := e.Request(&etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: uid}})
 			names[r.Name] = true
 		}
 	}
@@ -87,20 +85,17 @@ func TestPendingVolumeIsNotAnEdit(t *testing.T) {
 func TestRepeatedEditGetsANewRequest(t *testing.T) {
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "u"}}
 	edit := Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}
-	first, err := edit.Request(cluster)
-	require.NoError(t, err)
+	first := edit.Request(cluster)
 	first.UID = "first"
 	for phase, again := range map[opsv1alpha1.Phase]bool{
 		"": false, opsv1alpha1.Progressing: false, opsv1alpha1.Failed: false, opsv1alpha1.Denied: false, opsv1alpha1.Successful: true,
 	} {
 		first.Status.Phase = phase
-		second, err := edit.Request(cluster, *first)
-		require.NoError(t, err)
+		second := edit.Request(cluster, *first)
 		require.Equal(t, again, second.Name != first.Name && second.UID == "", "%q", phase)
 		if again {
 			second.Status.Phase = phase
-			third, err := edit.Request(cluster, *first, *second)
-			require.NoError(t, err)
+			third := edit.Request(cluster, *first, *second)
 			require.NotContains(t, []string{first.Name, second.Name}, third.Name)
 		}
 	}
