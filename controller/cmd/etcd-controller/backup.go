@@ -1,93 +1,87 @@
 package main
 
 import (
-	"errors"
 	"time"
-
-	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupdeletion"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupmirror"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/cabundle"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/changelogs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/misspelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// copier returns the Copier of the platform's S3 credentials. It does nothing without --credentials-source.
-func copier(mgr ctrl.Manager, o options) *credentials.Copier {
-	return &credentials.Copier{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Source: o.credentials}
-}
-
 // setupBackups adds the BackupJob controller and its supporting controllers.
-func setupBackups(mgr ctrl.Manager, o options, leases cache.Cache, g *cozystack.Guard) error {
-	c, live := mgr.GetClient(), mgr.GetAPIReader()
-	r := &backupjob.Reconciler{
-		Client: c, APIReader: live, Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: etcd.NetDialer{Resolve: o.resolve}, Store: &verifier.Verifier{Reader: live, Roots: o.storeCA.Roots()},
-		Credentials: copier(mgr, o), StoreCA: storeTrust(mgr, o), RepairCertificates: o.fixCertificates,
-		Deadline: o.backupDeadline, MaxRunning: o.maxSnapshots, QueueLimit: o.queueLimit, Concurrency: o.concurrency, Wrap: g.Wrap,
-		Leases: leases, Locks: &lock.Store{Client: c, Leases: leases, Live: live, Cached: c, Now: time.Now},
+func (w *wiring) setupBackups() {
+	w.add("BackupJobs", &backupjob.Reconciler{
+		Client: w.client, APIReader: w.live, Backups: w.mgr.GetCache(), Events: w.mgr.GetEventRecorder("backupjob"), Now: time.Now,
+		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, Roots: w.storeCA.Roots()},
+		Credentials: w.copier, StoreCA: w.trust, RepairCertificates: w.fixCertificates,
+		Deadline: w.backupDeadline, MaxRunning: w.maxSnapshots, QueueLimit: w.queueLimit, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
+		Leases: w.leases, Locks: w.cachedLocks(),
+	})
+	if w.trust != nil {
+		w.add("the copies of the CA bundle", &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
 	}
-	return errors.Join(
-		add(mgr, "BackupJobs", r),
-		setupStoreCA(mgr, o),
-		add(mgr, "the strategy controller", &strategy.Reconciler{Client: c, Wrap: g.Wrap}),
-		add(mgr, "the finalizer cleanup", &finalizers.Reconciler{Client: c, Wrap: g.WrapExclusive}),
-		add(mgr, "the misspelling warnings", &misspelling.Reconciler{Client: c, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}),
-		add(mgr, "the cache eviction of completed BackupJobs", &jobcache.Reconciler{Client: c, Reader: live, Now: time.Now, Wrap: g.Wrap}),
-	)
+	w.add("the strategy controller", &strategy.Reconciler{Client: w.client, Wrap: w.guard.Wrap})
+	w.add("the finalizer cleanup", &finalizers.Reconciler{Client: w.client, Wrap: w.guard.WrapExclusive})
+	w.add("the misspelling warnings", &misspelling.Reconciler{Client: w.client, Events: w.events, Now: time.Now})
+	w.add("the cache eviction of completed BackupJobs",
+		&jobcache.Reconciler{Client: w.client, Reader: w.live, Now: time.Now, Wrap: w.guard.Wrap})
 }
 
 // setupPlans adds the Plan controller, unless Plans are left to Cozystack's backup-controller.
-func setupPlans(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
-	if !o.plans {
-		return nil
+func (w *wiring) setupPlans() {
+	if w.plans {
+		w.add("Plans", &plan.Reconciler{
+			Client: w.client, Reader: w.live, Events: w.mgr.GetEventRecorder("plan"), Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
+		})
 	}
-	r := &plan.Reconciler{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("plan"), Now: time.Now, Concurrency: o.concurrency,
-		Wrap: wrap,
-	}
-	return add(mgr, "Plans", r)
 }
 
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
-func setupRetention(mgr ctrl.Manager, o options, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
-	live, events := mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
-	marker := &retention.Reconciler{Client: mgr.GetClient(), Reader: live, Events: events, Now: time.Now, Wrap: wrap}
-	objects := &verifier.Verifier{Reader: live, Credentials: copier(mgr, o), Roots: o.storeCA.Roots()}
-	deleter := &backupdeletion.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Metadata: mgr.GetCache(), Events: events, Now: time.Now, Wrap: wrap,
-		Sources: location.Resolver{Client: mgr.GetClient(), Reader: live},
-		Objects: objects, ChangeLogs: objects, Namespace: o.namespace,
-	}
-	return errors.Join(add(mgr, "retention", marker), add(mgr, "the deletion of Backups", deleter))
+func (w *wiring) setupRetention() {
+	w.add("retention", &retention.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: time.Now, Wrap: w.guard.Wrap})
+	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, Roots: w.storeCA.Roots()}
+	w.add("the deletion of Backups", &backupdeletion.Reconciler{
+		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
+		Sources: w.sources, Objects: objects, ChangeLogs: objects, Namespace: w.namespace,
+	})
 }
 
-// setupVerification adds the controllers that verify Backups.
-func setupVerification(mgr ctrl.Manager, o options, v *verifier.Verifier, wrap func(reconcile.Reconciler) reconcile.Reconciler) error {
-	live, cached := mgr.GetAPIReader(), *v
-	cached.Reader = &credentials.RecentReader{Reader: live, Now: time.Now} // a verification that fails on a stale Secret is retried
+// setupVerification adds the controllers that verify Backups, and those that use its downloads: mirrors copy them, and change logs get
+// the revisions of their bases.
+func (w *wiring) setupVerification() {
+	v, cached := w.verifier, *w.verifier
+	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now} // a verification that fails on a stale Secret is retried
+	logs := &changelogs.Reconciler{
+		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Namespace: w.namespace, Sources: w.sources, Store: v, Credentials: w.copier,
+		Events: w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, Kamaji: w.serves(kamajiKind),
+	}
 	r := &verification.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Backups: mgr.GetCache(), Sources: location.Resolver{Client: mgr.GetClient(), Reader: live},
-		Objects: &cached, Verifier: &cached,
+		Client: w.client, Reader: w.live, Backups: w.mgr.GetCache(), Sources: w.sources, Objects: &cached, Verifier: &cached,
 		// A test restore runs on loopback, so --etcd-resolve does not apply.
 		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},
-		Events:      mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Concurrency: o.concurrency, Wrap: wrap,
+		Events:      w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, MayBeBase: logs.MayBeBase,
 	}
-	if err := errors.Join(setupMirrors(mgr, o, v, r), setupChangeLogs(mgr, o, v, r)); err != nil {
-		return err
+	if w.serves(mirrorKind) {
+		mirrors := &backupmirror.Reconciler{
+			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Opener: offsite.Opener{Reader: w.live, Namespace: w.namespace},
+			Verifier: v, TestRestore: r.TestRestore, Now: time.Now, Wrap: w.guard.Wrap, States: w.client, Sources: w.sources, Logs: v.LogArchive,
+		}
+		r.Mirrors = mirrors
+		w.add("BackupMirrors", mirrors)
 	}
-	return add(mgr, "the verification of Backups", r)
+	w.add("change logs", logs)
+	w.add("the verification of Backups", r)
 }

@@ -16,13 +16,18 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
+	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 const (
@@ -45,32 +50,24 @@ func requiredKinds() []schema.GroupVersionKind {
 	return kinds
 }
 
-// optionalKinds are used only if they are served when the process starts.
-func optionalKinds() []schema.GroupVersionKind {
-	return append([]schema.GroupVersionKind{
-		fluxv2.GroupVersion.WithKind("HelmRelease"),
-		{
-			Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
-			Kind: backupsv1alpha1.EtcdApplicationKind,
-		},
-	}, slices.Concat(opsKinds, gitopsKinds, autoscalerKinds, mirrorKinds, protectionKinds, kamajiKinds)...)
-}
-
 var (
-	opsKinds    = []schema.GroupVersionKind{opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest")}
-	gitopsKinds = []schema.GroupVersionKind{gitopsv1alpha1.GroupVersion.WithKind("Etcd")}
-	kamajiKinds = []schema.GroupVersionKind{kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")}
+	opsKind        = opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest")
+	gitopsKind     = gitopsv1alpha1.GroupVersion.WithKind("Etcd")
+	autoscalerKind = autoscalingv1alpha1.GroupVersion.WithKind("EtcdAutoscaler")
+	mirrorKind     = mirrorv1alpha1.GroupVersion.WithKind(mirrorv1alpha1.Kind)
+	protectionKind = protectionv1alpha1.GroupVersion.WithKind("EtcdProtection")
+	kamajiKind     = kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")
 )
 
-// missingKinds returns the kinds that the API server does not serve. A kind whose discovery fails counts as served.
+// optionalKinds are used only if they are served when the process starts.
+var optionalKinds = []schema.GroupVersionKind{
+	fluxv2.GroupVersion.WithKind("HelmRelease"), location.ApplicationKind,
+	opsKind, gitopsKind, autoscalerKind, mirrorKind, protectionKind, kamajiKind,
+}
+
+// missingKinds returns the kinds that the API server does not serve.
 func missingKinds(mapper meta.RESTMapper, kinds []schema.GroupVersionKind) []schema.GroupVersionKind {
-	var missing []schema.GroupVersionKind
-	for _, kind := range kinds {
-		if _, err := mapper.RESTMapping(kind.GroupKind(), kind.Version); meta.IsNoMatchError(err) {
-			missing = append(missing, kind)
-		}
-	}
-	return missing
+	return slices.DeleteFunc(slices.Clone(kinds), func(kind schema.GroupVersionKind) bool { return !apis.Missing(mapper, kind) })
 }
 
 // kindsServed is the readiness check for required kinds. It calls the API server only while one is missing.
@@ -143,8 +140,7 @@ func (a *kindWatcher) watchGroups(ctx context.Context) (<-chan struct{}, error) 
 	for _, kind := range a.waiting {
 		names[kind.Version+"."+kind.Group] = true
 	}
-	services := &metav1.PartialObjectMetadata{}
-	services.SetGroupVersionKind(schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"})
+	services := apis.Metadata(schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"})
 	informer, err := a.apis.GetInformer(ctx, services)
 	if err != nil {
 		return nil, fmt.Errorf("watch APIServices: %w", err)

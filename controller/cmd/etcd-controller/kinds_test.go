@@ -33,7 +33,7 @@ func TestMissingRequiredKindFailsReadiness(t *testing.T) {
 		mapper.Add(kind, meta.RESTScopeNamespace)
 	}
 	require.NoError(t, kindsServed(mapper)(nil))
-	require.Len(t, missingKinds(mapper, optionalKinds()), 8)
+	require.Len(t, missingKinds(mapper, optionalKinds), 8)
 	require.NoError(t, (&kindWatcher{mapper: mapper}).Start(t.Context()), "nothing is waited for")
 }
 
@@ -50,7 +50,7 @@ func TestProcessExitsWhenAnOptionalKindIsInstalled(t *testing.T) {
 	require.NoError(t, err)
 	go func() { _ = apis.Start(t.Context()) }()
 	counted := &countingMapper{RESTMapper: mapper}
-	a := &kindWatcher{mapper: counted, waiting: missingKinds(mapper, optionalKinds()), apis: apis, every: 100 * time.Millisecond}
+	a := &kindWatcher{mapper: counted, waiting: missingKinds(mapper, optionalKinds), apis: apis, every: 100 * time.Millisecond}
 	require.Len(t, a.waiting, 1, "the environment has Flux's kinds, and not Cozystack's applications")
 	ended := make(chan error, 1)
 	go func() { ended <- a.Start(t.Context()) }()

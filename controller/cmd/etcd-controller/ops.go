@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
-	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
-
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/autoscaler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defrag"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
@@ -19,91 +16,76 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
-// setupOps adds the controllers that run and create EtcdOpsRequests, if that kind is served.
-func setupOps(mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verifier, g *cozystack.Guard) error {
-	if len(missingKinds(mgr.GetRESTMapper(), opsKinds)) > 0 {
-		return nil
+// setupOps adds the deletion of ended member Pods and, if their kind is served, the controllers that run and create EtcdOpsRequests.
+func (w *wiring) setupOps() {
+	if w.deleteEnded {
+		w.add("the deletion of ended Pods", &endedpods.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: time.Now})
 	}
-	live, dialer := mgr.GetAPIReader(), etcd.NetDialer{Resolve: o.resolve}
-	connector := &members.Connector{Reader: live, Dialer: dialer, TLS: members.FromSecrets(live)}
-	readers, err := volumeReaders(mgr, o)
-	if err != nil {
-		return err
+	if !w.serves(opsKind) {
+		return
 	}
-	r := &opsrequest.Reconciler{
+	readers, err := w.volumeReaders()
+	w.collect(err)
+	checks := &preflight.Checks{Reader: w.live, Writer: w.client, Images: w.operator.Images}
+	w.add("EtcdOpsRequests", &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
-			Client: mgr.GetClient(), Reader: live, Dialer: dialer, Preflight: preflightChecks(mgr, o),
-			Locations: location.Resolver{Client: mgr.GetClient(), Reader: live}, Objects: v, Readers: readers,
-			MemberClient: connector, Restores: &restorejob.Planner{Tools: restoreTools(mgr, o, v), Verifier: v, Guard: g.Blocked},
-			ControllerNamespace: o.namespace,
+			Client: w.client, Reader: w.live, Dialer: w.dialer, MemberClient: w.connector(), Preflight: checks,
+			Locations: w.sources, Objects: w.verifier, Readers: readers, ControllerNamespace: w.namespace,
+			Restores: &restorejob.Planner{Tools: w.restoreTools(), Verifier: w.verifier, Guard: w.guard.Blocked},
 		},
-		Locks:  &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
-		Leases: leases, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now, Uninstalling: g.HandBackMessage,
-	}
-	edits := &drift.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Now: time.Now, MaxChanging: o.maxChanging, RestorableMinors: restorableMinors(mgr, o, v),
-	}
-	defragger := &defrag.Reconciler{
-		Client: mgr.GetClient(), Reader: live, MemberClient: connector, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
-	}
-	return errors.Join(add(mgr, "EtcdOpsRequests", r), add(mgr, "the drift controller", edits),
-		add(mgr, "scheduled defragmentation", defragger),
-		add(mgr, "the retries of missing Pods", &missingpods.Reconciler{Client: mgr.GetClient(), Checks: r.Preflight, Now: time.Now}))
-}
-
-// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
-func restorableMinors(mgr ctrl.Manager, o options, v *verifier.Verifier) func(context.Context) ([]string, error) {
-	operator := operatorCapabilities(mgr, o)
-	return func(ctx context.Context) ([]string, error) {
-		minors, err := operator.RestorableMinors(ctx)
-		return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
-			_, missing := v.Tools.Etcdutl(minor)
-			return missing != nil
-		}), err
-	}
-}
-
-// setupEndedPods adds the deletion of ended member Pods, unless it is turned off.
-func setupEndedPods(mgr ctrl.Manager, o options) error {
-	if !o.deleteEnded {
-		return nil
-	}
-	r := &endedpods.Reconciler{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
-	}
-	return add(mgr, "the deletion of ended Pods", r)
+		Locks: w.liveLocks(), Leases: w.leases, Events: w.events, Now: time.Now, Uninstalling: w.guard.HandBackMessage,
+	})
+	w.add("the drift controller", &drift.Reconciler{
+		Client: w.client, Reader: w.live, Now: time.Now, MaxChanging: w.maxChanging, RestorableMinors: w.restorableMinors,
+	})
+	w.add("scheduled defragmentation", &defrag.Reconciler{
+		Client: w.client, Reader: w.live, MemberClient: w.connector(), Events: w.events, Now: time.Now,
+	})
+	w.add("the retries of missing Pods", &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
 }
 
 // setupGitOps adds the controller of GitOps Etcds and their autoscalers, if they and EtcdOpsRequests are served.
-func setupGitOps(mgr ctrl.Manager, o options, leases cache.Cache) error {
-	if len(missingKinds(mgr.GetRESTMapper(), slices.Concat(gitopsKinds, opsKinds))) > 0 {
-		return nil
+func (w *wiring) setupGitOps() {
+	if !w.serves(gitopsKind) || !w.serves(opsKind) {
+		return
 	}
-	live := mgr.GetAPIReader()
-	r := &gitops.Reconciler{
-		Client: mgr.GetClient(), Reader: live, Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now,
-		Locks: &lock.Store{Client: mgr.GetClient(), Leases: live, Live: live, Now: time.Now},
-	}
-	if r.Autoscalers = len(missingKinds(mgr.GetRESTMapper(), autoscalerKinds)) == 0; !r.Autoscalers {
-		return add(mgr, "Etcds", r)
-	}
-	return errors.Join(add(mgr, "Etcds", r), setupAutoscalers(mgr, o, leases))
-}
-
-func operatorCapabilities(mgr ctrl.Manager, o options) etcdoperator.Capabilities {
-	return etcdoperator.Capabilities{
-		Reader: mgr.GetAPIReader(), Deployment: o.operator, Mapper: mgr.GetRESTMapper(), DefaultMinors: o.minors(),
+	autoscalers := w.serves(autoscalerKind)
+	w.add("Etcds", &gitops.Reconciler{
+		Client: w.client, Reader: w.live, Events: w.events, Now: time.Now, Locks: w.liveLocks(), Autoscalers: autoscalers,
+	})
+	if autoscalers {
+		w.add("EtcdAutoscalers", &autoscaler.Reconciler{
+			Client: w.client, Reader: w.live, Members: w.connector(), Usage: w.dialer.Usage, Events: w.events, Now: time.Now, Locks: w.cachedLocks(),
+		})
 	}
 }
 
-func preflightChecks(mgr ctrl.Manager, o options) *preflight.Checks {
-	return &preflight.Checks{Reader: mgr.GetAPIReader(), Writer: mgr.GetClient(), Images: operatorCapabilities(mgr, o).Images}
+func (w *wiring) connector() *members.Connector {
+	return &members.Connector{Reader: w.live, Dialer: w.dialer, TLS: members.FromSecrets(w.live)}
+}
+
+// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
+func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
+	minors, err := w.operator.RestorableMinors(ctx)
+	return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
+		_, missing := w.verifier.Tools.Etcdutl(minor)
+		return missing != nil
+	}), err
+}
+
+// volumeReaders returns nil unless the chart has named the controller's image, which is the only one that its policy admits.
+func (w *wiring) volumeReaders() (*volumereader.Readers, error) {
+	image := os.Getenv("READER_IMAGE")
+	if image == "" {
+		return nil, nil
+	}
+	return volumereader.New(volumereader.Options{
+		Client: w.client, Reader: w.live, Resolve: w.resolve, Now: time.Now,
+		Image: image, PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
@@ -23,29 +24,29 @@ import (
 
 // options are the command-line flags. Every default works in the Deployment of charts/etcd-controller.
 type options struct {
-	namespace       string
-	metricsAddress  string
-	healthAddress   string
-	leaderElect     bool
-	plans           bool
-	backupDeadline  time.Duration
-	queueLimit      time.Duration
-	missingFence    bool
-	fixCertificates bool
-	restoreMinors   string
-	operator        types.NamespacedName
-	credentials     types.NamespacedName
-	storeCA         *storeca.Bundle
-	builtInDriver   string
-	handBack        bool
-	resolve         etcd.Resolver
-	concurrency     int
-	maxSnapshots    int
-	maxChanging     int
-	deleteEnded     bool
-	scratchDir      string
-	scratchLimit    byteSize
-	etcdutlDir      string
+	namespace          string
+	metricsAddress     string
+	healthAddress      string
+	leaderElect        bool
+	plans              bool
+	backupDeadline     time.Duration
+	queueLimit         time.Duration
+	missingFence       bool
+	fixCertificates    bool
+	restoreMinors      string
+	operatorDeployment types.NamespacedName
+	credentials        types.NamespacedName
+	storeCA            *storeca.Bundle
+	builtInDriver      string
+	handBack           bool
+	resolve            etcd.Resolver
+	concurrency        int
+	maxSnapshots       int
+	maxChanging        int
+	deleteEnded        bool
+	scratchDir         string
+	scratchLimit       int64
+	etcdutlDir         string
 }
 
 func (o *options) register(fs *flag.FlagSet) {
@@ -62,7 +63,7 @@ func (o *options) register(fs *flag.FlagSet) {
 		"comma-separated etcd minor `versions` that the etcd-operator can restore, unless --operator-deployment determines them; "+
 			"other versions are refused before anything is changed")
 	fs.Func("operator-deployment", "`NAMESPACE/NAME` of the etcd-operator's Deployment; its image tag and the installed CRDs "+
-		"determine which etcd minor versions it can restore (default: no detection)", parseNamespacedName(&o.operator))
+		"determine which etcd minor versions it can restore (default: no detection)", parseNamespacedName(&o.operatorDeployment))
 	fs.Func("credentials-source", "`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.SecretName+
 		" in the namespace of each job, as Cozystack's built-in driver does (default: no copies)", parseNamespacedName(&o.credentials))
 	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name; "+
@@ -91,8 +92,8 @@ func (o *options) register(fs *flag.FlagSet) {
 		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the operator recreates them")
 	fs.StringVar(&o.scratchDir, "scratch-dir", filepath.Join(os.TempDir(), "etcd-controller"),
 		"`directory` in which snapshots are unpacked, one at a time; needs about twice the size of a snapshot plus 160Mi")
-	fs.Var(&o.scratchLimit, "scratch-limit",
-		"maximum `size` of one snapshot and its derived files in --scratch-dir, such as 8Gi; 0 uses the free space of the volume")
+	fs.Func("scratch-limit", "maximum `size` of one snapshot and its derived files in --scratch-dir, such as 8Gi; "+
+		"0 uses the free space of the volume", o.parseScratchLimit)
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "", "`directory` with at least one etcdutl-X.Y.Z for each etcd minor version to restore "+
 		"(default: the directory of this program, or else bin in it or in the working directory)")
 	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind")
@@ -123,37 +124,41 @@ func parseNamespacedName(object *types.NamespacedName) func(string) error {
 // rejectArguments rejects positional arguments. The flag parser stops at the first one, such as the "false" of "--plans false", and would
 // silently ignore the flags after it.
 func rejectArguments(fs *flag.FlagSet) error {
-	if fs.NArg() == 0 {
-		return nil
+	return errorIf(fs.NArg() > 0, "%q is not a flag: use --name=value, without a space", fs.Arg(0))
+}
+
+func (o *options) loadStoreCA(file string) (err error) {
+	o.storeCA, err = storeca.Load(file)
+	return err
+}
+
+func (o *options) parseScratchLimit(text string) error {
+	q, err := resource.ParseQuantity(text)
+	if err != nil || q.Sign() < 0 {
+		return fmt.Errorf("%q is not a size: use a quantity such as 8Gi", text)
 	}
-	return fmt.Errorf("%q is not a flag: use --name=value, without a space", fs.Arg(0))
+	o.scratchLimit = q.Value()
+	return nil
 }
 
 func (o *options) validate() error {
-	var errs []error
-	if o.namespace == "" {
-		errs = append(errs, errors.New("--namespace is empty and POD_NAMESPACE is not set: set the namespace that the controller runs in"))
-	}
-	if o.builtInDriver == "" {
-		errs = append(errs,
-			errors.New("--stock-driver-namespace is empty: set the namespace of Cozystack's built-in driver, even if it is not installed"))
-	}
-	if o.backupDeadline < time.Minute {
-		errs = append(errs, fmt.Errorf("--backup-deadline %s: must be at least 1m", o.backupDeadline))
-	}
-	if o.queueLimit < time.Minute {
-		errs = append(errs, fmt.Errorf("--queue-limit %s: must be at least 1m", o.queueLimit))
-	}
-	if o.concurrency < 1 {
-		errs = append(errs, fmt.Errorf("--concurrency %d: must be at least 1", o.concurrency))
-	}
-	if o.maxSnapshots < 1 {
-		errs = append(errs, fmt.Errorf("--max-running-snapshots %d: must be at least 1", o.maxSnapshots))
-	}
-	if o.maxChanging < 0 {
-		errs = append(errs, fmt.Errorf("--max-changing-clusters %d: must be at least 0", o.maxChanging))
-	}
-	return errors.Join(errs...)
+	return errors.Join(
+		errorIf(o.namespace == "", noNamespace),
+		errorIf(o.builtInDriver == "",
+			"--stock-driver-namespace is empty: set the namespace of Cozystack's built-in driver, even if it is not installed"),
+		errorIf(o.backupDeadline < time.Minute, "--backup-deadline %s: must be at least 1m", o.backupDeadline),
+		errorIf(o.queueLimit < time.Minute, "--queue-limit %s: must be at least 1m", o.queueLimit),
+		errorIf(o.concurrency < 1, "--concurrency %d: must be at least 1", o.concurrency),
+		errorIf(o.maxSnapshots < 1, "--max-running-snapshots %d: must be at least 1", o.maxSnapshots),
+		errorIf(o.maxChanging < 0, "--max-changing-clusters %d: must be at least 0", o.maxChanging),
+	)
 }
 
-func (o *options) minors() []string { return spelling.List(o.restoreMinors) }
+const noNamespace = "--namespace is empty and POD_NAMESPACE is not set: set the namespace that the controller runs in"
+
+func errorIf(invalid bool, format string, args ...any) error {
+	if !invalid {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}

@@ -42,7 +42,9 @@ func TestPlansAreLeftToCozystackOnRequest(t *testing.T) {
 		})
 		require.NoError(t, err)
 		c := &counting{Manager: mgr}
-		require.NoError(t, setupPlans(c, o, nil))
+		w := newWiring(c, o)
+		w.setupPlans()
+		require.NoError(t, w.err)
 		require.Equal(t, controllers, c.added, argument)
 	}
 }

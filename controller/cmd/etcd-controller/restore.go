@@ -1,20 +1,12 @@
 package main
 
 import (
-	"errors"
 	"time"
 
-	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
@@ -24,53 +16,45 @@ import (
 )
 
 // restoreTools returns the dependencies of restores and their prechecks.
-func restoreTools(mgr ctrl.Manager, o options, v *verifier.Verifier) restorejob.Tools {
-	checkpoints := &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace}
-	operator := operatorCapabilities(mgr, o)
+func (w *wiring) restoreTools() restorejob.Tools {
 	return restorejob.Tools{
-		Client:             mgr.GetClient(),
-		Reader:             members.StrictReader{Reader: mgr.GetAPIReader()},
-		Checkpoints:        checkpoints,
-		Sources:            location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Artifacts:          v,
-		ChangeLogs:         v,
+		Client:             w.client,
+		Reader:             members.StrictReader{Reader: w.live},
+		Checkpoints:        &checkpoint.Store{Client: w.client, Reader: w.live, Namespace: w.namespace},
+		Sources:            w.sources,
+		Artifacts:          w.verifier,
+		ChangeLogs:         w.verifier,
 		Background:         restorejob.NewBackground(),
-		Dialer:             etcd.NetDialer{Resolve: o.resolve},
-		KeySync:            &keysync.Runner{Opener: v, DialKeySpace: etcd.NetDialer{Resolve: o.resolve}.DialKeySpace},
-		TLS:                members.FromSecrets(mgr.GetAPIReader()),
-		Events:             mgr.GetEventRecorder("etcd-controller"),
+		Dialer:             w.dialer,
+		KeySync:            &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace},
+		TLS:                members.FromSecrets(w.live),
+		Events:             w.events,
 		Now:                time.Now,
-		RestoreMinors:      operator.RestorableMinors,
-		OperatorRuns:       operator.CheckAvailable,
-		OperatorImages:     operator.Images,
-		StoreCA:            storeTrust(mgr, o),
-		Locks:              &lock.Store{Client: mgr.GetClient(), Leases: mgr.GetAPIReader(), Live: mgr.GetAPIReader(), Now: time.Now},
-		QueueLimit:         o.queueLimit,
-		MissingFence:       o.missingFence,
-		RepairCertificates: o.fixCertificates,
+		RestoreMinors:      w.operator.RestorableMinors,
+		OperatorRuns:       w.operator.CheckAvailable,
+		OperatorImages:     w.operator.Images,
+		StoreCA:            w.trust,
+		Locks:              w.liveLocks(),
+		QueueLimit:         w.queueLimit,
+		MissingFence:       w.missingFence,
+		RepairCertificates: w.fixCertificates,
 	}
 }
 
 // setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
-func setupRestores(
-	mgr ctrl.Manager, o options, leases cache.Cache, v *verifier.Verifier, wrap func(reconcile.Reconciler) reconcile.Reconciler,
-) error {
-	r := &restorejob.Reconciler{
-		Tools:       restoreTools(mgr, o, v),
-		Leases:      leases,
-		Wrap:        wrap,
-		Concurrency: o.concurrency,
-	}
-	c, live := mgr.GetClient(), mgr.GetAPIReader()
+func (w *wiring) setupRestores() {
+	c, live, wrap := w.client, w.live, w.guard.Wrap
+	r := &restorejob.Reconciler{Tools: w.restoreTools(), Leases: w.leases, Wrap: wrap, Concurrency: w.concurrency}
 	releases := &uninstaller.Reconciler{Client: c, Reader: live, Events: r.Events, Now: time.Now, Wrap: wrap, Finished: restorejob.Finished}
 	orphans := &checkpoint.Sweeper{Store: r.Checkpoints, Jobs: live}
 	retained := &volumes.Sweeper{Client: c, Reader: live, Now: time.Now}
-	return errors.Join(
-		add(mgr, "RestoreJobs", r),
-		add(mgr, "the uninstall of suspended HelmReleases", releases),
-		add(mgr, "the detachment of restored members from their snapshots", &seeds.Reconciler{Client: c, Reader: live, Wrap: wrap}),
-		mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob", orphans.Sweep)),
-		mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores", r.Staging().Sweep)),
-		mgr.Add(statemachine.Every(volumes.SweepInterval, "release retained volumes", retained.Sweep)),
+	w.add("RestoreJobs", r)
+	w.add("the fence controller", &lock.FenceReconciler{Store: w.liveLocks(), Leases: w.leases, Events: w.events, Wrap: wrap})
+	w.add("the uninstall of suspended HelmReleases", releases)
+	w.add("the detachment of restored members from their snapshots", &seeds.Reconciler{Client: c, Reader: live, Wrap: wrap})
+	w.collect(
+		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob", orphans.Sweep)),
+		w.mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores", r.Staging().Sweep)),
+		w.mgr.Add(statemachine.Every(volumes.SweepInterval, "release retained volumes", retained.Sweep)),
 	)
 }

@@ -58,16 +58,12 @@ func (o *writerOptions) loadStoreCA(file string) (err error) {
 }
 
 func (o *writerOptions) validate() error {
-	var errs []error
-	if o.writer.Namespace == "" {
-		errs = append(errs, errors.New("--namespace is empty and POD_NAMESPACE is not set: set the namespace that the controller runs in"))
-	}
-	if o.writer.Shards < 1 {
-		errs = append(errs, fmt.Errorf("--shards %d: must be at least 1", o.writer.Shards))
-	} else if o.writer.Shard < 0 || o.writer.Shard >= o.writer.Shards {
-		errs = append(errs, fmt.Errorf("--shard %d: must be between 0 and %d, or raise --shards", o.writer.Shard, o.writer.Shards-1))
-	}
-	return errors.Join(errs...)
+	shard, shards := o.writer.Shard, o.writer.Shards
+	return errors.Join(
+		errorIf(o.writer.Namespace == "", noNamespace),
+		errorIf(shards < 1, "--shards %d: must be at least 1", shards),
+		errorIf(shards >= 1 && (shard < 0 || shard >= shards), "--shard %d: must be between 0 and %d, or raise --shards", shard, shards-1),
+	)
 }
 
 func runWriter(args []string) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,6 +20,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -28,8 +28,8 @@ import (
 // SetupWithManager watches BackupJobs, their snapshots, and everything they may wait for except Secrets. It checks only once whether
 // HelmReleases and Cozystack's application API are served: the process restarts if either is installed later.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	r.flux = served(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
-	r.apps = served(mgr.GetRESTMapper(), location.ApplicationKind)
+	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
+	r.apps = !apis.Missing(mgr.GetRESTMapper(), location.ApplicationKind)
 	inNamespace := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		return r.waitingJobs(ctx, client.InNamespace(o.GetNamespace()))
 	})
@@ -98,10 +98,4 @@ func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOpti
 		return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) && !job.Status.Phase.Terminal() &&
 			meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) == nil
 	}, options...)
-}
-
-// served reports whether the API server serves the kind. A discovery error counts as yes, so that no watch is skipped by mistake.
-func served(mapper meta.RESTMapper, gvk schema.GroupVersionKind) bool {
-	_, err := mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
-	return !meta.IsNoMatchError(err)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,8 +46,7 @@ func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
 			return fmt.Errorf("watch annotations: %w", err)
 		}
 		// Only our own groups are optional. The controller restarts when one of them is installed.
-		_, err = r.RESTMapper().RESTMapping(kind.GroupKind(), kind.Version)
-		if meta.IsNoMatchError(err) && strings.HasSuffix(kind.Group, ".cozy-etcd.io") {
+		if apis.Missing(r.RESTMapper(), kind) && strings.HasSuffix(kind.Group, ".cozy-etcd.io") {
 			continue
 		}
 		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).For(empty, builder.WithPredicates(misspelled))

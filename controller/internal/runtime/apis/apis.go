@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -22,4 +23,11 @@ func Served(c client.Client, o client.Object) (bool, error) {
 		return false, fmt.Errorf("look up kind %s: %w", kind.Kind, err)
 	}
 	return true, nil
+}
+
+// Missing reports whether the API server is known not to serve a kind. A discovery error counts as served, so that no watch is skipped
+// by mistake.
+func Missing(mapper meta.RESTMapper, kind schema.GroupVersionKind) bool {
+	_, err := mapper.RESTMapping(kind.GroupKind(), kind.Version)
+	return meta.IsNoMatchError(err)
 }

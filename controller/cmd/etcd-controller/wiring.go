@@ -1,0 +1,139 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+)
+
+// wiring adds controllers to a manager. It holds what they share, and collects the errors.
+type wiring struct {
+	options
+	mgr ctrl.Manager
+	err error
+
+	client  client.Client // reads from the manager's cache
+	live    client.Reader // uncached
+	events  events.EventRecorder
+	dialer  etcd.NetDialer
+	sources location.Resolver
+	// copier copies the platform's S3 credentials. It does nothing without --credentials-source.
+	copier   *credentials.Copier
+	trust    *storeca.Trust // nil without --store-ca-bundle
+	operator etcdoperator.Capabilities
+	// guard coordinates with Cozystack's built-in driver.
+	guard *cozystack.Guard
+
+	// setup sets these two.
+	leases   cache.Cache
+	verifier *verifier.Verifier
+}
+
+func newWiring(mgr ctrl.Manager, o options) *wiring {
+	c, live, recorder := mgr.GetClient(), mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
+	w := &wiring{
+		options: o, mgr: mgr, client: c, live: live, events: recorder, dialer: etcd.NetDialer{Resolve: o.resolve},
+		sources: location.Resolver{Client: c, Reader: live},
+		copier:  &credentials.Copier{Client: c, Reader: live, Source: o.credentials},
+		operator: etcdoperator.Capabilities{
+			Reader: live, Deployment: o.operatorDeployment, Mapper: mgr.GetRESTMapper(), DefaultMinors: spelling.List(o.restoreMinors),
+		},
+		guard: &cozystack.Guard{Client: c, Events: recorder, Now: time.Now, DriverNamespace: o.builtInDriver, ControllerNamespace: o.namespace},
+	}
+	if o.storeCA != nil {
+		w.trust = &storeca.Trust{Client: c, Reader: live, Bundle: o.storeCA, Namespace: o.namespace}
+	}
+	return w
+}
+
+// setup adds the guard and all controllers.
+func (w *wiring) setup(watches *watchHealth) (err error) {
+	if w.leases, err = lock.NewCache(w.mgr, watches.failed); err != nil {
+		return err
+	}
+	if w.verifier, err = w.newVerifier(); err != nil {
+		return err
+	}
+	// The watcher's list comes first, so that it includes every kind that a controller is set up without.
+	mapper := w.mgr.GetRESTMapper()
+	kinds := &kindWatcher{mapper: mapper, waiting: missingKinds(mapper, optionalKinds), apis: w.mgr.GetCache(), every: kindsRecheck}
+	w.add("the guard", w.guard)
+	w.collect(w.mgr.Add(kinds), w.mgr.AddReadyzCheck("stock-driver", w.guard.Check), w.mgr.AddReadyzCheck("kinds", kindsServed(mapper)))
+	w.setupBackups()
+	w.setupPlans()
+	w.setupRetention()
+	w.setupOps()
+	w.setupGitOps()
+	w.setupVerification()
+	w.setupReports()
+	w.setupRestores()
+	return w.err
+}
+
+// setupReports adds the metrics that are computed from the cache and, if their kind is served, the controller of EtcdProtections.
+func (w *wiring) setupReports() {
+	c := &state.Collector{
+		Cache: w.mgr.GetCache(), Registry: ctrlmetrics.Registry,
+		Ops: w.serves(opsKind), GitOps: w.serves(gitopsKind), Autoscalers: w.serves(autoscalerKind), Protections: w.serves(protectionKind),
+	}
+	if w.serves(kamajiKind) {
+		c.Kamaji = metadata.NewForConfigOrDie(w.mgr.GetConfig()) // the manager has made its own clients from it
+	}
+	w.collect(w.mgr.Add(c))
+	if !c.Protections {
+		return
+	}
+	backups, err := assessment.NewBackupStream(w.mgr.GetConfig())
+	if err != nil {
+		w.collect(fmt.Errorf("set up EtcdProtections: %w", err))
+		return
+	}
+	w.add("EtcdProtections", &protection.Reconciler{
+		Writer: w.client, Cache: w.mgr.GetCache(), EachBackup: backups.Each, Namespace: w.namespace, Now: time.Now,
+	})
+}
+
+// add registers a controller with the manager.
+func (w *wiring) add(name string, c interface{ SetupWithManager(ctrl.Manager) error }) {
+	if err := c.SetupWithManager(w.mgr); err != nil {
+		w.collect(fmt.Errorf("set up %s: %w", name, err))
+	}
+}
+
+func (w *wiring) collect(errs ...error) { w.err = errors.Join(append(errs, w.err)...) }
+
+func (w *wiring) serves(kind schema.GroupVersionKind) bool {
+	return !apis.Missing(w.mgr.GetRESTMapper(), kind)
+}
+
+// liveLocks returns a store that reads locks and their holders from the API server.
+func (w *wiring) liveLocks() *lock.Store {
+	return &lock.Store{Client: w.client, Leases: w.live, Live: w.live, Now: time.Now}
+}
+
+// cachedLocks returns a store that prefers the caches.
+func (w *wiring) cachedLocks() *lock.Store {
+	return &lock.Store{Client: w.client, Leases: w.leases, Live: w.live, Cached: w.client, Now: time.Now}
+}
