@@ -14,8 +14,8 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 )
 
 // LeaseName is the leader-election Lease of Cozystack's backupstrategy-controller.
@@ -60,8 +61,7 @@ type Guard struct {
 	synced    atomic.Bool
 	blocked   atomic.Bool // new jobs are blocked, and that has been logged
 
-	mu       sync.Mutex
-	renewals map[types.NamespacedName]renewal
+	lastRenewal renewal // only Reconcile uses it, which has one worker
 
 	probe struct {
 		sync.Mutex
@@ -84,27 +84,17 @@ func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 	named := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		return o.GetName() == LeaseName && o.GetNamespace() == g.DriverNamespace
 	})
-	if err := mgr.Add(&initialSync{g}); err != nil {
-		return err
-	}
+	// No event arrives for a Lease that does not exist, so one reconcile is requested at the start.
+	atStart := source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
+		queue.Add(ctrl.Request{NamespacedName: client.ObjectKey{Namespace: g.DriverNamespace, Name: LeaseName}})
+		return nil
+	})
 	return ctrl.NewControllerManagedBy(mgr).Named("stock-driver-guard").
-		WithOptions(controller.Options{NeedLeaderElection: ptr.To(false)}).
-		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).Complete(g)
+		WithOptions(controller.Options{NeedLeaderElection: ptr.To(false)}). // standby replicas also report whether they would be blocked
+		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).WatchesRawSource(atStart).Complete(g)
 }
 
-// initialSync reads the Lease once at startup, because no event arrives if it does not exist.
-type initialSync struct{ g *Guard }
-
-// NeedLeaderElection implements manager.LeaderElectionRunnable. Standby replicas also need to know whether they would be blocked.
-func (*initialSync) NeedLeaderElection() bool { return false }
-
-// Start implements manager.Runnable.
-func (f *initialSync) Start(ctx context.Context) error {
-	_, err := f.g.refresh(ctx)
-	return err
-}
-
-// Reconcile runs when the Lease changes and when it would expire.
+// Reconcile runs at the start, when the Lease changes and when it would expire.
 func (g *Guard) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	until, err := g.refresh(ctx)
 	g.Blocked(ctx) // logs a change and emits the event
@@ -152,7 +142,10 @@ func (g *Guard) remaining(lease *coordinationv1.Lease) (left time.Duration, cert
 	}
 	duration := time.Duration(ptr.Deref(s.LeaseDurationSeconds, 0)) * time.Second
 	now := g.Now()
-	last := g.recordRenewal(types.NamespacedName{Namespace: lease.Namespace, Name: lease.Name}, s.RenewTime.Time, now)
+	if previous := g.lastRenewal; !previous.renewTime.Equal(s.RenewTime.Time) {
+		g.lastRenewal = renewal{renewTime: s.RenewTime.Time, observedAt: now, first: previous.observedAt.IsZero()}
+	}
+	last := g.lastRenewal
 	since := last.observedAt
 	if last.first && s.RenewTime.Time.Before(since) {
 		since = s.RenewTime.Time
@@ -162,20 +155,6 @@ func (g *Guard) remaining(lease *coordinationv1.Lease) (left time.Duration, cert
 		return watch, false
 	}
 	return left, true
-}
-
-func (g *Guard) recordRenewal(lease types.NamespacedName, renewed, now time.Time) renewal {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	last, known := g.renewals[lease]
-	if !known || !last.renewTime.Equal(renewed) {
-		if g.renewals == nil {
-			g.renewals = map[types.NamespacedName]renewal{}
-		}
-		last = renewal{renewTime: renewed, observedAt: now, first: !known}
-		g.renewals[lease] = last
-	}
-	return last
 }
 
 func (g *Guard) setHolder(ctx context.Context, lease *coordinationv1.Lease) {
