@@ -108,9 +108,7 @@ func (r *Reconciler) initOperation() {
 // SetupWithManager watches autoscalers and their etcds. It uses only informers that other controllers need too.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	byName := r.autoscalersOf(client.Object.GetName)
-	byLabel := func(label string) handler.EventHandler {
-		return r.autoscalersOf(func(o client.Object) string { return o.GetLabels()[label] })
-	}
+	byLabel := func(label string) handler.EventHandler { return r.autoscalersOf(enqueue.Label(label)) }
 	rivals := r.autoscalersOf(func(o client.Object) string {
 		if a, ok := o.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
 			return a.Spec.EtcdRef.Name

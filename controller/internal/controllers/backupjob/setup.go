@@ -39,7 +39,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("backupjob").
 		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
-		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(leftQueue())).
+		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupLeftQueue))).
 		Watches(&etcdv1alpha2.EtcdSnapshot{}, handler.EnqueueRequestsFromMapFunc(r.nextForSlot), builder.WithPredicates(slotFreed())).
 		Watches(etcdv1alpha2.WholeCluster(), inNamespace).
 		Watches(&etcdv1alpha2.EtcdMember{}, inNamespace).
@@ -66,30 +66,16 @@ func isEtcdJob() predicate.Predicate {
 	})
 }
 
-// leftQueue accepts the updates after which a job no longer blocks others.
-func leftQueue() predicate.Predicate {
-	return predicate.Funcs{
-		CreateFunc:  func(event.CreateEvent) bool { return false },
-		UpdateFunc:  lock.BackupLeftQueue,
-		GenericFunc: func(event.GenericEvent) bool { return false },
-	}
-}
-
 // slotFreed accepts one event per snapshot: the one that ends it. A finished snapshot that leaves the cache frees no slot.
 func slotFreed() predicate.Predicate {
-	return predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool { return false },
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			was, ok := e.ObjectOld.(*etcdv1alpha2.EtcdSnapshot)
-			is, ok2 := e.ObjectNew.(*etcdv1alpha2.EtcdSnapshot)
-			return ok && ok2 && inProgress(was) && !inProgress(is)
-		},
-		DeleteFunc: func(e event.DeleteEvent) bool {
-			s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
-			return ok && !finished(s)
-		},
-		GenericFunc: func(event.GenericEvent) bool { return false },
+	freed := enqueue.OnUpdateOrDelete(enqueue.Update(func(was, is *etcdv1alpha2.EtcdSnapshot) bool {
+		return inProgress(was) && !inProgress(is)
+	}))
+	freed.DeleteFunc = func(e event.DeleteEvent) bool {
+		s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
+		return ok && !finished(s)
 	}
+	return freed
 }
 
 // waitingJobs returns the cached jobs that have no snapshot yet.

@@ -16,13 +16,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cluster"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -50,9 +50,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return fmt.Errorf("set up the cache of ConfigMaps: %w", err)
 	}
 	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	toCopy := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []ctrl.Request {
-		return []ctrl.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: storeca.ConfigMapName}}}
-	})
+	toCopy := enqueue.Named(func(client.Object) string { return storeca.ConfigMapName })
 	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }}
 	b := ctrl.NewControllerManagedBy(mgr).Named("cabundle").
 		Watches(etcdv1alpha2.WholeCluster(), toCopy, builder.WithPredicates(recreated)).

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -117,8 +116,6 @@ func (e *etcd) recentHole() (logstate.Hole, bool) {
 }
 
 // restoreEnded also accepts a restore that has succeeded, because it may have read the log from a mirror.
-func restoreEnded(e event.UpdateEvent) bool {
-	before, _ := e.ObjectOld.(*backupsv1alpha1.RestoreJob)
-	after, _ := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
-	return before != nil && after != nil && !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
+func restoreEnded(before, after *backupsv1alpha1.RestoreJob) bool {
+	return !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
 }

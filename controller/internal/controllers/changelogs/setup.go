@@ -23,38 +23,33 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // SetupWithManager adds the controllers of this package. The manager's cache must select the state ConfigMaps.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	enqueue, planned := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.planned)
+	byEtcd, planned := handler.EnqueueRequestsFromMapFunc(requestFor), handler.EnqueueRequestsFromMapFunc(r.planned)
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
-	jobEnded := builder.WithPredicates(predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool { return false },
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			job, ok := e.ObjectNew.(*backupsv1alpha1.BackupJob)
-			return ok && job.Status.Phase.Terminal()
-		},
-	})
+	jobEnded := builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(func(_, job *backupsv1alpha1.BackupJob) bool {
+		return job.Status.Phase.Terminal()
+	})))
 	replaced := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
 		predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }}))
 	main := ctrl.NewControllerManagedBy(mgr).Named("change-log").
-		Watches(&backupsv1alpha1.Plan{}, enqueue).
-		Watches(&corev1.ConfigMap{}, enqueue).
-		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue).
-		Watches(&backupsv1alpha1.BackupJob{}, enqueue, jobEnded).
-		Watches(etcdv1alpha2.WholeCluster(), enqueue, replaced).
+		Watches(&backupsv1alpha1.Plan{}, byEtcd).
+		Watches(&corev1.ConfigMap{}, byEtcd).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd).
+		Watches(&backupsv1alpha1.BackupJob{}, byEtcd, jobEnded).
+		Watches(etcdv1alpha2.WholeCluster(), byEtcd, replaced).
 		Watches(&backupsv1alpha1.BackupClass{}, planned, edited).
 		Watches(&strategyv1alpha1.Etcd{}, planned, edited)
 	worker := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
-		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
-		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
+		Watches(&corev1.ConfigMap{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
 	holes := ctrl.NewControllerManagedBy(mgr).Named("change-log-segments").
-		Watches(&corev1.ConfigMap{}, enqueue, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
-		Watches(&backupsv1alpha1.RestoreJob{}, planned, builder.WithPredicates(predicate.Funcs{
-			CreateFunc: func(event.CreateEvent) bool { return false }, UpdateFunc: restoreEnded,
-		}))
+		Watches(&corev1.ConfigMap{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
+		Watches(&backupsv1alpha1.RestoreJob{}, planned, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(restoreEnded))))
 	if r.Kamaji {
 		keys := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
 			For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: keysChanged}))

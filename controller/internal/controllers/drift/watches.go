@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -31,13 +30,7 @@ import (
 
 // SetupWithManager watches EtcdClusters and their members, Pods, requests and autoscalers. A single worker hands out the slots.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	byLabel := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-		name := o.GetLabels()[etcdv1alpha2.LabelCluster]
-		if name == "" {
-			return nil
-		}
-		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name}}}
-	})
+	byLabel := enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))
 	b := ctrl.NewControllerManagedBy(mgr).Named("drift").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(clusterChanged)).
 		Watches(&etcdv1alpha2.EtcdMember{}, byLabel, builder.WithPredicates(memberChanged)).
@@ -49,11 +42,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // changed accepts only the updates that change one of the selected values.
 func changed[O client.Object](values func(O) []any) predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, ok := e.ObjectOld.(O)
-		after, ok2 := e.ObjectNew.(O)
-		return !ok || !ok2 || !equality.Semantic.DeepEqual(values(before), values(after))
-	}}
+	return predicate.Funcs{UpdateFunc: enqueue.Update(func(before, after O) bool {
+		return !equality.Semantic.DeepEqual(values(before), values(after))
+	})}
 }
 
 var (

@@ -16,13 +16,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -111,24 +111,15 @@ const concurrency = 4
 
 // SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	of := func(name func(client.Object) string) handler.EventHandler {
-		return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
-		})
-	}
 	edited := predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{})
 	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
 		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(edited)).
-		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
-		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))
+		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}).
+		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, enqueue.Named(enqueue.Label(opsv1alpha1.LabelEdited)))
 	if r.Autoscalers {
-		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, of(func(o client.Object) string {
-			if a, ok := o.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
-				return a.Spec.EtcdRef.Name
-			}
-			return ""
-		}))
+		target := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
+		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(target))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }

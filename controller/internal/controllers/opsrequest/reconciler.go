@@ -17,7 +17,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	ctrlhandler "sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -121,41 +120,28 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	waiting := ctrlhandler.EnqueueRequestsFromMapFunc(r.activeRequests)
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
 		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
-			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.Funcs{UpdateFunc: approvalChanged}))).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(onUpdateOrDelete(affectsOthers))).
-		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(onUpdateOrDelete(lock.BackupFinished))).
+			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
+			predicate.Funcs{UpdateFunc: enqueue.Update(approvalChanged)}))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(affectsOthers)))).
+		// A job that ends may free the lock without a write to the Lease.
+		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupFinished))).
 		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
 		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
-		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, ctrlhandler.TypedEnqueueRequestsFromMapFunc(
-			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
-				return r.activeRequests(ctx, lease)
-			})))
+		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, waiting))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 
-// onUpdateOrDelete accepts deletions and some updates. A job that ends may free the lock without a write to the Lease.
-func onUpdateOrDelete(updated func(event.UpdateEvent) bool) predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: updated, CreateFunc: func(event.CreateEvent) bool { return false }}
-}
-
 // affectsOthers reports whether a request has entered or left the queue, or has made progress for those that it carries.
-func affectsOthers(e event.UpdateEvent) bool {
-	before, okBefore := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
-	after, okAfter := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
-	if !okBefore || !okAfter {
-		return false
-	}
+func affectsOthers(before, after *opsv1alpha1.EtcdOpsRequest) bool {
 	was, is := &before.Status, &after.Status
 	return inQueue(before) != inQueue(after) || was.Phase.Terminal() != is.Phase.Terminal() ||
 		len(is.Carries) > 0 && (len(was.Carries) != len(is.Carries) || was.Done != is.Done)
 }
 
-func approvalChanged(e event.UpdateEvent) bool {
-	before, okBefore := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
-	after, okAfter := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
-	return okBefore && okAfter && !equality.Semantic.DeepEqual(before.ApprovalWithheld(), after.ApprovalWithheld())
+func approvalChanged(before, after *opsv1alpha1.EtcdOpsRequest) bool {
+	return !equality.Semantic.DeepEqual(before.ApprovalWithheld(), after.ApprovalWithheld())
 }
 
 // concurrency is the number of workers. They mostly wait for members to respond.

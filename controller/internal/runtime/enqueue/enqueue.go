@@ -8,7 +8,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
@@ -35,4 +38,33 @@ func Matching[T client.Object](
 		log.FromContext(ctx).Error(err, "cannot list the objects that an event concerns", "list", fmt.Sprintf("%T", list))
 	}
 	return requests
+}
+
+// Named enqueues the object of that name in the namespace of the event's object, unless the name is empty.
+func Named[T client.Object](name func(T) string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
+		if o, ok := o.(T); ok && name(o) != "" {
+			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
+		}
+		return nil
+	})
+}
+
+// Label returns a function that reads a label.
+func Label(key string) func(client.Object) string {
+	return func(o client.Object) string { return o.GetLabels()[key] }
+}
+
+// Update adapts a comparison of two versions of an object to the UpdateFunc of a predicate.
+func Update[T client.Object](accept func(before, after T) bool) func(event.UpdateEvent) bool {
+	return func(e event.UpdateEvent) bool {
+		before, ok := e.ObjectOld.(T)
+		after, ok2 := e.ObjectNew.(T)
+		return ok && ok2 && accept(before, after)
+	}
+}
+
+// OnUpdateOrDelete accepts deletions and some updates, but no creations, which include all objects at the start.
+func OnUpdateOrDelete(updated func(event.UpdateEvent) bool) predicate.Funcs {
+	return predicate.Funcs{UpdateFunc: updated, CreateFunc: func(event.CreateEvent) bool { return false }}
 }
