@@ -4,7 +4,6 @@ package backupdeletion
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,20 +49,11 @@ type Reconciler struct {
 	Now        func() time.Time
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
-
-	once      sync.Once
-	operation statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
 }
 
-// Reconcile implements reconcile.Reconciler.
+// Reconcile implements reconcile.Reconciler. A Backup's status describes its object, so the deletion is reported only in events.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.init)
-	return r.operation.Reconcile(ctx, req)
-}
-
-// init builds the state machine. A Backup's status describes its object, so the deletion is reported only in events.
-func (r *Reconciler) init() {
-	r.operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
+	operation := statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
 		Status: func(*backupsv1alpha1.Backup) statemachine.Status {
@@ -73,6 +63,7 @@ func (r *Reconciler) init() {
 			OnActionError: onActionError, AfterStatusPatch: r.report, Cause: actionCause,
 		},
 	}
+	return operation.Reconcile(ctx, req)
 }
 
 // actionCause names who marked the Backup for deletion.

@@ -4,7 +4,6 @@ package gitops
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -42,22 +41,14 @@ type Reconciler struct {
 	Now    func() time.Time
 	// Autoscalers reports whether EtcdAutoscalers are served.
 	Autoscalers bool
-
-	once      sync.Once
-	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]
 }
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initOperation)
 	if err := r.Client.Get(ctx, req.NamespacedName, &gitopsv1alpha1.Etcd{}); apierrors.IsNotFound(err) {
 		return ctrl.Result{}, r.releaseCluster(ctx, req.NamespacedName)
 	}
-	return r.operation.Reconcile(ctx, req)
-}
-
-func (r *Reconciler) initOperation() {
-	r.operation = statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
+	operation := statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
 		Status: func(e *gitopsv1alpha1.Etcd) statemachine.Status {
@@ -67,6 +58,7 @@ func (r *Reconciler) initOperation() {
 			APIReader: r.Reader, UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
 		},
 	}
+	return operation.Reconcile(ctx, req)
 }
 
 // releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted. The annotations that prevent pruning stay: a Helm

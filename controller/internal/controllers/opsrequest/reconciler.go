@@ -5,7 +5,6 @@ package opsrequest
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -48,19 +47,11 @@ type Reconciler struct {
 	Now    func() time.Time
 	// Uninstalling returns why the controller must not start new work, or an empty string.
 	Uninstalling func(context.Context) string
-
-	once    sync.Once
-	machine statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]
 }
 
 // Reconcile takes the next step of one request.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initMachine)
-	return r.machine.Reconcile(ctx, req)
-}
-
-func (r *Reconciler) initMachine() {
-	r.machine = statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
+	operation := statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeWithReaders,
 		New:    func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
 		Status: statusOf,
@@ -69,6 +60,7 @@ func (r *Reconciler) initMachine() {
 			UpdateStatus: updateStatus, AfterStatusPatch: r.recordEvent, Abandon: abandon, ObserveDeadline: observeDeadline, Cause: actionCause,
 		},
 	}
+	return operation.Reconcile(ctx, req)
 }
 
 // finished reports whether a request has ended and was cleaned up.

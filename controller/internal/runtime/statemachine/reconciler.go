@@ -33,6 +33,7 @@ type Operation[O client.Object, S, P, X any] struct {
 
 	Hooks[O, S, P, X]
 
+	// written detects a stale cache. An Operation needs to outlive a reconcile only for this: if it has no APIReader and writes a status.
 	written status.WriteTracker
 }
 

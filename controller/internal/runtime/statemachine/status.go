@@ -59,10 +59,7 @@ func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, 
 		return ctrl.Result{}, retry
 	}
 	if !d.SkipStatus {
-		after, ok := object.DeepCopyObject().(O)
-		if !ok {
-			return ctrl.Result{}, fault.Terminalf(ReasonInternalError, "the deep copy of %T has another type", object)
-		}
+		after := object.DeepCopyObject().(O)
 		o.setStatus(after, s, p, d)
 		changed, err := o.patchStatus(ctx, object, after)
 		switch {
@@ -73,7 +70,7 @@ func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, 
 		case err != nil:
 			return ctrl.Result{}, err
 		}
-		if changed {
+		if changed && o.APIReader == nil {
 			o.written.Record(after)
 		}
 		if o.AfterStatusPatch != nil {
